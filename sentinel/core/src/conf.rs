@@ -4,7 +4,7 @@
 //! kept line by line, so that a rewrite changes only the lines the engine owns.
 
 mod bytes;
-mod directive;
+pub(crate) mod directive;
 mod document;
 mod rename;
 mod sentinel;
@@ -118,7 +118,7 @@ pub struct ServerConf {
 impl Default for ServerConf {
     fn default() -> Self {
         Self {
-            port: crate::closed::config::PORT,
+            port: directive::PORT,
             tls_port: 0,
             bind: Vec::new(),
             dir: None,

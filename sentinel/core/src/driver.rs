@@ -45,7 +45,7 @@ use crate::{
     engine::Engine,
     id::{ClientId, LinkId, RequestId},
     input::{ClientInput, DiskInput, Input, LinkError, LinkInput},
-    mutation::DriverMutant,
+    mutation::{Broken, DriverMutant},
     output::Output,
     time::Time,
 };
@@ -99,8 +99,7 @@ pub struct Driver {
     saving: Option<u64>,
     /// The newest one behind it.
     unsaved: Option<(u64, String)>,
-    #[cfg(feature = "mutation")]
-    pub(crate) mutant: Option<DriverMutant>,
+    broken: Broken<DriverMutant>,
 }
 
 /// An event on its way to its subscribers, in both dialects.
@@ -127,9 +126,14 @@ impl Driver {
             links: Links::default(),
             saving: None,
             unsaved: None,
-            #[cfg(feature = "mutation")]
-            mutant: None,
+            broken: Broken::default(),
         }
+    }
+
+    /// Breaks a rule from now on.
+    #[cfg(feature = "mutation")]
+    pub fn mutate(&mut self, mutant: DriverMutant) {
+        self.broken.set(mutant);
     }
 
     /// Takes one thing that happened.
@@ -316,9 +320,9 @@ impl Driver {
             return;
         };
         self.saving = Some(sequence);
-        let text = self.spoil(text);
+        let text = self.broken.spoil(text);
         self.act(Action::Save { sequence, text });
-        if self.mutated(DriverMutant::AcknowledgeEarly) {
+        if self.broken.is(DriverMutant::AcknowledgeEarly) {
             self.inputs
                 .push_back(Input::Disk(DiskInput::Persisted(sequence)));
         }

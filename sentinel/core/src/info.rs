@@ -1,11 +1,13 @@
 //! What a data server says of itself in INFO.
 
+pub(crate) mod aside;
+
 use std::{
     borrow::Cow,
     net::{IpAddr, SocketAddr},
 };
 
-use crate::group::succession::aside::Mark;
+use self::aside::Mark;
 
 /// A server's part in replication, in its own words.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

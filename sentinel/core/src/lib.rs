@@ -42,6 +42,7 @@
     )
 )]
 
+mod acl;
 mod boundary;
 mod closed;
 pub mod conf;

@@ -5,8 +5,6 @@
 //! it, hooks are inert until [`Engine::mutate`](crate::Engine::mutate) names one. A rule that only one kind
 //! of group has is broken there only.
 
-use crate::driver::Driver;
-
 /// A rule that is broken on purpose.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Mutant {
@@ -83,57 +81,33 @@ pub enum DriverMutant {
 }
 
 /// The rule that is broken here, if one is.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Broken {
-    #[cfg(feature = "mutation")]
-    rule: Option<Mutant>,
-}
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Broken<R = Mutant>(Option<R>);
 
-impl Broken {
-    /// Breaks a rule from now on.
-    #[cfg(feature = "mutation")]
-    pub(crate) fn set(&mut self, rule: Mutant) {
-        self.rule = Some(rule);
-    }
-
-    /// Whether it is this rule.
-    #[cfg(feature = "mutation")]
-    pub(crate) fn is(self, rule: Mutant) -> bool {
-        self.rule == Some(rule)
-    }
-
-    /// Whether it is this rule: never.
-    #[cfg(not(feature = "mutation"))]
-    #[expect(clippy::unused_self, reason = "as with the feature")]
-    pub(crate) const fn is(self, _rule: Mutant) -> bool {
-        false
+impl<R> Default for Broken<R> {
+    fn default() -> Self {
+        Self(None)
     }
 }
 
-impl Driver {
+impl<R: Copy + Eq> Broken<R> {
     /// Breaks a rule from now on.
     #[cfg(feature = "mutation")]
-    pub fn mutate(&mut self, mutant: DriverMutant) {
-        self.mutant = Some(mutant);
+    pub(crate) fn set(&mut self, rule: R) {
+        self.0 = Some(rule);
     }
 
-    /// Whether this rule is broken.
-    #[cfg(feature = "mutation")]
-    pub(crate) fn mutated(&self, mutant: DriverMutant) -> bool {
-        self.mutant == Some(mutant)
+    /// Whether it is this rule; never without the feature.
+    pub(crate) fn is(self, rule: R) -> bool {
+        cfg!(feature = "mutation") && self.0 == Some(rule)
     }
+}
 
-    /// Whether this rule is broken: never.
-    #[cfg(not(feature = "mutation"))]
-    #[expect(clippy::unused_self, reason = "as with the feature")]
-    pub(crate) const fn mutated(&self, _mutant: DriverMutant) -> bool {
-        false
-    }
-
+impl Broken<DriverMutant> {
     /// What is written instead of a state.
-    pub(crate) fn spoil(&self, state: String) -> String {
+    pub(crate) fn spoil(self, state: String) -> String {
         const LOST: [&str; 2] = ["sentinel current-epoch", "sentinel leader-epoch"];
-        if !self.mutated(DriverMutant::ForgetEpochs) {
+        if !self.is(DriverMutant::ForgetEpochs) {
             return state;
         }
         let lines = state.lines();

@@ -6,7 +6,7 @@
 //! it: five thousand of them cost what happens to them, not what there is. `sentinel/README.md` lists
 //! where the rules differ from stock's, and why.
 
-pub(crate) mod acl;
+mod acl;
 mod address;
 mod command;
 mod election;
@@ -32,7 +32,6 @@ use std::{
 use duke_resp::Bytes;
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
-pub(crate) use self::command::has_command;
 pub use self::master::view::OpenView;
 use self::{
     acl::Users,

@@ -21,7 +21,7 @@ use crate::{
     output::{Control, Output},
     session::{Introduction, NO_PASSWORD, VERSION, read_hello},
     subscription,
-    words::{Words, no_permission, ping, shortened, unknown, wrong_arity},
+    words::{Words, no_permission, ping, unknown, unknown_sub, wrong_arity},
 };
 
 /// What clients are told who have yet to log in.
@@ -165,10 +165,7 @@ impl Closed {
             ("id" | "getname" | "setname" | "setinfo" | "info", _) => {
                 wrong_arity(&format!("client|{sub}"))
             }
-            (_, _) => Frame::error(format!(
-                "ERR unknown subcommand '{}'. Try CLIENT HELP.",
-                shortened(words.text(1))
-            )),
+            (_, _) => unknown_sub(words),
         }
     }
 
@@ -271,9 +268,6 @@ fn command_command(words: Words<'_>) -> Frame {
         ("list", 2) => Frame::Array(COMMANDS.iter().map(|name| Frame::bulk(*name)).collect()),
         ("info", _) => Frame::Array((2..words.len()).map(|_| Frame::NullArray).collect()),
         (_, 1) => Frame::Array(Vec::new()),
-        (_, _) => Frame::error(format!(
-            "ERR unknown subcommand '{}'. Try COMMAND HELP.",
-            shortened(words.text(1))
-        )),
+        (_, _) => unknown_sub(words),
     }
 }

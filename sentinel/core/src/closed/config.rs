@@ -12,12 +12,11 @@ use std::{
 
 use thiserror::Error;
 
+pub use crate::conf::directive::PORT;
 use crate::time::millis;
 
 /// The option of `SENTINEL SET` for [`MasterSettings::witnesses`], and the field in the reply to `DUKE STATUS`.
 pub const WITNESSES: &str = "witnesses";
-/// Where clients connect unless told otherwise, as with Sentinel.
-pub const PORT: u16 = 26379;
 
 /// A parsed configuration.
 #[derive(Clone, Debug, Eq, PartialEq)]

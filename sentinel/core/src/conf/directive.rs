@@ -6,7 +6,10 @@
 use std::{fmt::Display, str::FromStr, time::Duration};
 
 use super::{ServerConf, Supervision};
-use crate::output::LogLevel;
+use crate::{acl::User, output::LogLevel};
+
+/// Where clients connect unless told otherwise, as with Sentinel.
+pub const PORT: u16 = 26379;
 
 /// Names, or beginnings of names that end in `-`, which are accepted and mean nothing here.
 const IGNORED: &[&str] = &[
@@ -178,7 +181,7 @@ pub(super) fn obey(server: &mut ServerConf, words: &[String]) -> Result<(), Stri
         }
         ("user", [_, ..]) => {
             let rules: Vec<String> = arguments.iter().map(|word| (*word).to_owned()).collect();
-            if let Some(fault) = crate::open::acl::fault(&rules) {
+            if let Err(fault) = User::read(&rules) {
                 return Err(format!("Error in user declaration: {fault}"));
             }
             server.users.push(rules);

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::acl::catalogue;
+
 /// New names by the commands they were given to, in lower case; an empty one takes the command away.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Renames(BTreeMap<String, String>);
@@ -13,10 +15,10 @@ impl Renames {
     /// Obeys one line. Error texts are stock's.
     pub(super) fn rename(&mut self, command: &str, name: &str) -> Result<(), String> {
         let (command, name) = (command.to_ascii_lowercase(), name.to_ascii_lowercase());
-        if !crate::open::has_command(&command) || self.0.contains_key(&command) {
+        if !catalogue::has(&command) || self.0.contains_key(&command) {
             return Err("No such command in rename-command".to_owned());
         }
-        if !name.is_empty() && self.meant(&name).is_some_and(crate::open::has_command) {
+        if !name.is_empty() && self.meant(&name).is_some_and(catalogue::has) {
             return Err("Target command name already exists".to_owned());
         }
         self.0.insert(command, name);

@@ -5,11 +5,15 @@
 
 use std::time::Duration;
 
-use super::{evidence::Opinion, succession::LAPSE};
+use super::evidence::Opinion;
 use crate::time::Time;
 
+/// How much later than planned a candidate or leader may go on. One that was not scheduled for longer cannot know
+/// whether the others have elected another leader meanwhile.
+pub(crate) const LAPSE: Duration = Duration::from_millis(100);
 /// Dukes that see the same death begin one after the other, so that one of them usually wins.
 const RANK_DELAY: Duration = Duration::from_millis(15);
+
 /// The most that chance adds to it, in milliseconds.
 pub(crate) const RANK_JITTER_MS: u64 = 10;
 /// Stock's word for it that there is nobody to promote.

@@ -3,14 +3,15 @@
 //! Closed groups know the history of their data and go by it; open ones go by what stock Sentinel goes by. A node that is
 //! empty, half synced or of another history is never promoted while a better one may come back.
 
+mod sight;
 pub(crate) mod witness;
 
 use std::cmp::Reverse;
 
+pub(crate) use self::sight::{Said, Sight, Terms};
 use super::{
     history::{Data, holds_all_of},
     standing::Reign,
-    succession::{Said, Sight},
 };
 use crate::{
     info::{Info, Role},
@@ -228,11 +229,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::{
-        group::{ballot::Electorate, succession::Terms},
-        mutation::Broken,
-        time::Time,
-    };
+    use crate::{group::ballot::Electorate, mutation::Broken, time::Time};
 
     const LOST: Order<u64> = Order::History(Reign::Lost);
     const MADE_WAY: Order<u64> = Order::History(Reign::MadeWay(Time::from_millis(1)));

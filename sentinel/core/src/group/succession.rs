@@ -10,16 +10,14 @@
 //!    └──────────────────────────────────────────────────────────────┴──────────┘
 //! ```
 //!
-//! Where replicas confirm clients' writes, they are set [`aside`] while somebody is selected for a lost master's place.
+//! Where replicas confirm clients' writes, they are set [aside](crate::info::aside) while a lost master's successor is selected.
 //!
 //! Decides every step behind the election, in both kinds of groups. It sends nothing: whoever owns it carries out
 //! what [`Succession::poll`] gives, in order, and tells it what nodes answer. `N` names a data node.
 
-pub(crate) mod aside;
 pub(crate) mod cut;
 mod notice;
 mod progress;
-mod sight;
 mod step;
 mod switchover;
 pub(crate) mod transaction;
@@ -35,11 +33,7 @@ use self::{
     notice::Notice,
     switchover::{Switchover, Why},
 };
-pub(crate) use self::{
-    sight::{Said, Sight, Terms},
-    step::Step,
-    switchover::POLL,
-};
+pub(crate) use self::{step::Step, switchover::POLL};
 use crate::time::Time;
 
 /// How long nodes may take to say how much they have, at first.
@@ -51,9 +45,6 @@ const HANDOVER_PATIENCE: Duration = Duration::from_millis(500);
 /// How long an old master may take to get in touch with the new one, where that is to be seen before anybody hears of
 /// it. Its clients' writes wait meanwhile.
 const PROOF_PATIENCE: Duration = Duration::from_millis(500);
-/// How much later than planned a candidate or leader may go on. Whoever slept longer cannot know
-/// whether the others have elected another meanwhile.
-pub(crate) const LAPSE: Duration = Duration::from_millis(100);
 
 /// On whose word a master is replaced.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -65,7 +56,7 @@ pub(crate) enum Cause {
     Order,
     /// The same, and only if the master holds its clients' writes meanwhile, so that nothing is lost.
     Coordination,
-    /// The master is well, but replicas of it are still [`aside`], since an election that came to nothing.
+    /// The master is well, but replicas of it are still [aside](crate::info::aside), since an election that came to nothing.
     Unfinished,
 }
 
@@ -113,7 +104,7 @@ struct Selection<N> {
     epoch: u64,
     /// The sequence with which that is durable.
     own: u64,
-    /// In each but the first one whoever has the group's data was set [`aside`] before.
+    /// In each but the first one whoever has the group's data was set [aside](crate::info::aside) before.
     round: u32,
     asked: BTreeSet<N>,
     until: Time,

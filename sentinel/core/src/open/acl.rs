@@ -2,16 +2,11 @@
 //! sentinel has; keys mean nothing here, and rules about them are kept for what they are.
 
 pub(crate) mod log;
-mod selector;
-mod user;
 
 use std::collections::BTreeMap;
 
-pub(crate) use self::{
-    selector::Selector,
-    user::{User, merged},
-};
 use crate::{
+    acl::User,
     conf::{ServerConf, quote},
     secret::digest,
 };
@@ -87,11 +82,6 @@ fn word(rule: &str) -> String {
     } else {
         quote(rule).into_owned()
     }
-}
-
-/// What is wrong with a `user` line, given without that word, if anything.
-pub(crate) fn fault(words: &[String]) -> Option<&'static str> {
-    User::read(words).err()
 }
 
 #[cfg(test)]

@@ -4,7 +4,6 @@
 //! and its own test suite depend on them.
 
 mod acl;
-pub(crate) mod catalogue;
 mod client;
 mod config;
 mod debug;
@@ -21,19 +20,18 @@ use std::borrow::Cow;
 
 use duke_resp::{Bytes, Frame, Protocol};
 
-pub(crate) use self::catalogue::has as has_command;
-
 use super::{
     Open,
     acl::log::{Denial, Reason},
 };
 use crate::{
+    acl::catalogue,
     group::hello::CHANNEL,
     id::ClientId,
     output::{Control, Output},
     session::{Introduction, NO_PASSWORD, WRONG_PASSWORD, read_hello},
     subscription,
-    words::{Words, ping, shortened, unknown, wrong_arity},
+    words::{Words, ping, shortened, unknown},
 };
 
 /// What a command is answered with.
@@ -329,23 +327,4 @@ impl Open {
         }
         Frame::Integer(1)
     }
-}
-
-/// `-ERR unknown subcommand 'x'. Try SENTINEL HELP.`
-fn unknown_sub(words: Words<'_>) -> Frame {
-    Frame::error(format!(
-        "ERR unknown subcommand '{}'. Try {} HELP.",
-        shortened(words.text(1)),
-        words.text(0).to_ascii_uppercase()
-    ))
-}
-
-/// `-ERR wrong number of arguments for 'sentinel|master' command`
-fn wrong_sub_arity(words: Words<'_>) -> Frame {
-    wrong_arity(&format!("{}|{}", words.lower(0), words.lower(1)))
-}
-
-/// Lines of HELP.
-fn lines(text: &'static str) -> Frame {
-    Frame::Array(text.lines().map(Frame::simple).collect())
 }

@@ -24,10 +24,10 @@ use super::{
 };
 use crate::{
     group::{
-        choice::Order,
+        choice::{Order, Said, Sight, Terms},
         history::Data,
         succession::{
-            Cause, ORDER_PATIENCE, Said, Sight, Step, Succession, Terms,
+            Cause, ORDER_PATIENCE, Step, Succession,
             cut::{Cut, Old},
             transaction::{Besides, NOWHERE},
         },

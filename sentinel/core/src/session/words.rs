@@ -97,3 +97,22 @@ pub(crate) fn unknown(words: Words<'_>) -> Frame {
         "ERR unknown command '{name}', with args beginning with: {arguments}"
     ))
 }
+
+/// `-ERR unknown subcommand 'x'. Try SENTINEL HELP.`
+pub(crate) fn unknown_sub(words: Words<'_>) -> Frame {
+    Frame::error(format!(
+        "ERR unknown subcommand '{}'. Try {} HELP.",
+        shortened(words.text(1)),
+        words.text(0).to_ascii_uppercase()
+    ))
+}
+
+/// `-ERR wrong number of arguments for 'sentinel|master' command`
+pub(crate) fn wrong_sub_arity(words: Words<'_>) -> Frame {
+    wrong_arity(&format!("{}|{}", words.lower(0), words.lower(1)))
+}
+
+/// Lines of HELP.
+pub(crate) fn lines(text: &'static str) -> Frame {
+    Frame::Array(text.lines().map(Frame::simple).collect())
+}

@@ -16,7 +16,7 @@ use crate::{
     id::ClientId,
     mutation::Mutant,
     session::report::quorum_reply,
-    words::{Words, no_permission, shortened, wrong_arity},
+    words::{Words, no_permission, shortened, unknown_sub, wrong_arity},
 };
 
 /// What anybody may ask.
@@ -88,10 +88,7 @@ impl Closed {
         let known =
             votes || OPEN.contains(&sub.as_str()) || matches!(sub.as_str(), "failover" | "set");
         if !known {
-            let word = shortened(words.text(1));
-            return Frame::error(format!(
-                "ERR unknown subcommand '{word}'. Try SENTINEL HELP."
-            ));
+            return unknown_sub(words);
         }
         let needed = match sub.as_str() {
             _ if votes => Right::Peer,

@@ -2,16 +2,14 @@
 //!
 //! A write is confirmed once a majority of the data nodes has it, the master among them. Of all nodes but half of them,
 //! rounded down, at least one has it; so whoever has all that each of so many has lacks nothing. They are
-//! [set aside](crate::group::succession::aside) before that is found out: from then on too few are left to confirm
+//! [set aside](crate::info::aside) before that is found out: from then on too few are left to confirm
 //! another write to the lost master, if it lives, or to one that another leader has made.
 
 use std::cmp::Reverse;
 
 use crate::{
-    group::{
-        choice::Order,
-        succession::{Said, Sight, aside::Mark},
-    },
+    group::choice::{Order, Said, Sight},
+    info::aside::Mark,
     mutation::Mutant,
 };
 

@@ -5,14 +5,17 @@ use std::fmt::Debug;
 use duke_resp::Frame;
 
 use super::{
-    Answer, Candidacy, Cause, HANDOVER_PATIENCE, HandOver, LAPSE, PROOF_PATIENCE, Promotion, Sight,
-    State, Step, Succession,
+    Answer, Candidacy, Cause, HANDOVER_PATIENCE, HandOver, PROOF_PATIENCE, Promotion, State, Step,
+    Succession,
     cut::Old,
     switchover::{self, Next, Switchover, Why},
     transaction::{Besides, NO_ONE, NOWHERE, ended_a_reign, is_carried_out, refusal},
 };
 use crate::{
-    group::ballot::{NOBODY_FIT, Outcome},
+    group::{
+        ballot::{LAPSE, NOBODY_FIT, Outcome},
+        choice::Sight,
+    },
     info::Role,
     mutation::Mutant,
     time::Time,
@@ -140,7 +143,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     /// Takes the next step of moving a living master, if it may be taken now.
     fn hand_over(&mut self, now: Time, sight: &Sight<'_, N>) {
         if let State::HandingOver(it) = &mut self.state {
-            let both = sight.of_both(&it.master, &it.target);
+            let both = switchover::Sight::of(sight, &it.master, &it.target);
             let next = it.plan.advance(now, both);
             self.take(now, sight, next);
         }

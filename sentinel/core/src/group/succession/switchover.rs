@@ -28,9 +28,14 @@
 
 use std::time::Duration;
 
-use super::{Cause, LAPSE, Terms, cut::Old};
+use super::{Cause, cut::Old};
 use crate::{
+    group::{
+        ballot::LAPSE,
+        choice::{self, Terms},
+    },
     info::{Info, Role},
+    mutation::Mutant,
     time::Time,
 };
 
@@ -92,6 +97,17 @@ pub(super) struct Sight<'a> {
     pub(super) target: Option<&'a Info>,
     /// A rule that is broken on purpose: whether the pause still holds is not minded.
     pub(super) careless: bool,
+}
+
+impl<'a> Sight<'a> {
+    pub(super) fn of<N: Ord>(group: &choice::Sight<'a, N>, master: &N, target: &N) -> Self {
+        Self {
+            master: group.fresh(master),
+            master_down: group.nodes.get(master).is_none_or(|said| said.is_down),
+            target: group.fresh(target),
+            careless: group.broken.is(Mutant::DemoteLate),
+        }
+    }
 }
 
 /// How far it is.

@@ -4,24 +4,21 @@ mod file;
 
 use duke_resp::Frame;
 
-use super::{
-    Reply,
-    catalogue::{self, CATEGORIES},
-    lines, unknown_sub,
-};
+use super::Reply;
 use crate::{
+    acl::{
+        Selector, User,
+        catalogue::{self, CATEGORIES},
+        merged,
+    },
     id::ClientId,
     open::{
         Open,
-        acl::{
-            Selector, User,
-            log::{ENTRIES_MAX, Entry},
-            merged,
-        },
+        acl::log::{ENTRIES_MAX, Entry},
     },
     output::Output,
     time::millis,
-    words::Words,
+    words::{Words, lines, unknown_sub, wrong_sub_arity},
 };
 
 /// How many entries `ACL LOG` tells of if it is not said.
@@ -115,7 +112,7 @@ impl Open {
     /// `ACL LOG [count | RESET]`
     fn tell_log(&mut self, words: Words<'_>) -> Frame {
         if words.len() > 3 {
-            return super::wrong_sub_arity(words);
+            return wrong_sub_arity(words);
         }
         if words.lower(2) == "reset" {
             self.denials.clear();

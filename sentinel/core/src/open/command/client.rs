@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use duke_resp::{Bytes, Frame};
 
-use super::{Reply, lines, unknown_sub};
+use super::Reply;
 use crate::{
     id::ClientId,
     open::{
@@ -12,7 +12,7 @@ use crate::{
         session::{Replies, Session},
     },
     session::is_name,
-    words::{Words, shortened},
+    words::{Words, lines, shortened, unknown_sub},
 };
 
 /// Text for people, which RESP3 marks as such.

@@ -3,7 +3,7 @@
 use duke_resp::Frame;
 
 pub(super) fn sentinel() -> Frame {
-    super::lines(TEXT)
+    crate::words::lines(TEXT)
 }
 
 const TEXT: &str = "\

@@ -2,8 +2,12 @@
 
 use duke_resp::Frame;
 
-use super::{Reply, help, unknown_sub};
-use crate::{id::ClientId, open::Open, words::Words};
+use super::{Reply, help};
+use crate::{
+    id::ClientId,
+    open::Open,
+    words::{Words, unknown_sub},
+};
 
 /// Whether a subcommand changes nothing that must be remembered.
 pub(super) fn only_looks(words: Words<'_>) -> bool {

@@ -3,8 +3,7 @@
 
 use duke_resp::Frame;
 
-use super::{lines, unknown_sub, wrong_sub_arity};
-use crate::words::{Words, wrong_arity};
+use crate::words::{Words, lines, unknown_sub, wrong_arity, wrong_sub_arity};
 
 /// One command, or one subcommand of a container.
 #[derive(Debug)]
@@ -195,7 +194,7 @@ pub(crate) fn has(name: &str) -> bool {
     find(name, "").is_some()
 }
 
-pub(super) fn is_container(name: &str) -> bool {
+pub(crate) fn is_container(name: &str) -> bool {
     find(name, "").is_some_and(|command| command.subcommands().next().is_some())
 }
 
@@ -209,7 +208,7 @@ fn fits(arity: i64, words: usize) -> bool {
 }
 
 /// What is wrong with the number of words or the subcommand, if anything.
-pub(super) fn fault(words: Words<'_>) -> Option<Frame> {
+pub(crate) fn fault(words: Words<'_>) -> Option<Frame> {
     let name = words.lower(0);
     let command = find(&name, "")?;
     if name == "auth" && words.len() > 3 {
@@ -230,7 +229,7 @@ pub(super) fn fault(words: Words<'_>) -> Option<Frame> {
 }
 
 /// `COMMAND …`
-pub(super) fn command(words: Words<'_>) -> Frame {
+pub(crate) fn command(words: Words<'_>) -> Frame {
     let asked: Vec<String> = (2..words.len()).map(|index| words.lower(index)).collect();
     let all = || COMMANDS.iter().filter(|known| known.sub.is_empty());
     let info_of = |name: &String| by_full_name(name).map_or(Frame::Null, info);

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::switchover;
 use crate::{
     group::{
         ballot::{Electorate, NOBODY_FIT},
@@ -10,7 +9,7 @@ use crate::{
         history::{Data, Kept},
     },
     info::{Info, Role},
-    mutation::{Broken, Mutant},
+    mutation::Broken,
 };
 
 /// What a group allows whoever leads a succession.
@@ -67,7 +66,7 @@ pub(crate) struct Sight<'a, N> {
 
 impl<'a, N: Ord> Sight<'a, N> {
     /// What a node said since it was last asked anew.
-    pub(super) fn fresh(&self, node: &N) -> Option<&'a Info> {
+    pub(crate) fn fresh(&self, node: &N) -> Option<&'a Info> {
         let said = self.nodes.get(node).filter(|said| said.is_fresh);
         said.map(|said| said.info)
     }
@@ -88,27 +87,17 @@ impl<'a, N: Ord> Sight<'a, N> {
     }
 
     /// Whether this node was set aside by a leader after the one of this epoch.
-    pub(super) fn is_taken(&self, node: &N, epoch: u64) -> bool {
+    pub(crate) fn is_taken(&self, node: &N, epoch: u64) -> bool {
         let said = self.fresh(node);
         said.is_some_and(|info| info.role.is_aside_after(epoch))
     }
 
     /// Whether the master answers, as far as is known, and has not made way already. A connection that was cut off
     /// with those of all clients is back in a moment; who never answered is not waited for.
-    pub(super) fn has_living_master(&self) -> bool {
+    pub(crate) fn has_living_master(&self) -> bool {
         self.nodes.get(&self.master).is_some_and(|said| {
             let made_way = said.is_fresh && said.info.role != Role::Master;
             !said.is_down && !made_way && !said.info.run_id.is_empty()
         })
-    }
-
-    /// What the two servers of a switchover say of themselves.
-    pub(super) fn of_both(&self, master: &N, target: &N) -> switchover::Sight<'a> {
-        switchover::Sight {
-            master: self.fresh(master),
-            master_down: self.nodes.get(master).is_none_or(|said| said.is_down),
-            target: self.fresh(target),
-            careless: self.broken.is(Mutant::DemoteLate),
-        }
     }
 }

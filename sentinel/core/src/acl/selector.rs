@@ -2,7 +2,7 @@
 //! of its own and may have more; what any of them allows is allowed.
 
 use crate::{
-    open::command::catalogue::{CATEGORIES, categories},
+    acl::catalogue::{CATEGORIES, categories},
     pattern::matches,
 };
 
