@@ -97,8 +97,7 @@ pub(crate) struct Closed {
     pub(crate) reign: Reign,
     pub(crate) history: History,
     pub(crate) agreement: Agreement,
-    /// The newest state could not be written when that was tried last.
-    pub(crate) disk_fails: bool,
+
     /// Of this Duke's questions to the others while it has no memory.
     pub(crate) nonce: u64,
     /// For monitoring alone: nothing is decided by it.
@@ -156,7 +155,7 @@ impl Closed {
             reign: Reign::default(),
             history: History::default(),
             agreement: Agreement::default(),
-            disk_fails: false,
+
             nonce,
             tally: Tally::default(),
             strangers: Strangers::default(),
@@ -195,10 +194,7 @@ impl Closed {
                 return self.replied(link, request, &reply);
             }
             Input::Disk(DiskInput::Failed(_)) => self.persist_failed(),
-            Input::Disk(DiskInput::Persisted(sequence)) => {
-                self.disk_fails = false;
-                self.outbox.acknowledge(sequence);
-            }
+            Input::Disk(DiskInput::Persisted(sequence)) => self.outbox.acknowledge(sequence),
             Input::Errand(ErrandInput::CertificatesRead { path, asks }) => {
                 self.certificate = Presented { path, asks };
             }

@@ -45,6 +45,11 @@ impl Role {
         matches!(self, Self::Replica { host, port, .. } if host == "127.0.0.1" && *port == 1)
     }
 
+    /// Whether it is a replica whose link to its master is up.
+    pub(crate) fn is_in_touch(&self) -> bool {
+        matches!(self, Self::Replica { link_up: true, .. })
+    }
+
     /// Whether it was told to follow nothing, or never told to follow anybody.
     pub(crate) fn follows_nothing(&self) -> bool {
         self.is_blank() || self.mark().is_some()

@@ -4,12 +4,19 @@
 //!
 //! Silence counts from the oldest attempt to hear something (a connection attempt, a PING) that was
 //! not answered, never from the last answer: time without an attempt is not silence.
+//!
+//! An address proves nothing, because it goes to whoever comes next: until the peer has accepted our login, no answer
+//! counts and no order is sent. A peer that refuses the login counts as silent, and its reason is kept for people.
 
 mod login;
 mod registry;
 mod way;
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    fmt::Debug,
+    time::Duration,
+};
 
 use duke_resp::Frame;
 
@@ -43,6 +50,9 @@ const RENEWAL: Duration = Duration::from_secs(2);
 pub(crate) const STALL: Duration = Duration::from_millis(100);
 /// So many times in a row a peer is forgiven all the time since we last ran, and not only what we were late.
 const PARDONS_MAX: u32 = 4;
+/// The refusal that is shown when a TLS handshake fails.
+const UNTRUSTED: &str =
+    "ERR whoever is there has no certificate that is trusted here, or speaks no TLS";
 
 /// Time in which this process did not run, as its clock tells once it runs again.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -66,7 +76,7 @@ impl Lapse {
 
 /// How far a connection is.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum State {
+enum State {
     /// There is none; the next attempt is due then.
     Idle(Time),
     /// On its way.
@@ -83,9 +93,9 @@ pub(crate) enum State {
 /// One connection.
 #[derive(Debug)]
 pub(crate) struct Link<P> {
-    pub(crate) state: State,
+    state: State,
     /// Requests that were not answered yet and what each is for, the oldest first.
-    pub(crate) asked: VecDeque<(RequestId, P)>,
+    asked: VecDeque<(RequestId, P)>,
     pings: VecDeque<Time>,
     /// The oldest attempt of which no answer has come, from before the last reconnection.
     waiting: Option<Time>,
@@ -93,11 +103,13 @@ pub(crate) struct Link<P> {
     stood: Time,
     /// When it was last to be made anew at once.
     hurried: Option<Time>,
-    /// The last acceptable answer.
+    /// The last answer to PING, whatever it said.
+    pub(crate) replied: Time,
+    /// The last answer to PING that showed life.
     pub(crate) answered: Time,
     /// Lapses of ours since then.
     lapses: u32,
-    pub(crate) next_ping: Time,
+    next_ping: Time,
     /// Why we are not let in there; nothing as long as we were, or nobody answered.
     pub(crate) refusal: Option<String>,
 }
@@ -111,6 +123,7 @@ impl<P> Link<P> {
             waiting: None,
             stood: now,
             hurried: None,
+            replied: now,
             answered: now,
             lapses: 0,
             next_ping: now,
@@ -135,7 +148,7 @@ impl<P> Link<P> {
         }
     }
 
-    pub(crate) fn connecting(&mut self, now: Time, link: LinkId) {
+    fn connecting(&mut self, now: Time, link: LinkId) {
         self.state = State::Connecting(link);
         self.waiting.get_or_insert(now);
     }
@@ -171,6 +184,40 @@ impl<P> Link<P> {
         self.next_ping = now;
     }
 
+    /// The peer accepted our login: from now on its answers count.
+    pub(crate) fn admitted(&mut self) {
+        self.state = self.id().map_or(self.state, State::Up);
+    }
+
+    /// The peer refuses us, in these words. The log says so once.
+    pub(crate) fn refused(&mut self, owner: &impl Debug, refusal: String) {
+        if self.refusal.as_ref() != Some(&refusal) {
+            tracing::warn!(?owner, %refusal, "is refused, and counts whoever is there as absent");
+            self.refusal = Some(refusal);
+        }
+    }
+
+    /// The peer refuses us no more.
+    pub(crate) fn clear_refusal(&mut self, owner: &impl Debug) {
+        if self.refusal.take().is_some() {
+            tracing::info!(?owner, "was let in again");
+        }
+    }
+
+    /// The driver reports that the connection is down; see [`Link::lost`]. A failed TLS handshake is a refusal.
+    pub(crate) fn down(
+        &mut self,
+        owner: &impl Debug,
+        now: Time,
+        error: LinkError,
+        slowest: Duration,
+    ) -> bool {
+        if error == LinkError::Untrusted {
+            self.refused(owner, UNTRUSTED.to_owned());
+        }
+        self.lost(now, error, slowest)
+    }
+
     /// Until when whoever is there may take to let us in or not.
     fn greeting_ends(&self) -> Time {
         self.stood.after(RENEWAL)
@@ -185,7 +232,7 @@ impl<P> Link<P> {
     /// The connection was lost, or never stood; says which. If it stood the next attempt is due at once, since its
     /// peer may only have dropped it, but not twice within [`RECONNECT`]; else after a pause, `slowest` at most. Whoever
     /// takes the next one and ends it, too, may be dying, which shows within milliseconds.
-    pub(crate) fn lost(&mut self, now: Time, error: LinkError, slowest: Duration) -> bool {
+    fn lost(&mut self, now: Time, error: LinkError, slowest: Duration) -> bool {
         let stood = self.up().is_some();
         if matches!(self.state, State::Connecting(_)) && error == LinkError::Refused {
             // Whoever refused our login is not there any more.
@@ -249,6 +296,31 @@ impl<P> Link<P> {
         self.state = State::Idle(retry);
     }
 
+    /// A request was sent, and its answer is awaited.
+    fn sent(&mut self, request: RequestId, purpose: P) {
+        self.asked.push_back((request, purpose));
+    }
+
+    /// The requests that were not answered yet, the oldest first.
+    pub(crate) fn pending(&self) -> impl ExactSizeIterator<Item = &(RequestId, P)> {
+        self.asked.iter()
+    }
+
+    /// These requests were withdrawn before they left: no answer will come.
+    pub(crate) fn cancel(&mut self, requests: &BTreeSet<RequestId>) {
+        self.asked.retain(|(id, _)| !requests.contains(id));
+    }
+
+    /// Drops the answers still to come to requests of this purpose: they describe the time before now.
+    pub(crate) fn ignore_pending(&mut self, outdated: &P)
+    where
+        P: Default + Eq,
+    {
+        for (_, purpose) in self.asked.iter_mut().filter(|(_, it)| it == outdated) {
+            *purpose = P::default();
+        }
+    }
+
     /// What was asked with this request, which was answered now. Until we were let in nothing counts but the answers
     /// to what `introduces` us.
     pub(crate) fn take(
@@ -287,6 +359,7 @@ impl<P> Link<P> {
     pub(crate) fn ponged(&mut self, now: Time, reply: &Frame) {
         let lives = |text: &[u8]| text.starts_with(b"LOADING") || text.starts_with(b"MASTERDOWN");
         let sent = self.pings.pop_front();
+        self.replied = now;
         if is_pong(reply) || reply.as_error().is_some_and(|text| lives(text)) {
             self.waiting = None;
             self.lapses = 0;
@@ -336,121 +409,4 @@ pub(crate) fn is_pong(reply: &Frame) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn at(millis: u64) -> Time {
-        Time::from_millis(millis)
-    }
-
-    fn lapse(late: u64, whole: u64) -> Lapse {
-        let [late, whole] = [late, whole].map(Duration::from_millis);
-        Lapse { late, whole }
-    }
-
-    #[test]
-    fn silence_counts_from_the_oldest_attempt_and_survives_a_reconnection() {
-        let mut link = Link::<()>::new(at(0));
-        assert_eq!(link.silent_since(), None);
-        link.connecting(at(10), LinkId(1));
-        link.stands(at(11), LinkId(1));
-        link.pinged(at(11), at(111));
-        link.ponged(at(12), &Frame::simple("PONG"));
-        assert_eq!(link.silent_since(), None);
-        link.pinged(at(111), at(211));
-        link.pinged(at(211), at(311));
-        link.ended(at(300));
-        assert_eq!(link.silent_since(), Some(at(111)));
-        link.connecting(at(300), LinkId(2));
-        link.stands(at(301), LinkId(2));
-        assert_eq!(link.silent_since(), Some(at(111)));
-        link.pinged(at(301), at(401));
-        link.ponged(at(302), &Frame::simple("PONG"));
-        assert_eq!(link.silent_since(), None);
-    }
-
-    #[test]
-    fn whoever_ends_the_next_connection_too_is_tried_again_within_milliseconds() {
-        let mut link = Link::<()>::new(at(0));
-        link.stands(at(0), LinkId(1));
-        let mut now = at(500);
-        let mut tried = Vec::new();
-        for number in 2.. {
-            link.lost(now, LinkError::Reset, RECONNECT);
-            let State::Idle(next) = link.state else {
-                unreachable!("it is lost")
-            };
-            tried.push(next.since(at(500)).as_millis());
-            if tried.len() == 10 {
-                break;
-            }
-            now = next;
-            link.greets(now, LinkId(number));
-        }
-        assert_eq!(tried, [0, 1, 2, 4, 8, 16, 32, 64, 128, 228]);
-    }
-
-    #[test]
-    fn a_pause_of_our_own_is_not_silence() {
-        let mut link = Link::<()>::new(at(0));
-        link.stands(at(0), LinkId(1));
-        link.pinged(at(0), at(100));
-        link.pinged(at(100), at(200));
-        link.forgive(at(3200), lapse(3_000, 3_100));
-        assert_eq!(link.silent_since(), Some(at(3100)));
-        link.ponged(at(3200), &Frame::simple("PONG"));
-        assert_eq!(link.silent_since(), Some(at(3200)));
-    }
-
-    #[test]
-    fn who_is_always_late_finds_somebody_silent_all_the_same() {
-        let mut link = Link::<()>::new(at(0));
-        link.stands(at(0), LinkId(1));
-        link.pinged(at(0), at(100));
-        let silence = |link: &Link<()>, now| at(now).since(link.silent_since().unwrap());
-        for run in 1..=u64::from(PARDONS_MAX) {
-            link.forgive(at(300 * run), lapse(200, 300));
-            assert_eq!(silence(&link, 300 * run), Duration::ZERO);
-        }
-        link.forgive(at(1_500), lapse(200, 300));
-        link.forgive(at(1_800), lapse(200, 300));
-        assert_eq!(silence(&link, 1_800), Duration::from_millis(200));
-        link.ponged(at(1_800), &Frame::simple("PONG"));
-        link.pinged(at(1_800), at(1900));
-        link.forgive(at(2_100), lapse(200, 300));
-        assert_eq!(silence(&link, 2_100), Duration::ZERO, "it answered");
-    }
-
-    #[test]
-    fn whoever_does_not_let_us_in_is_silent_and_given_up_in_the_end() {
-        let second = Duration::from_secs(1);
-        let mut link = Link::<()>::new(at(0));
-        link.connecting(at(10), LinkId(1));
-        link.greets(at(20), LinkId(1));
-        assert_eq!((link.up(), link.id()), (None, Some(LinkId(1))));
-        assert!(
-            link.wants_ping(at(20)),
-            "questions may follow the login at once"
-        );
-        assert_eq!(link.silent_since(), Some(at(10)));
-        assert!(!link.is_stale(at(2_019), second));
-        assert!(link.is_stale(at(2_020), second));
-        link.admitted();
-        assert_eq!(link.up(), Some(LinkId(1)));
-        assert_eq!(link.silent_since(), Some(at(10)), "until it answers PING");
-    }
-
-    #[test]
-    fn a_silent_connection_is_renewed_once_it_is_old() {
-        let second = Duration::from_secs(1);
-        let mut link = Link::<()>::new(at(0));
-        link.stands(at(0), LinkId(1));
-        link.pinged(at(5_000), at(6_000));
-        assert!(!link.is_stale(at(6_000), second));
-        assert!(link.is_stale(at(6_001), second));
-        link.ended(at(6_001));
-        link.stands(at(6_001), LinkId(2));
-        assert!(!link.is_stale(at(8_000), second), "it is young");
-        assert!(link.is_stale(at(8_001), second));
-    }
-}
+mod tests;

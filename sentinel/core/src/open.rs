@@ -109,8 +109,7 @@ pub(crate) struct Open {
     denials: acl::log::Log,
     /// Clients that go once they have been answered.
     leaving: Vec<ClientId>,
-    /// The last state could not be written.
-    save_fails: bool,
+
     /// When the disk last said whether it can be written.
     disk_heard: Option<Time>,
     /// Simulated failures: after the election, after the promotion.
@@ -157,7 +156,7 @@ impl Open {
             storing: VecDeque::new(),
             denials: acl::log::Log::default(),
             leaving: Vec::new(),
-            save_fails: false,
+
             disk_heard: None,
             crash_elected: false,
             crash_promoted: false,
@@ -238,8 +237,13 @@ impl Open {
                 return self.served(client, count, at);
             }
             Input::Client(client, input) => self.client_input(client, input),
-            Input::Disk(DiskInput::Failed(sequence)) => self.save_failed(sequence),
-            Input::Disk(DiskInput::Persisted(sequence)) => self.saved(sequence),
+            Input::Disk(input) => {
+                self.disk_heard = Some(now);
+                match input {
+                    DiskInput::Failed(sequence) => self.save_failed(sequence),
+                    DiskInput::Persisted(sequence) => self.saved(sequence),
+                }
+            }
             Input::Errand(input) => self.errand_input(input),
             Input::Link(link, input) => self.link_input(link, input),
         }
@@ -316,7 +320,7 @@ impl Open {
             return Some(output);
         };
         // Written out only now: of many changes in a row only the last is.
-        self.outbox.set_writing(true);
+        self.outbox.begin_write();
         let text = self.printed();
         Some(Output::Persist { sequence, text })
     }

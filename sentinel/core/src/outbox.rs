@@ -28,6 +28,8 @@ pub(crate) struct Outbox {
     durable: u64,
     /// An earlier state is still being written: the newest one is not given yet.
     writing: bool,
+    /// The last attempt to write a state failed.
+    failing: bool,
 }
 
 /// What waits for the disk.
@@ -91,11 +93,23 @@ impl Outbox {
     /// Everything up to `sequence` is durable.
     pub(crate) fn acknowledge(&mut self, sequence: u64) {
         self.durable = self.durable.max(sequence.min(self.sequence));
+        (self.writing, self.failing) = (false, false);
     }
 
-    /// Whether states wait because an earlier one is still being written.
-    pub(crate) fn set_writing(&mut self, writing: bool) {
-        self.writing = writing;
+    /// A state could not be written. Returns whether the attempt before it had succeeded.
+    pub(crate) fn fail(&mut self) -> bool {
+        self.writing = false;
+        !std::mem::replace(&mut self.failing, true)
+    }
+
+    /// Whether the last attempt to write a state failed.
+    pub(crate) fn is_failing(&self) -> bool {
+        self.failing
+    }
+
+    /// Gives no further state until the disk has answered for the one just taken.
+    pub(crate) fn begin_write(&mut self) {
+        self.writing = true;
     }
 
     /// Whether the newest state has this number, and everything before it is durable.

@@ -35,7 +35,7 @@ pub(crate) struct Caller {
     pub(crate) address: SocketAddr,
     pub(crate) name: String,
     /// It speaks RESP3.
-    pub(crate) typed: bool,
+    typed: bool,
     pub(crate) subscriptions: Subscriptions,
 }
 
@@ -63,6 +63,11 @@ impl Caller {
                  allowed in this context"
             ))
         })
+    }
+
+    /// `HELLO` switches it to this version of the protocol.
+    pub(crate) fn speak(&mut self, protocol: Protocol) {
+        self.typed = protocol == Protocol::Resp3;
     }
 
     /// The version of the protocol that it speaks.

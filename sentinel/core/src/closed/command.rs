@@ -12,7 +12,7 @@ pub(crate) use self::{duke::introduces, sentinel::address_reply};
 
 use std::fmt::Write as _;
 
-use duke_resp::{Frame, Protocol};
+use duke_resp::Frame;
 
 use crate::{
     closed::{Closed, link::Transport, member::Hello, session::Right},
@@ -185,7 +185,7 @@ impl Closed {
             return Frame::error(NOT_LOGGED_IN);
         }
         if let Some(protocol) = protocol {
-            self.session(client).caller.typed = protocol == Protocol::Resp3;
+            self.session(client).caller.speak(protocol);
             self.emit(Output::Protocol { client, protocol });
         }
         self.session(client).caller.greeting(client)

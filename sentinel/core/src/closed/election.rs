@@ -95,12 +95,12 @@ impl Closed {
     /// Whether what this Duke promises can be written down. Whose disk takes nothing neither stands nor votes: it
     /// would only keep the others waiting.
     pub(crate) fn is_writing(&self) -> bool {
-        !self.disk_fails || self.broken.is(Mutant::RelyOnFailingDisk)
+        !self.outbox.is_failing() || self.broken.is(Mutant::RelyOnFailingDisk)
     }
 
     /// The newest state could not be written: an election that waits for that is given up.
     pub(crate) fn persist_failed(&mut self) {
-        if !std::mem::replace(&mut self.disk_fails, true) {
+        if self.outbox.fail() {
             tracing::warn!("could not write the state: neither stands nor votes until that works");
         }
         if !self.is_writing()

@@ -76,7 +76,7 @@ impl Closed {
             agreed_down: self.agreement.is_reached(),
             needed_witnesses,
             durable: self.outbox.durable(),
-            disk_fails: self.disk_fails,
+            disk_fails: self.outbox.is_failing(),
             terms: Terms {
                 hold: HOLD,
                 catch_up: ORDER_PATIENCE.min(self.master_settings().failover_timeout),

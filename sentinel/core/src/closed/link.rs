@@ -25,7 +25,7 @@ const PING_PERIOD_MAX: Duration = Duration::from_millis(250);
 const PING_PERIOD_MIN: Duration = Duration::from_millis(10);
 
 /// What a request was for.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Purpose {
     /// AUTH, the first thing said on a connection to a data node.
     Login,
@@ -34,6 +34,7 @@ pub(crate) enum Purpose {
     /// `DUKE PROVE`, in the exchange with these nonces, ours first.
     Proof([Nonce; 2]),
     /// Its answer tells nothing.
+    #[default]
     Nothing,
     /// A hello that need not wait for the disk; its answer tells nothing.
     News,
@@ -203,13 +204,8 @@ impl Closed {
         if error == LinkError::Untrusted {
             self.strangers.be_called();
         }
-        let mut link = self.link(&owner);
-        if error == LinkError::Untrusted
-            && let Some(link) = &mut link
-        {
-            link.distrusted(&owner);
-        }
-        let stood = link.is_some_and(|link| link.lost(now, error, RECONNECT));
+        let link = self.link(&owner);
+        let stood = link.is_some_and(|link| link.down(&owner, now, error, RECONNECT));
         match owner {
             Owner::Node(address) => {
                 self.doubt(address);

@@ -343,12 +343,7 @@ impl Closed {
             let told = peer.opinion.finding(self.now, OPINION_LIFE);
             let gone = finding.gone || (finding.down && told.gone);
             peer.opinion.tells(self.now, Finding { gone, ..finding });
-            // Answers that are still on their way speak of the time before.
-            for (_, purpose) in &mut peer.link.asked {
-                if *purpose == Purpose::Opinion(None) {
-                    *purpose = Purpose::Nothing;
-                }
-            }
+            peer.link.ignore_pending(&Purpose::Opinion(None));
         }
     }
 

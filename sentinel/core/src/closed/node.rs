@@ -184,7 +184,7 @@ impl Node {
 
     /// Seconds since it last heard its master.
     pub(crate) fn unheard_seconds(&self) -> u64 {
-        let up = matches!(self.info.role, Role::Replica { link_up: true, .. });
+        let up = self.info.role.is_in_touch();
         if up {
             self.info.heard_seconds
         } else {
@@ -219,8 +219,7 @@ impl Node {
 
     /// Whether it is in touch with `master`.
     pub(crate) fn replicates(&self, master: SocketAddr) -> bool {
-        self.info.role.follows(master)
-            && matches!(self.info.role, Role::Replica { link_up: true, .. })
+        self.info.role.follows(master) && self.info.role.is_in_touch()
     }
 }
 
@@ -319,12 +318,7 @@ impl Closed {
         if let Some(node) = self.nodes.get_mut(&address) {
             node.informed = None;
             node.next_info = self.now;
-            // Answers that are still on their way speak of the time before.
-            for (_, purpose) in &mut node.link.asked {
-                if *purpose == Purpose::Info {
-                    *purpose = Purpose::Nothing;
-                }
-            }
+            node.link.ignore_pending(&Purpose::Info);
         }
     }
 }

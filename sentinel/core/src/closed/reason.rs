@@ -15,7 +15,7 @@ impl Closed {
         if durable.roster.members().is_empty() {
             return "this Duke was not told who belongs to its group".to_owned();
         }
-        if self.disk_fails {
+        if self.outbox.is_failing() {
             return "this Duke's disk takes nothing: it neither stands nor votes until it does"
                 .to_owned();
         }

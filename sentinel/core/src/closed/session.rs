@@ -80,7 +80,7 @@ impl Closed {
         }
         let words = Words(words);
         // Whose disk fails is asked what is the matter, and names no master meanwhile.
-        let reports = self.disk_fails && super::command::is_report(words);
+        let reports = self.outbox.is_failing() && super::command::is_report(words);
         let looks = super::command::only_looks(words) && (reports || !self.tells_too_early(words));
         let promises = !looks && self.promises(words);
         for reply in self.answers(client, words) {

@@ -1,47 +1,11 @@
-//! Whether somebody lets us in, for both kinds of groups: until it did, nothing it says counts, and it is given no
-//! orders. An address is no proof: it goes to whoever comes next.
-//!
-//! Whoever refuses is silent, as if nobody were there, and its own words for it are kept for people.
-
-use std::fmt::Debug;
+//! The words of a login, for both kinds of groups: this Duke's client name, and a refusal as people are shown it.
 
 use duke_resp::Frame;
 
-use super::{Link, State};
 use crate::words::shortened;
 
-/// Why nobody is spoken to at a port for TLS.
-const UNTRUSTED: &str =
-    "ERR whoever is there has no certificate that is trusted here, or speaks no TLS";
 /// So much of a password is looked for in what a stranger says about it: some repeat what they were told.
 const ECHO_CHARS: usize = 4;
-
-impl<P> Link<P> {
-    /// Whoever is there let us in: from now on what it says counts.
-    pub(crate) fn admitted(&mut self) {
-        self.state = self.id().map_or(self.state, State::Up);
-    }
-
-    /// Nothing is refused there any more.
-    pub(crate) fn reconciled(&mut self, owner: &impl Debug) {
-        if self.refusal.take().is_some() {
-            tracing::info!(?owner, "was let in again");
-        }
-    }
-
-    /// Whoever is there speaks no TLS, or has a certificate that we do not trust.
-    pub(crate) fn distrusted(&mut self, owner: &impl Debug) {
-        self.turned_away(owner, UNTRUSTED.to_owned());
-    }
-
-    /// Whoever is there does not let us in, in these words. The log says it once.
-    pub(crate) fn turned_away(&mut self, owner: &impl Debug, refusal: String) {
-        if self.refusal.as_ref() != Some(&refusal) {
-            tracing::warn!(?owner, %refusal, "is refused, and counts whoever is there as absent");
-            self.refusal = Some(refusal);
-        }
-    }
-}
 
 /// What this Duke, by its id, is called in the others' lists of clients, on a connection for commands (`cmd`) or on
 /// one that listens (`pubsub`). Sentinel.

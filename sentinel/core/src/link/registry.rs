@@ -73,7 +73,7 @@ impl<O> Links<O> {
             return false;
         }
         let Some(address) = address else {
-            link.state = State::Idle(now.after(RECONNECT_SLOW));
+            link.ended(now.after(RECONNECT_SLOW));
             return true;
         };
         let id = LinkId(self.number());
@@ -109,7 +109,7 @@ impl<O> Links<O> {
     ) {
         if let Some(id) = link.reached() {
             let request = self.say(outbox, id, way, words);
-            link.asked.push_back((request, purpose));
+            link.sent(request, purpose);
         }
     }
 
@@ -123,7 +123,7 @@ impl<O> Links<O> {
     ) {
         if let Some(id) = link.id() {
             let request = self.say(outbox, id, Way::Ahead, words);
-            link.asked.push_back((request, purpose));
+            link.sent(request, purpose);
         }
     }
 

@@ -18,7 +18,7 @@ mod set;
 
 use std::borrow::Cow;
 
-use duke_resp::{Bytes, Frame, Protocol};
+use duke_resp::{Bytes, Frame};
 
 use super::{
     Open,
@@ -308,7 +308,7 @@ impl Open {
             );
         }
         if let Some(protocol) = protocol {
-            session.caller.typed = protocol == Protocol::Resp3;
+            session.caller.speak(protocol);
         }
         let greeting = session.caller.greeting(client);
         if let Some(protocol) = protocol {

@@ -46,7 +46,7 @@ impl Open {
         if master.ballot.due().is_some_and(|due| due > self.now) {
             return;
         }
-        if self.save_fails {
+        if self.outbox.is_failing() {
             // Perhaps it can be written again.
             self.save();
         }

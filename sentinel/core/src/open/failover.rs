@@ -112,7 +112,7 @@ impl Open {
             needed_witnesses: 0,
             agreed_down: master.agreement.is_reached(),
             durable: self.outbox.durable(),
-            disk_fails: self.save_fails,
+            disk_fails: self.outbox.is_failing(),
             terms: Terms {
                 hold: hold.min(half),
                 catch_up,

@@ -208,13 +208,8 @@ impl Open {
         };
         tracing::debug!(?owner, ?error, "lost a link");
         let (now, slowest) = (self.now, self.periods.ping);
-        let mut link = self.link(&owner);
-        if error == LinkError::Untrusted
-            && let Some(link) = &mut link
-        {
-            link.distrusted(&owner);
-        }
-        let stood = link.is_some_and(|link| link.lost(now, error, slowest));
+        let link = self.link(&owner);
+        let stood = link.is_some_and(|link| link.down(&owner, now, error, slowest));
         self.wake(&owner);
         if let Owner::Command(name, id) = owner {
             self.with(&name, |open, master| {

@@ -12,7 +12,7 @@ pub(crate) struct Peer {
     pub(crate) id: String,
     pub(crate) address: Address,
     pub(crate) link: Link<Purpose>,
-    pub(crate) replied: Time,
+
     /// How long it may be silent until the first of its masters finds it down.
     pub(crate) patience: Duration,
     /// The masters it watches with us.
@@ -27,7 +27,7 @@ impl Peer {
             id: id.to_owned(),
             address,
             link,
-            replied: now,
+
             patience: Duration::ZERO,
             masters: BTreeSet::new(),
         }

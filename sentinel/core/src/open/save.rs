@@ -253,9 +253,6 @@ impl Open {
     }
 
     pub(super) fn saved(&mut self, sequence: u64) {
-        self.outbox.set_writing(false);
-        self.save_fails = false;
-        self.disk_heard = Some(self.now);
         self.outbox.acknowledge(sequence);
         self.settle_saving(sequence, &Frame::ok());
         // A candidate's own vote may be on disk now, or the epoch of an order; and clients may be told of a new
@@ -269,9 +266,7 @@ impl Open {
     }
 
     pub(super) fn save_failed(&mut self, sequence: u64) {
-        self.outbox.set_writing(false);
-        self.save_fails = true;
-        self.disk_heard = Some(self.now);
+        self.outbox.fail();
         let failed = Frame::error("ERR Failed to save config file. Check server logs.");
         self.settle_saving(sequence, &failed);
     }

@@ -15,13 +15,14 @@ use crate::{
 };
 
 /// What a request to a server or another sentinel was for.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Purpose {
     /// AUTH, the first thing said on a connection.
     Login,
     /// Which process refused it, in these words.
     Identity(String),
     /// Its answer tells nothing.
+    #[default]
     Nothing,
     Ping,
     Info,
@@ -64,8 +65,7 @@ pub(crate) struct Server {
     pub(crate) ears: Link<Purpose>,
     /// When anything was last heard of its channel.
     pub(crate) heard: Time,
-    /// When it last answered anything to a PING.
-    pub(crate) replied: Time,
+
     pub(crate) info: Info,
     pub(crate) info_text: Option<Bytes>,
     /// When INFO was last answered on the present connection.
@@ -125,7 +125,7 @@ impl Server {
             command,
             ears: Link::new(now),
             heard: now,
-            replied: now,
+
             info: Info::default(),
             info_text: None,
             informed: None,
@@ -174,7 +174,7 @@ impl Server {
 
     /// Whether it is in touch with its master.
     pub(crate) fn in_touch(&self) -> bool {
-        matches!(self.info.role, Role::Replica { link_up: true, .. })
+        self.info.role.is_in_touch()
     }
 
     /// Whether it answers as ever, within `patience`: one more PONG tells nothing.
@@ -202,11 +202,7 @@ impl Server {
     pub(crate) fn doubt(&mut self, now: Time) {
         self.informed = None;
         self.next_info = now;
-        for (_, purpose) in &mut self.command.asked {
-            if *purpose == Purpose::Info {
-                *purpose = Purpose::Nothing;
-            }
-        }
+        self.command.ignore_pending(&Purpose::Info);
     }
 
     /// What was ordered and not answered yet.
@@ -221,7 +217,7 @@ impl Server {
 
     /// Requests of a kind that were not answered yet.
     pub(crate) fn unanswered(&self, is_meant: impl Fn(&Purpose) -> bool) -> BTreeSet<RequestId> {
-        let asked = self.command.asked.iter();
+        let asked = self.command.pending();
         asked
             .filter(|(_, purpose)| is_meant(purpose))
             .map(|(request, _)| *request)

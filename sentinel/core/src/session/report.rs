@@ -59,7 +59,7 @@ impl Fields {
         fields.add("port", it.port);
         fields.add("runid", it.run_id);
         fields.add("flags", it.flags);
-        fields.add("link-pending-commands", it.link.asked.len());
+        fields.add("link-pending-commands", it.link.pending().len());
         fields.add("link-refcount", it.shared);
         if let Some(state) = it.failover {
             fields.add("failover-state", state);

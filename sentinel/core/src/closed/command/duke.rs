@@ -276,7 +276,7 @@ impl Closed {
     fn status(&self) -> Frame {
         let durable = &self.durable;
         // One that a failing disk does not know of may be forgotten: nobody is sent there.
-        let known = !self.disk_fails || self.is_durable(self.switch_saved);
+        let known = !self.outbox.is_failing() || self.is_durable(self.switch_saved);
         let (ip, port) = address_words(durable.master.filter(|_| known));
         let roster = &durable.roster;
         let settings = self.master_settings();

@@ -49,7 +49,7 @@ impl Closed {
             let words = ["AUTH", "duke", password];
             links.introduce(outbox, &mut node.link, Purpose::Login, &words);
         }
-        if node.link.asked.is_empty() {
+        if node.link.pending().next().is_none() {
             // A group without passwords, as some tests have, lets everybody in.
             node.link.admitted();
         }
@@ -66,7 +66,7 @@ impl Closed {
         }
         // Another password was taken, or may yet be.
         let is_let_in = self.link(owner).is_none_or(|link| {
-            let mut asked = link.asked.iter();
+            let mut asked = link.pending();
             link.up().is_some() || asked.any(|(_, purpose)| *purpose == Purpose::Login)
         });
         if !is_let_in {
@@ -80,14 +80,14 @@ impl Closed {
     fn let_in(&mut self, owner: &Owner) {
         if let Some(link) = self.link(owner) {
             link.admitted();
-            link.reconciled(owner);
+            link.clear_refusal(owner);
         }
     }
 
     /// Whoever is there does not belong to the group, or does not know that we do: it is asked again later.
     fn turned_away(&mut self, owner: &Owner, id: LinkId, refusal: String) {
         if let Some(link) = self.link(owner) {
-            link.turned_away(owner, refusal);
+            link.refused(owner, refusal);
         }
         self.strangers.be_called();
         self.disconnect(id, LinkError::Other);

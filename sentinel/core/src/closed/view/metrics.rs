@@ -168,7 +168,7 @@ impl Closed {
         text.truth(
             "disk_failing",
             "Whether this Duke could not write its state when it tried last (1) or could (0)",
-            self.disk_fails,
+            self.outbox.is_failing(),
         );
         text.gauge(
             "clients_connected",

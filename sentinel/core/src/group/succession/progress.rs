@@ -259,7 +259,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             let said = sight.fresh(&old.at);
             // It followed nowhere until it was told to follow the new master. Once it loads that one's data it has none
             // of its own to go back to.
-            let follows = said.is_some_and(|said| said.loading || switchover::is_in_touch(said));
+            let follows = said.is_some_and(|said| said.loading || said.role.is_in_touch());
             // It lacks next to nothing: who gives it everything anew has refused it that little.
             let is_refused = said.is_some_and(|said| said.copying);
             if follows {

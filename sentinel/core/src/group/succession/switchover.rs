@@ -352,7 +352,7 @@ impl Switchover {
             return Next::Promote;
         }
         // Whose connection ended has read everything there was.
-        let drained = target.is_some_and(|target| !is_in_touch(target));
+        let drained = target.is_some_and(|target| !target.role.is_in_touch());
         match held {
             false if drained || now >= until => {
                 let lacks = end.saturating_sub(target.map_or(0, |target| target.offset));
@@ -439,13 +439,9 @@ impl Switchover {
     fn keeps_up(&self, sight: Sight<'_>, end: u64) -> bool {
         sight.target.is_some_and(|target| {
             let same = target.run_id == self.processes[1];
-            same && is_in_touch(target) && has(target, sight.master, end)
+            same && target.role.is_in_touch() && has(target, sight.master, end)
         })
     }
-}
-
-pub(super) fn is_in_touch(target: &Info) -> bool {
-    matches!(target.role, Role::Replica { link_up: true, .. })
 }
 
 /// Whether it has everything up to `end` of the master's history, as far as the two name theirs.

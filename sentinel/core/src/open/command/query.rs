@@ -27,9 +27,11 @@ impl Open {
             .sentinels
             .values()
             .filter(|witness| witness.down.is_none());
-        let usable = others.count().saturating_add(usize::from(!self.save_fails));
+        let usable = others
+            .count()
+            .saturating_add(usize::from(!self.outbox.is_failing()));
         let fault = "This one cannot write its configuration file, and takes no part in failovers";
-        let fault = self.save_fails.then_some(fault);
+        let fault = self.outbox.is_failing().then_some(fault);
         quorum_reply(usable, master.quorum(), master.majority(), fault)
     }
 

@@ -63,8 +63,7 @@ impl Open {
             return false;
         }
         let withdrawn = self.outbox.withdraw(requests);
-        let asked = &mut server.command.asked;
-        asked.retain(|(request, _)| !withdrawn.contains(request));
+        server.command.cancel(&withdrawn);
         !withdrawn.is_empty()
     }
 

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use crate::{
     group::{ballot::Ballot, evidence::Agreement, succession::Succession},
-    link::State,
     open::{
         Open,
         address::Address,
@@ -138,8 +137,8 @@ impl Open {
         let by_name = self.conf.sentinel.announce_hostnames;
         master.server = Server::new(self.now, self.links.number(), address, by_name, false);
         // Whoever resets and looks is to see that it was forgotten.
-        let later = State::Idle(self.now.after(LOOK_AWAY));
-        (master.server.command.state, master.server.ears.state) = (later, later);
+        master.server.command.ended(self.now.after(LOOK_AWAY));
+        master.server.ears.ended(self.now.after(LOOK_AWAY));
         master.agreement = Agreement::default();
         master.term.note(|term| term.leader = None);
         master.succession = Succession::default();

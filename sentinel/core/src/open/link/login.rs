@@ -148,7 +148,7 @@ impl Open {
     /// Whoever is there does not let us in: nothing counts there, and it is asked again later.
     fn turned_away(&mut self, owner: &Owner, id: LinkId, refusal: String) {
         if let Some(link) = self.link(owner) {
-            link.turned_away(owner, refusal);
+            link.refused(owner, refusal);
         }
         self.disconnect(id);
     }
@@ -195,7 +195,7 @@ impl Open {
                     open.outbox.free(Output::Listen { link });
                     if let Some(server) = master.server_of_mut(*id) {
                         server.heard = now;
-                        server.ears.reconciled(owner);
+                        server.ears.clear_refusal(owner);
                     }
                 });
             }

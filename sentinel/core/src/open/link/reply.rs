@@ -32,30 +32,21 @@ impl Open {
     /// are of this kind, and a master is not looked after for each of them. False if it is not.
     fn ponged_quietly(&mut self, link: LinkId, reply: &Frame) -> bool {
         let now = self.now;
-        let (replied, link) = match self.links.owner(link) {
+        let link = match self.links.owner(link) {
             Some(Owner::Command(name, id)) => {
                 let master = self.masters.get_mut(name);
                 let server = master.and_then(|master| master.server_of_mut(*id));
-                match server.filter(|server| server.is_calm(now, RECONNECT)) {
-                    Some(server) => (&mut server.replied, &mut server.command),
-                    None => return false,
-                }
+                let server = server.filter(|server| server.is_calm(now, RECONNECT));
+                server.map(|server| &mut server.command)
             }
             Some(Owner::Peer(number)) => {
-                let peer = self.peers.get_mut(number);
-                match peer.filter(|peer| peer.is_calm(now)) {
-                    Some(peer) => (&mut peer.replied, &mut peer.link),
-                    None => return false,
-                }
+                let peer = self.peers.get_mut(number).filter(|peer| peer.is_calm(now));
+                peer.map(|peer| &mut peer.link)
             }
-            Some(Owner::Ears(..)) | None => return false,
+            Some(Owner::Ears(..)) | None => None,
         };
-        let is_well = is_pong(reply);
-        if is_well {
-            *replied = now;
-            link.ponged(now, reply);
-        }
-        is_well
+        let link = link.filter(|_| is_pong(reply));
+        link.map(|link| link.ponged(now, reply)).is_some()
     }
 
     pub(crate) fn replied(&mut self, id: LinkId, request: RequestId, reply: &Frame) {
@@ -92,7 +83,7 @@ impl Open {
         let Some(peer) = self.peers.get_mut(&number) else {
             return;
         };
-        peer.replied = now;
+
         let was_silent = peer.link.silent_since();
         peer.link.ponged(now, reply);
         heed(&mut peer.link, &peer.id, reply);
@@ -116,7 +107,7 @@ impl Open {
                 let Some(server) = master.server_of_mut(id) else {
                     return;
                 };
-                server.replied = now;
+
                 server.command.ponged(now, reply);
                 heed(&mut server.command, &server.name, reply);
                 if is_pong(reply) {
@@ -150,8 +141,8 @@ impl Open {
 fn heed(link: &mut Link<Purpose>, name: &str, reply: &Frame) {
     let denies = |text: &Bytes| text.starts_with(b"NOAUTH") || text.starts_with(b"NOPERM");
     if reply.as_error().is_some_and(denies) {
-        link.turned_away(&name, refusal(reply, &[]));
+        link.refused(&name, refusal(reply, &[]));
     } else {
-        link.reconciled(&name);
+        link.clear_refusal(&name);
     }
 }
