@@ -25,23 +25,25 @@ use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
 use self::{
     config::{MasterSettings, Settings},
-    directory::Entry,
+    directory::Directory,
     durable::Durable,
-    failover::account::Account,
-    link::{Owner, Passwords, Transport, links},
-    member::Peer,
-    node::Node,
-    session::{Session, stranger::Strangers},
+    failover::account::Accounts,
+    link::{Owner, Passwords, links},
+    member::Peers,
+    node::{Node, Nodes},
+    session::{Session, Transport, stranger::Strangers},
     view::metrics::Tally,
 };
 use crate::{
     group::{
         ballot::Ballot,
+        choice::Sight,
         evidence::Agreement,
         history::History,
         ledger::{Ledger, Unsaved},
         standing::Reign,
-        succession::{Succession, cut::Cut},
+        succession::Succession,
+        tenure::Tenure,
     },
     id::ClientId,
     input::{ClientInput, DiskInput, ErrandInput, Input, LinkInput},
@@ -63,49 +65,37 @@ struct Presented {
 }
 
 /// A Duke of a closed group: one master, members and nodes told by an operator.
+///
+/// Only this file assigns these fields. The modules below read them, and change them by the verbs of their types.
 #[derive(Debug)]
 pub(crate) struct Closed {
-    pub(crate) settings: Settings,
+    settings: Settings,
     passwords: Passwords,
-    pub(crate) durable: Ledger<Durable>,
-    pub(crate) now: Time,
-    pub(crate) nodes: BTreeMap<SocketAddr, Node>,
-    pub(crate) peers: BTreeMap<String, Peer>,
-    pub(crate) sessions: BTreeMap<ClientId, Session>,
-    pub(crate) succession: Succession<SocketAddr>,
-    pub(crate) ballot: Ballot,
-    /// Clients of the master before, while they are not cut off yet.
-    pub(crate) cut: Option<Cut<SocketAddr>>,
-    /// Generation and epoch of the master this Duke made last, and how that came about.
-    pub(crate) made: Option<((u64, u64), Account)>,
-    /// The same of the one that it is about to make.
-    account: Account,
-    /// When the present master ended its last connection to this Duke, if it did.
-    master_hung_up: Option<Time>,
-    /// When the master last changed, as this Duke knows it.
-    pub(crate) switched: Time,
-    /// The sequence under which that is on disk.
-    pub(crate) switch_saved: u64,
-    /// The same of the list of Dukes.
-    pub(crate) roster_saved: u64,
-    /// What the directory says, if it says anything.
-    listed: Entry,
+    durable: Ledger<Durable>,
+    now: Time,
+    nodes: Nodes,
+    peers: Peers,
+    sessions: BTreeMap<ClientId, Session>,
+    succession: Succession<SocketAddr>,
+    ballot: Ballot,
+    tenure: Tenure<SocketAddr>,
+    /// How the present master holds its role.
+    reign: Reign,
+    history: History,
+    agreement: Agreement,
+    accounts: Accounts,
+    directory: Directory,
     /// Connections are made with TLS.
     encrypts: bool,
     certificate: Presented,
-    /// How the present master holds its role.
-    pub(crate) reign: Reign,
-    pub(crate) history: History,
-    pub(crate) agreement: Agreement,
-
-    /// Of this Duke's questions to the others while it has no memory.
-    pub(crate) nonce: u64,
+    /// Nonce of the recovery questions in flight; answers that carry another one are ignored.
+    nonce: u64,
     /// For monitoring alone: nothing is decided by it.
-    pub(crate) tally: Tally,
-    pub(crate) strangers: Strangers,
+    tally: Tally,
+    strangers: Strangers,
     links: Links<Owner>,
     rng: ChaCha8Rng,
-    /// Of its own, so that no stranger who asks for nonces moves the times of elections.
+    /// A generator of its own, so that a stranger who asks for nonces cannot shift the times of elections.
     nonces: ChaCha8Rng,
     outbox: Outbox,
     started: Time,
@@ -127,29 +117,24 @@ impl Closed {
         let mut nonces = ChaCha8Rng::seed_from_u64(seed);
         nonces.set_stream(1);
         let mut durable = Ledger::new(kept.unwrap_or_default());
-        let named = durable.id.is_empty().then(|| {
-            let (high, low) = (rng.random::<u128>(), rng.random::<u32>());
-            durable.change(|state| state.id = format!("{high:032x}{low:08x}"))
-        });
+        let named = durable
+            .id
+            .is_empty()
+            .then(|| durable.change(|state| state.name(rng.random(), rng.random())));
         let nonce = rng.random();
         let mut engine = Self {
             settings,
             passwords: Passwords::new(secrets),
             durable,
             now,
-            nodes: BTreeMap::new(),
-            peers: BTreeMap::new(),
+            nodes: Nodes::default(),
+            peers: Peers::default(),
             sessions: BTreeMap::new(),
             succession: Succession::default(),
             ballot: Ballot::default(),
-            cut: None,
-            made: None,
-            account: Account::default(),
-            master_hung_up: None,
-            switched: now,
-            switch_saved: 0,
-            roster_saved: 0,
-            listed: Entry::None,
+            tenure: Tenure::new(now),
+            accounts: Accounts::default(),
+            directory: Directory::default(),
             encrypts: false,
             certificate: Presented::default(),
             reign: Reign::default(),
@@ -232,6 +217,14 @@ impl Closed {
         false
     }
 
+    fn join(&mut self, client: ClientId, address: SocketAddr, transport: Transport) {
+        // As with servers, a client that came before a password was asked for may stay.
+        let is_admitted = !self.passwords.are_asked_of_clients();
+        let session = Session::new(client, address, transport, is_admitted);
+        self.sessions.insert(client, session);
+        self.trust(client);
+    }
+
     /// Lets time pass.
     pub(crate) fn tick(&mut self, now: Time) {
         self.pass(now);
@@ -252,34 +245,25 @@ impl Closed {
         self.due
     }
 
-    /// The same, found by looking at everything.
+    /// Computes the deadline from all parts.
     fn next_due(&self) -> Option<Time> {
         let down_after = self.master_settings().down_after;
-        let nodes = self.nodes.values().filter_map(|node| {
-            // It may yet be silent for as long as it takes for that to count.
-            let is_done = node.down.is_some() && !node.evidence.may_become_silence();
-            let silence = node.link.silence_counts(down_after).filter(|_| !is_done);
-            let next_info = node.link.reached().map(|_| node.next_info);
-            let next_cut = node.next_cut.filter(|_| node.link.up().is_some());
-            earliest([node.link.deadline(), silence, next_info, next_cut])
-        });
-        let wants_opinions = self.wants_opinions();
-        let peers = self.peers.values().filter_map(|peer| {
-            let silence = peer.link.silence_counts(down_after);
-            let silence = silence.filter(|_| peer.down.is_none());
-            let up = peer.link.reached().is_some();
-            let hello = (up && self.durable.memory).then_some(peer.next_hello);
-            let opinion = (up && wants_opinions).then(|| peer.opinion.next());
-            let recovery = (up && !self.durable.memory).then_some(peer.next_recovery);
-            earliest([peer.link.deadline(), silence, hello, opinion, recovery])
-        });
+        let nodes = self
+            .nodes
+            .values()
+            .filter_map(|node| node.deadline(down_after));
+        let (memory, consults) = (self.durable.memory, self.wants_opinions());
+        let peers = self
+            .peers
+            .values()
+            .filter_map(|peer| peer.deadline(down_after, memory, consults));
         let own = [
             self.candidacy_deadline(),
             self.succession.deadline(),
             self.handover_expiry(),
-            // What is over waits for the old master to answer, not for time.
-            self.cut
-                .as_ref()
+            // A cut that is overdue waits for the old master to answer, not for a time.
+            self.tenure
+                .cut()
                 .map(|cut| cut.until)
                 .filter(|until| *until > self.now),
             self.vacant_from().filter(|from| *from > self.now),
@@ -293,7 +277,7 @@ impl Closed {
         if lapse.late.is_zero() {
             return;
         }
-        // Where silence is soon taken for death less is much already.
+        // With a short down-after, a shorter delay of our own is enough to look like silence.
         let tenth = self.master_settings().down_after.checked_div(10);
         if lapse.late > STALL.min(tenth.unwrap_or(STALL)) {
             for link in links(&mut self.nodes, &mut self.peers) {
@@ -302,19 +286,18 @@ impl Closed {
         }
         if lapse.late > STALL {
             tracing::warn!(late_ms = millis(lapse.late), "was not run for a while");
-            self.tally.stalls = self.tally.stalls.saturating_add(1);
+            self.tally.count_stall();
             // An order that waited for the disk meanwhile may no longer be right when it leaves.
-            let ordered = self.nodes.values().filter(|node| node.pointing);
-            let ordered: Vec<SocketAddr> = ordered.map(|node| node.address).collect();
-            for address in ordered {
-                self.withdraw(address);
-            }
+            self.withdraw_pointing();
         }
     }
 
     /// Does everything whose time has come, in the order in which facts become decisions.
     fn advance(&mut self) {
-        self.encrypt_links();
+        let encrypts = self.encrypts_links();
+        if std::mem::replace(&mut self.encrypts, encrypts) != encrypts {
+            self.reconnect_all(encrypts);
+        }
         self.tend_links();
         self.judge();
         self.consult();
@@ -332,6 +315,31 @@ impl Closed {
     }
 
     // --- what the parts share ---
+
+    /// Lets the succession decide by what the group looks like now, and carries out what comes of it; false if there is
+    /// nothing to do.
+    fn decide(
+        &mut self,
+        act: impl FnOnce(&mut Succession<SocketAddr>, Time, &Sight<'_, SocketAddr>),
+    ) -> bool {
+        let mut succession = std::mem::take(&mut self.succession);
+        if let Some(master) = self.durable.master {
+            act(&mut succession, self.now, &self.sight(master));
+        }
+        self.succession = succession;
+        self.carry_out()
+    }
+
+    fn session(&mut self, client: ClientId) -> &mut Session {
+        let address = SocketAddr::from(([0, 0, 0, 0], 0));
+        let unknown = || Session::new(client, address, Transport::Plain, false);
+        self.sessions.entry(client).or_insert_with(unknown)
+    }
+
+    /// The master's node, if there is a master.
+    fn master(&self) -> Option<&Node> {
+        self.nodes.get(&self.durable.master?)
+    }
 
     /// The settings in force: those of the file, or what was set since.
     #[must_use]

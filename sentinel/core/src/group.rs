@@ -12,3 +12,4 @@ pub(crate) mod ledger;
 pub(crate) mod roster;
 pub(crate) mod standing;
 pub(crate) mod succession;
+pub(crate) mod tenure;

@@ -72,6 +72,13 @@ impl Role {
     pub(crate) fn follows(&self, master: SocketAddr) -> bool {
         matches!(self, Self::Replica { address: Some(address), .. } if *address == master)
     }
+
+    /// The master that it follows is known by this address: the same host, another port.
+    pub(crate) fn readdress(&mut self, master: SocketAddr) {
+        if let Self::Replica { port, address, .. } = self {
+            (*port, *address) = (master.port(), Some(master));
+        }
+    }
 }
 
 /// What was read from one INFO.
@@ -109,6 +116,13 @@ pub(crate) struct Info {
     pub(crate) hands_over: bool,
     /// It is in the middle of its own `FAILOVER`, takes no writes, and no other role.
     pub(crate) fails_over: bool,
+}
+
+impl Info {
+    /// Its run id counts as not known.
+    pub(crate) fn forget_process(&mut self) {
+        self.run_id.clear();
+    }
 }
 
 /// The names of a stream of writes: the present one, and the one it was continued from. Servers that

@@ -12,10 +12,14 @@ pub(crate) use self::{duke::introduces, sentinel::address_reply};
 
 use std::fmt::Write as _;
 
-use duke_resp::Frame;
+use duke_resp::{Bytes, Frame};
 
 use crate::{
-    closed::{Closed, link::Transport, member::Hello, session::Right},
+    closed::{
+        Closed,
+        member::Hello,
+        session::{Right, Transport},
+    },
     group::hello::CHANNEL,
     id::ClientId,
     output::{Control, Output},
@@ -47,7 +51,7 @@ const COMMANDS: &[&str] = &[
 
 /// Whether a command changes nothing that must be remembered, and its answer promises nothing: it
 /// need not wait for the disk.
-pub(crate) fn only_looks(words: Words<'_>) -> bool {
+fn only_looks(words: Words<'_>) -> bool {
     words.is_among(0, &["auth", "client", "command", "info", "ping", "role"])
         || is_report(words)
         || introduces(words)
@@ -55,23 +59,62 @@ pub(crate) fn only_looks(words: Words<'_>) -> bool {
 }
 
 /// Whether it is the operator's question for everything there is to know.
-pub(crate) fn is_report(words: Words<'_>) -> bool {
+fn is_report(words: Words<'_>) -> bool {
     words.is(0, "duke") && words.is(1, "status")
 }
 
 /// Whether whoever asks this says by it what it thinks of the master.
-pub(crate) fn tells_opinion(words: Words<'_>) -> bool {
+fn tells_opinion(words: Words<'_>) -> bool {
     words.is(0, "sentinel") && sentinel::asks_opinion(words)
 }
 
 /// Whether the answer to a command tells clients where to write, or the operator, who tells them.
-pub(crate) fn names_master(words: Words<'_>) -> bool {
+fn names_master(words: Words<'_>) -> bool {
     is_report(words) || (words.is(0, "sentinel") && sentinel::names_master(words))
 }
 
 impl Closed {
+    /// A client sent a command; says whether everything is as it was before.
+    pub(crate) fn asked(&mut self, client: ClientId, words: &[Bytes]) -> bool {
+        if !self.sessions.contains_key(&client) || words.is_empty() {
+            return true;
+        }
+        let words = Words(words);
+        // Whose disk fails is asked what is the matter, and names no master meanwhile.
+        let reports = self.outbox.is_failing() && is_report(words);
+        let looks = only_looks(words) && (reports || !self.tells_too_early(words));
+        let promises = !looks && self.promises(words);
+        for reply in self.answers(client, words) {
+            // A refusal promises nothing either.
+            let free = !promises || matches!(reply, Frame::Error(_));
+            let answer = Output::Answer { client, reply };
+            if free {
+                self.tell(answer);
+            } else {
+                self.emit(answer);
+            }
+        }
+        self.trust(client);
+        looks && !tells_opinion(words)
+    }
+
+    /// Whether the answer to a command that changes something may promise what must not be forgotten. That to a
+    /// hello does not, nor that to whoever asks for a vote which is refused because the disk fails: what waits for
+    /// the disk keeps back all that is said on the same connection, and others would take that for silence.
+    fn promises(&self, words: Words<'_>) -> bool {
+        let votes = tells_opinion(words) && self.is_writing();
+        let is_hello = words.is(0, "publish");
+        votes || !(tells_opinion(words) || is_hello)
+    }
+
+    /// Whether a command asks for a master that is not on disk yet. Who is told of it writes there: if
+    /// this Duke forgot it in a crash, nobody would know that it was master.
+    fn tells_too_early(&self, words: Words<'_>) -> bool {
+        names_master(words) && !self.is_durable(self.tenure.saved())
+    }
+
     /// Everything there is to say to one command.
-    pub(crate) fn answers(&mut self, client: ClientId, words: Words<'_>) -> Vec<Frame> {
+    fn answers(&mut self, client: ClientId, words: Words<'_>) -> Vec<Frame> {
         let refusal = self.refuse_plain(client, words);
         if let Some(refusal) = refusal.or_else(|| self.refuse_stranger(client, words)) {
             return vec![refusal];

@@ -16,13 +16,27 @@ use crate::{
 /// How long a master that is agreed to be down is still named, while another one is chosen.
 const SUCCESSION: Duration = Duration::from_secs(1);
 
-/// What stands in the directory.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Entry {
-    /// Nothing: whoever asks is answered here.
-    None,
+/// What the driver was last told to answer by itself.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Directory {
+    /// Nothing: the engine answers.
+    #[default]
+    Empty,
     /// The master, or that there is none.
     Master(Option<SocketAddr>),
+}
+
+impl Directory {
+    /// Takes a new entry; returns what the driver is to be told if that is a change.
+    fn update(&mut self, name: &str, entry: Self) -> Option<Output> {
+        (std::mem::replace(self, entry) != entry).then(|| Output::Directory {
+            name: name.to_owned(),
+            reply: match entry {
+                Self::Empty => None,
+                Self::Master(master) => Some(address_reply(master)),
+            },
+        })
+    }
 }
 
 impl Closed {
@@ -45,19 +59,13 @@ impl Closed {
 
     /// Brings the one entry up to date.
     pub(crate) fn list(&mut self) {
-        let entry = if self.is_durable(self.switch_saved) {
-            Entry::Master(self.usable_master())
+        let entry = if self.is_durable(self.tenure.saved()) {
+            Directory::Master(self.usable_master())
         } else {
-            Entry::None
+            Directory::Empty
         };
-        if self.listed != entry {
-            self.listed = entry;
-            let name = self.settings.group.clone();
-            let reply = match entry {
-                Entry::None => None,
-                Entry::Master(master) => Some(address_reply(master)),
-            };
-            self.tell(Output::Directory { name, reply });
+        if let Some(output) = self.directory.update(&self.settings.group, entry) {
+            self.tell(output);
         }
     }
 

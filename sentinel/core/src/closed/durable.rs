@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use crate::{
     closed::config::{self, MasterSettings},
-    group::roster::Roster,
+    group::roster::{Members, Roster},
 };
 
 /// The longest run id that is remembered; servers' have 40 characters.
@@ -128,6 +128,69 @@ impl Durable {
         Ok(durable)
     }
 
+    /// Generation and epoch of the master: the order in which masters follow each other.
+    pub(crate) fn configured(&self) -> (u64, u64) {
+        (self.generation, self.config_epoch)
+    }
+
+    /// Gives a new Duke its name, made of these random bits.
+    pub(crate) fn name(&mut self, high: u128, low: u32) {
+        self.id = format!("{high:032x}{low:08x}");
+    }
+
+    /// This epoch was heard of.
+    pub(crate) fn raise_epoch(&mut self, epoch: u64) {
+        self.current_epoch = self.current_epoch.max(epoch);
+    }
+
+    /// Votes for a candidate, which may be this Duke.
+    pub(crate) fn vote(&mut self, epoch: u64, candidate: &str) {
+        (self.current_epoch, self.leader_epoch) = (epoch, epoch);
+        candidate.clone_into(&mut self.leader);
+    }
+
+    /// The next master is of this generation and epoch.
+    pub(crate) fn configure(&mut self, configured: (u64, u64)) {
+        (self.generation, self.config_epoch) = configured;
+    }
+
+    /// Takes the group's past from a majority of the others. Whom an earlier life of this Duke voted for is not known, so
+    /// it votes in no epoch up to this one.
+    pub(crate) fn recover(&mut self, configured: (u64, u64), epoch: u64) {
+        self.memory = true;
+        self.configure(configured);
+        self.vote(epoch, "");
+    }
+
+    /// Begins a generation at the operator's word. Without memory it votes in no epoch up to this one, as after a recovery.
+    pub(crate) fn seed(&mut self, (generation, epoch): (u64, u64), members: Members, quorum: u32) {
+        self.configure((generation, epoch));
+        self.raise_epoch(epoch);
+        if !std::mem::replace(&mut self.memory, true) {
+            self.leader_epoch = self.leader_epoch.max(epoch);
+            self.leader.clear();
+        }
+        self.roster.begin(generation, members, quorum);
+    }
+
+    /// The master is the process `run_id` at this address, started with this file. Either may be empty: not known.
+    pub(crate) fn record_master(&mut self, address: SocketAddr, run_id: &str, file: &str) {
+        self.master = Some(address);
+        process_name(run_id).clone_into(&mut self.process);
+        file_name(file).clone_into(&mut self.config_file);
+    }
+
+    /// Whether [`Durable::record_master`] would learn something about the master's process from these.
+    pub(crate) fn is_other_process(&self, run_id: &str, file: &str) -> bool {
+        let (process, file) = (process_name(run_id), file_name(file));
+        !process.is_empty() && (self.process != process || self.config_file != file)
+    }
+
+    /// These settings replace those of the configuration file.
+    pub(crate) fn override_settings(&mut self, settings: MasterSettings) {
+        self.settings = Some(settings);
+    }
+
     fn read_line(&mut self, words: &[&str]) -> Option<()> {
         match words {
             ["sentinel", "myid", id] => (*id).clone_into(&mut self.id),
@@ -153,15 +216,13 @@ impl Durable {
 }
 
 /// A run id as the state can hold it: nothing, if the server says something else in its place.
-#[must_use]
-pub(crate) fn process_name(run_id: &str) -> &str {
+fn process_name(run_id: &str) -> &str {
     let is_word = run_id.len() <= RUN_ID_MAX && run_id.bytes().all(|b| b.is_ascii_alphanumeric());
     if is_word { run_id } else { "" }
 }
 
 /// The same of a path.
-#[must_use]
-pub(crate) fn file_name(path: &str) -> &str {
+fn file_name(path: &str) -> &str {
     let is_word = path.len() <= PATH_MAX && path.bytes().all(|b| b.is_ascii_graphic());
     if is_word { path } else { "" }
 }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::{
-    closed::Closed,
+    closed::{Closed, node::Node},
     group::{
         ballot::{Electorate, NOBODY_FIT, RANK_JITTER_MS, Voter},
         roster::Version,
@@ -92,6 +92,22 @@ impl Closed {
         self.durable.roster.may_stand(id, generation) || self.broken.is(Mutant::IgnoreRosters)
     }
 
+    /// Whether too few nodes can be left to know every write that clients were told is confirmed, whoever else is in reach of
+    /// somebody else. A Duke that was started anew cannot tell, and must not lead.
+    fn lacks_witnesses(&self) -> bool {
+        let master = self.durable.master;
+        let may_know = |node: &&Node| {
+            if master == Some(node.address) {
+                // One that made way is found down for that after a while, and answers all the same.
+                node.down.is_none() || self.reign.made_way().is_some()
+            } else {
+                node.lacks.is_none() || node.down.is_some()
+            }
+        };
+        let needed = usize::try_from(self.master_settings().witnesses).unwrap_or(usize::MAX);
+        self.nodes.values().filter(may_know).count() < needed
+    }
+
     /// Whether what this Duke promises can be written down. Whose disk takes nothing neither stands nor votes: it
     /// would only keep the others waiting.
     pub(crate) fn is_writing(&self) -> bool {
@@ -123,14 +139,10 @@ impl Closed {
     pub(crate) fn stand(&mut self, cause: Cause) {
         let step = u64::from(!self.broken.is(Mutant::StandAgainInEpoch));
         let epoch = self.highest_epoch().saturating_add(step);
-        let unsaved = self.durable.change(|state| {
-            state.current_epoch = epoch;
-            state.leader_epoch = epoch;
-            state.leader.clone_from(&state.id);
-        });
+        let id = self.durable.id.clone();
+        let unsaved = self.durable.change(|state| state.vote(epoch, &id));
         self.publish("+new-epoch", &epoch.to_string());
         self.publish_master("+try-failover", "");
-        let id = self.durable.id.clone();
         self.publish("+vote-for-leader", &format!("{id} {epoch}"));
         let peers: Vec<String> = self.peers.keys().cloned().collect();
         for id in &peers {
@@ -209,11 +221,7 @@ impl Closed {
             if epoch > self.durable.current_epoch {
                 self.publish("+new-epoch", &epoch.to_string());
             }
-            let unsaved = self.durable.change(|state| {
-                state.current_epoch = epoch;
-                state.leader_epoch = epoch;
-                candidate.clone_into(&mut state.leader);
-            });
+            let unsaved = self.durable.change(|state| state.vote(epoch, candidate));
             self.publish("+vote-for-leader", &format!("{candidate} {epoch}"));
             self.persist(unsaved);
             self.succession.stand_down();

@@ -5,10 +5,7 @@
 //! moves this one by a bounded step; further it takes a majority that says so.
 
 use crate::{
-    closed::{
-        Closed,
-        member::{Hello, Recollection},
-    },
+    closed::{Closed, member::hello::Hello},
     mutation::Mutant,
 };
 
@@ -57,7 +54,7 @@ impl Closed {
             return false;
         }
         if epoch > self.durable.current_epoch {
-            let unsaved = self.durable.change(|state| state.current_epoch = epoch);
+            let unsaved = self.durable.change(|state| state.raise_epoch(epoch));
             self.publish("+new-epoch", &epoch.to_string());
             self.persist(unsaved);
             // Somebody else has been elected since, or is about to be.
@@ -67,43 +64,33 @@ impl Closed {
     }
 }
 
-/// Those of a majority of `needed` whose numbers are not far ahead of what as many tell.
-pub(crate) fn reasonable(told: Vec<Recollection>, needed: usize) -> Vec<Recollection> {
-    let limit = |of: fn(&Recollection) -> u64| {
-        let mut all: Vec<u64> = told.iter().map(of).collect();
+/// Drops the answers whose generation or epoch, as `numbers` gives them, is far ahead of what `needed` answers reach.
+pub(crate) fn reasonable<T>(
+    mut told: Vec<T>,
+    needed: usize,
+    numbers: fn(&T) -> (u64, u64),
+) -> Vec<T> {
+    let limit = |mut all: Vec<u64>| {
         all.sort_unstable_by(|one, other| other.cmp(one));
         let agreed = all.get(needed.saturating_sub(1));
         agreed.map_or(0, |agreed| agreed.saturating_add(JUMP_MAX).min(HIGHEST))
     };
-    let epochs = limit(|past| past.current_epoch);
-    let generations = limit(|past| past.generation);
-    told.into_iter()
-        .filter(|past| past.current_epoch <= epochs && past.generation <= generations)
-        .collect()
+    let (generations, epochs) = told.iter().map(numbers).unzip();
+    let (generation_max, epoch_max) = (limit(generations), limit(epochs));
+    told.retain(|answer| {
+        let (generation, epoch) = numbers(answer);
+        generation <= generation_max && epoch <= epoch_max
+    });
+    told
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::group::roster::Word;
-
-    fn past(generation: u64, current_epoch: u64) -> Recollection {
-        Recollection {
-            generation,
-            current_epoch,
-            config_epoch: 1,
-            leader_epoch: 1,
-            master: None,
-            word: Word::default(),
-        }
-    }
 
     fn epochs(told: &[(u64, u64)], needed: usize) -> Vec<u64> {
-        let told = told
-            .iter()
-            .map(|(generation, epoch)| past(*generation, *epoch));
-        let left = reasonable(told.collect(), needed);
-        left.iter().map(|past| past.current_epoch).collect()
+        let left = reasonable(told.to_vec(), needed, |told| *told);
+        left.iter().map(|(_, epoch)| *epoch).collect()
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, net::SocketAddr};
 
 use crate::{
-    closed::{Closed, link::Transport, member::Peer},
+    closed::{Closed, session::Transport},
     subscription::{Event, published},
 };
 
@@ -89,25 +89,12 @@ impl Closed {
         });
     }
 
-    /// Tells clients which Dukes have come, once every Duke that can be asked lists them: whoever hears of one asks any Duke
-    /// who there is, and may go by that answer for good.
+    /// Tells clients which Dukes have come.
     pub(crate) fn announce_peers(&mut self) {
-        let roster = &self.durable.roster;
-        let lists = |peer: &Peer| roster.is_held_by(&peer.id) && peer.last_hello.is_some();
-        let mut reachable = self.peers.values().filter(|peer| peer.down.is_none());
-        if self.durable.master.is_none() || !reachable.all(lists) {
-            return;
-        }
-        let is_new = |peer: &&mut Peer| !peer.is_announced && lists(peer);
-        let new = self.peers.values_mut().filter(is_new);
-        let new: Vec<String> = new
-            .map(|peer| {
-                peer.is_announced = true;
-                peer.id.clone()
-            })
-            .collect();
-        for id in new {
-            self.publish_peer("+sentinel", &id);
+        if self.durable.master.is_some() {
+            for id in self.peers.take_newcomers(&self.durable.roster) {
+                self.publish_peer("+sentinel", &id);
+            }
         }
     }
 

@@ -11,26 +11,24 @@ use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
 use crate::{
     closed::{
         Closed,
-        durable::{file_name, process_name},
-        link::Purpose,
-        node::{Arrival, Lack, Node},
+        link::purpose::Purpose,
+        node::{Arrival, Node},
     },
     group::{
-        ballot::{Ballot, NOBODY_FIT},
+        ballot::NOBODY_FIT,
         choice::{Order, Said, Sight, Terms},
-        evidence::{Agreement, Testimony},
         history::{Data, Kept, MasterData},
         ledger::Unsaved,
         standing::{Reign, Standing},
         succession::{
             Cause, ORDER_PATIENCE, POLL, SELECTION_PATIENCE, Step, Succession,
-            cut::{Cut, Old},
+            cut::Old,
             transaction::{self, Besides},
         },
+        tenure::Origin,
     },
     info::{Info, aside::Mark},
     input::LinkError,
-    output::Output,
     time::{Time, millis},
 };
 
@@ -45,20 +43,6 @@ impl Closed {
     /// Goes on with a succession as far as it can go now.
     pub(crate) fn fail_over(&mut self) {
         while self.succession.is_on() && self.decide(Succession::advance) {}
-    }
-
-    /// Lets the succession decide by what the group looks like now, and carries out what comes of it; false if there is
-    /// nothing to do.
-    pub(crate) fn decide(
-        &mut self,
-        act: impl FnOnce(&mut Succession<SocketAddr>, Time, &Sight<'_, SocketAddr>),
-    ) -> bool {
-        let mut succession = std::mem::take(&mut self.succession);
-        if let Some(master) = self.durable.master {
-            act(&mut succession, self.now, &self.sight(master));
-        }
-        self.succession = succession;
-        self.carry_out()
     }
 
     pub(crate) fn sight(&self, master: SocketAddr) -> Sight<'_, SocketAddr> {
@@ -88,6 +72,17 @@ impl Closed {
             order: Order::History(self.reign),
             broken: self.broken,
         }
+    }
+
+    /// Whether another server of the group has come to the master's address, as after a power cut: what it has on its disk
+    /// is not what the master had. Servers that are started with files of their own, in one folder, are told apart by these.
+    pub(super) fn has_displaced_master(&self, node: &Node) -> bool {
+        if !self.reign.is_lost() || self.durable.master != Some(node.address) {
+            return false;
+        }
+        let known = self.durable.config_file.rsplit_once('/');
+        let found = known.zip(node.info.config_file.rsplit_once('/'));
+        found.is_some_and(|((folder, file), (same, other))| folder == same && file != other)
     }
 
     /// Whether a node was set aside by an election after the one that made the master.
@@ -122,8 +117,7 @@ impl Closed {
             info,
             is_fresh: node.is_known() && !self.has_displaced_master(node),
             is_down: node.down.is_some(),
-            // It may have obeyed after all, when nobody waited for that any more.
-            is_spared: node.unfit_until.is_some_and(|until| until > self.now) && !node.is_master(),
+            is_spared: node.is_spared(self.now),
             kept: self.kept(node, master, whole),
             data,
         };
@@ -236,9 +230,8 @@ impl Closed {
             }
             Step::Publish(event, node) => self.report_progress(event, node),
             Step::Spare(node) => {
-                let until = self.now.after(UNFIT);
                 if let Some(node) = self.nodes.get_mut(&node) {
-                    node.unfit_until = Some(until);
+                    node.spare(self.now.after(UNFIT));
                 }
             }
             Step::Withdraw(node) => self.withdraw(node),
@@ -248,10 +241,7 @@ impl Closed {
     }
 
     fn report_progress(&mut self, event: &'static str, node: Option<SocketAddr>) {
-        self.account.note(self.now, event);
-        if event == "+selected-slave" {
-            self.amend_account();
-        }
+        self.enter_in_account(event);
         if event == NOBODY_FIT {
             self.ballot.note_obstacle(event);
         }
@@ -275,8 +265,7 @@ impl Closed {
             node.link.reached().is_some() && (node.down.is_none() || returned)
         });
         let asked: BTreeSet<SocketAddr> = answers.map(|node| node.address).chain(moved).collect();
-        let all: Vec<SocketAddr> = self.nodes.keys().copied().collect();
-        for address in all {
+        for address in self.nodes.select(|_| true) {
             self.doubt(address);
             self.ask_now(address);
         }
@@ -340,21 +329,28 @@ impl Closed {
     pub(crate) fn withdraw(&mut self, address: SocketAddr) {
         let link = self.nodes.get(&address).and_then(|node| node.link.up());
         if let Some(link) = link {
-            self.overtake(Output::Disconnect { link });
-            self.link_down(link, LinkError::Other);
+            self.disconnect(link, LinkError::Other);
+        }
+    }
+
+    /// Withdraws every order to follow the master that was not answered yet.
+    pub(super) fn withdraw_pointing(&mut self) {
+        for address in self.nodes.select(|node| node.pointing) {
+            self.withdraw(address);
         }
     }
 
     /// This Duke made `by` the master.
     fn replace(&mut self, by: SocketAddr, epoch: u64, old: Option<Old<SocketAddr>>) {
-        let unsaved = self.durable.change(|state| state.config_epoch = epoch);
-        let account = std::mem::take(&mut self.account);
-        tracing::info!(%by, epoch, evidence = account.evidence(), stages = %account, "made a master");
-        self.made = Some(((self.durable.generation, epoch), account));
+        let configured = (self.durable.generation, epoch);
+        let unsaved = self.durable.change(|state| state.configure(configured));
+        self.accounts.close(by, configured);
         let node = self.nodes.get(&by);
         let process = node.map(|node| node.info.run_id.clone());
-        self.switch(by, &process.unwrap_or_default(), unsaved);
-        self.cut = old.map(|old| Cut::new(self.now, old));
+        self.switch(by, &process.unwrap_or_default(), Origin::Promoted, unsaved);
+        if let Some(old) = old {
+            self.tenure.defer_cut(self.now, old);
+        }
         self.publish_master("+failover-end", "");
     }
 
@@ -362,17 +358,16 @@ impl Closed {
     pub(crate) fn adopt(&mut self, address: SocketAddr, unsaved: Unsaved) {
         // What it said before may be of an earlier time in which it was master, and of another history.
         self.doubt(address);
-        self.switch(address, "", unsaved);
-        // Which process it was then nobody said. The one that answers first is taken for it: one
-        // that restarted since follows nothing.
+        self.switch(address, "", Origin::Adopted, unsaved);
+        // A process that restarted since cannot pass for the master: it follows nothing.
         if let Some(node) = self.nodes.get_mut(&address) {
-            node.info.run_id.clear();
+            node.forget_process();
         }
     }
 
     /// `address` is the master from now on, by what the state already says of epochs and generation;
     /// `process` is its run id, if it was this Duke that saw it become master.
-    fn switch(&mut self, address: SocketAddr, process: &str, unsaved: Unsaved) {
+    fn switch(&mut self, address: SocketAddr, process: &str, origin: Origin, unsaved: Unsaved) {
         // Somebody else may have made the same one master before this Duke does. Whoever was set aside for that follows it
         // only when this is done, too.
         let goes_on = self.succession.promotes(address, self.durable.config_epoch);
@@ -382,68 +377,37 @@ impl Closed {
         }
         if self.durable.master != Some(address) {
             // They were told to follow the one before, perhaps.
-            let pointing = self.nodes.values().filter(|node| node.pointing);
-            let pointing: Vec<SocketAddr> = pointing.map(|node| node.address).collect();
-            for node in pointing {
-                self.withdraw(node);
-            }
+            self.withdraw_pointing();
         }
         let old = self.durable.master;
         let said = self.nodes.get(&address).map(|node| &node.info);
         let said = said.filter(|info| info.run_id == process);
-        let file = said.map_or("", |info| file_name(&info.config_file));
-        let changed = self.durable.change(|state| {
-            state.master = Some(address);
-            (state.process, state.config_file) =
-                (process_name(process).to_owned(), file.to_owned());
-        });
+        let file = said.map_or("", |info| &info.config_file);
+        let changed = self
+            .durable
+            .change(|state| state.record_master(address, process, file));
+        self.meet();
+        self.nodes
+            .switch(self.now, old, address, self.reign.is_lost());
         self.history.begin_reign();
-        let had_restarted = std::mem::take(&mut self.reign).is_lost();
-        self.switched = self.now;
-        self.ballot = Ballot::default();
-        self.agreement = Agreement::default();
-        self.master_hung_up = None;
-        self.cut = None;
+        let master = self.nodes.get(&address);
+        if let Some(Node { info, .. }) = master.filter(|node| node.is_known() && node.is_master()) {
+            let heard = self.now.since(Time::default());
+            self.history
+                .told_by_master(&info.lineage, info.offset, heard);
+        }
+        self.reign.reset();
+        self.ballot.reset();
+        self.agreement.reset();
+        self.accounts.forget_hang_up();
         for peer in self.peers.values_mut() {
             peer.opinion.forget();
         }
-        self.meet();
-        let now = self.now;
-        for node in self.nodes.values_mut() {
-            node.stray = None;
-            node.arrival = Arrival::default();
-            node.next_cut = node.next_cut.filter(|_| node.address != address);
-            // What it knew was of another master.
-            node.testimony = Testimony::None;
-            // Who failed to take the present master's place is not tried again at once.
-            node.unfit_until = node.unfit_until.filter(|_| old == Some(address));
-            node.next_info = now;
-            if node.address == address {
-                node.down = None;
-                node.standing = Standing::Unseen;
-                node.lacks = None;
-                if node.is_known() && node.is_master() {
-                    let heard = now.since(Time::default());
-                    let info = &node.info;
-                    self.history
-                        .told_by_master(&info.lineage, info.offset, heard);
-                }
-            } else if old == Some(node.address) {
-                node.standing = Standing::Former;
-                node.lacks = had_restarted.then(|| Lack::new(now));
-            }
-        }
-        self.switch_saved = self.persist(unsaved.and(changed));
-        self.hurry_hellos();
-        let from = old.unwrap_or(address);
-        self.publish_switch(from, address);
-        let replicas: Vec<SocketAddr> = self
-            .nodes
-            .keys()
-            .filter(|node| **node != address)
-            .copied()
-            .collect();
-        for replica in replicas {
+        let saved = self.persist(unsaved.and(changed));
+        self.tenure.begin(self.now, origin, saved);
+        self.peers.hurry_hellos(self.now);
+        self.publish_switch(old.unwrap_or(address), address);
+        for replica in self.nodes.select(|node| node.address != address) {
             self.publish_node("+slave", replica);
         }
     }

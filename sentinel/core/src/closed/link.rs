@@ -3,81 +3,25 @@
 
 mod encryption;
 mod login;
+pub(super) mod purpose;
 
-use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+use std::{net::SocketAddr, time::Duration};
 
-use duke_proof::Nonce;
 use duke_resp::Frame;
 
-pub(crate) use self::encryption::Transport;
 pub(super) use self::login::Passwords;
+use self::purpose::Purpose;
 use crate::{
-    closed::{Closed, member::Peer, node::Node},
-    group::evidence::Contact,
+    closed::{Closed, member::Peers, node::Nodes},
     id::{LinkId, RequestId},
     input::LinkError,
-    link::{Link, RECONNECT, Way, is_pong},
+    link::{Link, RECONNECT, is_pong},
     output::Output,
 };
 
 /// The longest pause between two PINGs, and the shortest.
 const PING_PERIOD_MAX: Duration = Duration::from_millis(250);
 const PING_PERIOD_MIN: Duration = Duration::from_millis(10);
-
-/// What a request was for.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) enum Purpose {
-    /// AUTH, the first thing said on a connection to a data node.
-    Login,
-    /// `DUKE CHALLENGE` with this nonce, the first thing said on a connection to another Duke.
-    Challenge(Nonce),
-    /// `DUKE PROVE`, in the exchange with these nonces, ours first.
-    Proof([Nonce; 2]),
-    /// Its answer tells nothing.
-    #[default]
-    Nothing,
-    /// A hello that need not wait for the disk; its answer tells nothing.
-    News,
-    /// PING.
-    Ping,
-    /// INFO.
-    Info,
-    /// Part of an order that need not wait for the disk; its answer tells nothing.
-    Part,
-    /// That the master holds its clients' writes, for a switchover in this epoch.
-    Hold(u64),
-    /// The EXEC that gives a node another role, by whoever leads in this epoch.
-    Role(u64),
-    /// The EXEC that points a node at the master.
-    Pointing,
-    /// Whether the peer finds the master down, and its vote, asked for in this epoch or not at all.
-    Opinion(Option<u64>),
-    /// `DUKE RECOVER`.
-    Recovery,
-}
-
-impl Purpose {
-    /// How the question or order gets past the disk.
-    pub(crate) fn way(self) -> Way {
-        match self {
-            Self::Nothing | Self::Pointing => Way::Hold,
-            // What a node says of itself must be asked behind the orders that change it.
-            // Whoever leads a succession goes by a vote that is durable, and there is no master meanwhile.
-            Self::Info | Self::News | Self::Part | Self::Hold(_) | Self::Role(_) => Way::Behind,
-            Self::Challenge(_)
-            | Self::Login
-            | Self::Opinion(_)
-            | Self::Ping
-            | Self::Proof(_)
-            | Self::Recovery => Way::Ahead,
-        }
-    }
-
-    /// Whether it is about who we are: the answer counts before we were let in.
-    pub(crate) fn introduces(&self) -> bool {
-        matches!(self, Self::Challenge(_) | Self::Login | Self::Proof(_))
-    }
-}
 
 /// Whose connection it is.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -88,45 +32,23 @@ pub(crate) enum Owner {
 
 /// The connections to everybody.
 pub(super) fn links<'a>(
-    nodes: &'a mut BTreeMap<SocketAddr, Node>,
-    peers: &'a mut BTreeMap<String, Peer>,
+    nodes: &'a mut Nodes,
+    peers: &'a mut Peers,
 ) -> impl Iterator<Item = &'a mut Link<Purpose>> {
     let nodes = nodes.values_mut().map(|node| &mut node.link);
     nodes.chain(peers.values_mut().map(|peer| &mut peer.link))
 }
 
 impl Closed {
-    /// Brings the connections in line with who belongs to the group now.
+    /// Brings peers and nodes in line with the roster, and closes the connections to those that left it.
     pub(crate) fn meet(&mut self) {
-        let now = self.now;
-        let mut gone = Vec::new();
-        let roster = &self.durable.roster;
-        let id = &self.durable.id;
-        self.peers.retain(|name, peer| {
-            let place = (name, &peer.address);
-            let stays = roster.company().any(|member| member == place) && name != id;
-            gone.extend(peer.link.id().filter(|_| !stays));
-            stays
-        });
-        for (name, address) in roster.company().filter(|(name, _)| *name != id) {
-            self.peers
-                .entry(name.clone())
-                .or_insert_with(|| Peer::new(now, name.clone(), *address));
-        }
-        let mut wanted = roster.nodes().clone();
+        let mut wanted = self.durable.roster.nodes().clone();
         // The operator may not know yet that a node became master, or that its pod is gone.
         wanted.extend(self.durable.master);
-        self.nodes.retain(|address, node| {
-            let stays = wanted.contains(address);
-            gone.extend(node.link.id().filter(|_| !stays));
-            stays
-        });
-        for address in wanted {
-            self.nodes
-                .entry(address)
-                .or_insert_with(|| Node::new(now, address));
-        }
-        for link in gone {
+        let peers = self
+            .peers
+            .sync(self.now, &self.durable.roster, &self.durable.id);
+        for link in peers.into_iter().chain(self.nodes.sync(self.now, wanted)) {
             self.links.close(&mut self.outbox, link);
         }
     }
@@ -208,25 +130,20 @@ impl Closed {
         let stood = link.is_some_and(|link| link.down(&owner, now, error, RECONNECT));
         match owner {
             Owner::Node(address) => {
-                self.doubt(address);
-                if let Some(node) = self.nodes.get_mut(&address) {
-                    node.pointing = false;
-                    node.contact = node.contact.after(stood, error);
-                    if stood && node.contact == Contact::Ended {
-                        self.call_witnesses(address);
-                    }
+                let node = self.nodes.get_mut(&address);
+                let hung_up = node.is_some_and(|node| node.link_lost(now, stood, error));
+                if hung_up && self.durable.master == Some(address) {
+                    self.accounts.master_hung_up(now);
+                    self.nodes.call_witnesses(address);
                 }
                 self.decide(|succession, now, sight| {
                     succession.link_lost(now, sight, address, stood);
                 });
             }
             Owner::Peer(id) => {
-                if id == self.durable.leader
-                    && self.waits_for_another()
-                    && let Some(master) = self.durable.master.and_then(|at| self.nodes.get_mut(&at))
-                {
-                    // It may have left the master half way.
-                    master.next_info = now;
+                if id == self.durable.leader && self.waits_for_another() {
+                    // The leader may have left the master half way.
+                    self.refresh_master();
                 }
             }
         }

@@ -1,19 +1,14 @@
 //! Is somebody down? Alone (`S_DOWN`) by silence or by evidence, and together (`O_DOWN`) by asking.
 
-use std::{net::SocketAddr, time::Duration};
+use std::time::Duration;
 
 use duke_resp::Frame;
 
 use crate::{
-    closed::{Closed, link::Purpose, node::Arrival},
-    group::{
-        evidence::{
-            Contact, Count, Evidence, Finding, GONE, OPINION_PERIOD, Testimony, is_confirmed_by,
-            mark, pause_of_doubt,
-        },
-        standing::{Follows, Process, Reign, Standing},
+    closed::{Closed, link::purpose::Purpose},
+    group::evidence::{
+        Count, Evidence, Finding, GONE, OPINION_PERIOD, Testimony, is_confirmed_by, pause_of_doubt,
     },
-    info::{self, Role},
     mutation::Mutant,
     time::Time,
 };
@@ -30,22 +25,21 @@ const HANDOVER: Duration = Duration::from_secs(1);
 const DOUBT: Duration = Duration::from_secs(5);
 
 impl Closed {
-    /// A master that restarted is doubted. A server that starts follows nothing: if it is master all the same,
-    /// an elected leader gave it its place again, and perhaps died before it could tell. So if somebody who
-    /// believes in the same master finds it well long after everybody in touch with it must have noticed, and
-    /// of a majority that was heard too few doubt it to replace it, its process is taken for the master's.
-    fn yield_to_the_content(&mut self) {
+    /// Accepts a restarted master's new process when the other Dukes have.
+    ///
+    /// A server starts as a replica of nothing. If it is master all the same, an elected leader promoted it again, and may have
+    /// died before it told anybody. That is believed when, long after the restart, a majority has given its opinion, at least
+    /// one of them finds the master well, and too few find it down to replace it.
+    fn accept_restarted_master(&mut self) {
         let now = self.now;
-        let doubted = self.durable.master.and_then(|master| {
-            let node = self.nodes.get(&master)?;
+        let doubted = self.master().and_then(|node| {
             let down = node
                 .down
                 .filter(|_| self.reign.is_lost() && node.is_master())?;
             let since = down.max(node.role_since);
-            let heard = node.informed.is_some() && now.since(since) >= DOUBT;
-            heard.then_some((master, since))
+            (node.informed.is_some() && now.since(since) >= DOUBT).then_some(since)
         });
-        let Some((master, since)) = doubted.filter(|_| !self.agreement.is_reached()) else {
+        let Some(since) = doubted.filter(|_| !self.agreement.is_reached()) else {
             return;
         };
         let peers = self.peers.values().filter(|peer| self.is_of_one_mind(peer));
@@ -56,56 +50,40 @@ impl Closed {
         if content == 0 || heard < self.durable.roster.majority() {
             return;
         }
-        self.reign = Reign::Holds;
-        self.remember_process(master);
+        self.reign.reset();
+        self.remember_process();
     }
 
     /// Marks who is down and who is back.
     pub(crate) fn judge(&mut self) {
-        self.yield_to_the_content();
-        self.ask_about_refusal();
+        self.accept_restarted_master();
+        let (now, master) = (self.now, self.durable.master);
+        if master.is_some_and(|master| self.nodes.question_witnesses(now, master)) {
+            self.peers.hurry_opinions(now);
+        }
         let down_after = self.master_settings().down_after;
-        let now = self.now;
-        let (mut fell, mut rose) = (Vec::new(), Vec::new());
-        let master = self.durable.master;
         let deserted = self.is_deserted();
         let left = |since: Time| deserted || now.since(since) >= HANDOVER;
         let is_lost = self.reign.is_lost() || self.reign.made_way().is_some_and(left);
+        let (mut fell, mut rose) = (Vec::new(), Vec::new());
         for node in self.nodes.values_mut() {
-            let lost = is_lost && master == Some(node.address);
-            // It is back once it has said what it is: it may be another process than the one before.
-            let back = node.informed.is_some() || master != Some(node.address);
-            // Of who is not the master nothing is decided so soon; but who was found dead stays so.
-            let counts = master == Some(node.address) || node.down.is_some();
-            let contact = Some(node.contact).filter(|_| counts);
-            let silent = node.link.is_silent(now, down_after);
-            let evidence = Evidence::of(lost, silent, contact.unwrap_or_default());
-            // Who was silent, or lost its role, is not less than that until it has said what it is.
-            let weaker = node.down.is_some() && evidence == Some(Evidence::ConnectionRefused);
-            node.evidence = evidence.filter(|_| !weaker).unwrap_or(node.evidence);
-            let is_down = evidence.is_some() || (node.down.is_some() && !back);
-            match (mark(&mut node.down, now, is_down), evidence) {
-                (Some(_), Some(evidence)) => fell.push((node.address, evidence)),
-                (Some(_), None) => rose.push(node.address),
-                (None, _) => {}
+            let is_master = master == Some(node.address);
+            let changed = node.judge(now, down_after, is_master, is_master && is_lost);
+            match node.down {
+                Some(_) if changed => fell.push((node.address, node.evidence)),
+                None if changed => rose.push(node.address),
+                Some(_) | None => {}
             }
-        }
-        let mut peers_changed = Vec::new();
-        for peer in self.peers.values_mut() {
-            let news = mark(&mut peer.down, now, peer.link.is_silent(now, down_after));
-            peers_changed.extend(news.map(|name| (name, peer.id.clone())));
         }
         for (address, evidence) in fell {
             if master == Some(address) {
                 self.tally.count_finding(evidence);
                 self.publish_master("+sdown", evidence.remark());
-                // The others are asked at once, and everybody is looked at while there is doubt.
-                for peer in self.peers.values_mut() {
-                    peer.opinion.ask_at(now);
-                }
-                for node in self.nodes.values_mut() {
-                    node.next_info = now;
-                }
+                // The other Dukes and all nodes are asked at once.
+                self.peers.hurry_opinions(now);
+                self.nodes
+                    .values_mut()
+                    .for_each(|node| node.refresh_at(now));
             } else {
                 self.publish_node("+sdown", address);
             }
@@ -113,8 +91,8 @@ impl Closed {
         for address in rose {
             self.publish_node("-sdown", address);
         }
-        for (name, id) in peers_changed {
-            self.publish_peer(name, &id);
+        for (event, id) in self.peers.judge(now, down_after) {
+            self.publish_peer(event, &id);
         }
     }
 
@@ -128,20 +106,19 @@ impl Closed {
 
     /// When a master that made way is waited for no longer.
     pub(crate) fn handover_expiry(&self) -> Option<Time> {
-        let node = self.nodes.get(&self.durable.master?)?;
+        let node = self.master()?;
         let expiry = self.reign.made_way()?.after(HANDOVER);
         node.down.is_none().then_some(expiry)
     }
 
     /// Whether this Duke finds the master down.
     pub(crate) fn master_down(&self) -> Option<Time> {
-        self.nodes.get(&self.durable.master?)?.down
+        self.master()?.down
     }
 
     /// What this Duke found out about the master by itself.
     pub(crate) fn finding(&self) -> Finding {
-        let master = self.durable.master.and_then(|at| self.nodes.get(&at));
-        let master = master.filter(|master| master.down.is_some());
+        let master = self.master().filter(|master| master.down.is_some());
         master.map_or_else(Finding::default, |master| Finding {
             down: master.evidence != Evidence::ConnectionRefused,
             gone: master.evidence == Evidence::RoleLost || master.contact.is_refused(),
@@ -149,63 +126,9 @@ impl Closed {
     }
 
     /// Since when the others have been asked about a master that refuses connections.
-    fn refusal_told(&self) -> Option<Time> {
-        let master = self.nodes.get(&self.durable.master?)?;
+    pub(super) fn refusal_told(&self) -> Option<Time> {
+        let master = self.master()?;
         master.contact.asked()
-    }
-
-    /// The master ended its connections. If it died, whoever was in touch with it until now can tell; a replica may say
-    /// that it lost touch before this Duke is refused, since a new connection is not tried sooner than a tenth of a second
-    /// after the last one.
-    pub(super) fn call_witnesses(&mut self, master: SocketAddr) {
-        if self.durable.master != Some(master) {
-            return;
-        }
-        self.master_hung_up = Some(self.now);
-        for node in self.nodes.values_mut() {
-            node.testimony = if node.is_served_by(master) {
-                Testimony::Awaited
-            } else {
-                Testimony::None
-            };
-        }
-    }
-
-    /// The master has just ended its connections and refuses new ones: everybody who may know more is asked at once.
-    /// What replicas said before that tells nothing.
-    fn ask_about_refusal(&mut self) {
-        let now = self.now;
-        let master = self.durable.master.and_then(|at| self.nodes.get_mut(&at));
-        let Some(node) = master.filter(|master| master.contact == Contact::Refused(None)) else {
-            return;
-        };
-        node.contact = Contact::Refused(Some(now));
-        let master = node.address;
-        let all: Vec<SocketAddr> = self.nodes.keys().copied().collect();
-        for address in all {
-            self.doubt(address);
-            if let Some(node) = self.nodes.get_mut(&address)
-                && (node.testimony != Testimony::None || node.is_served_by(master))
-            {
-                node.testimony = Testimony::Awaited;
-            }
-        }
-        for peer in self.peers.values_mut() {
-            peer.opinion.ask_at(now);
-        }
-    }
-
-    /// A replica that is in touch with a master that refuses connections may only not have noticed yet.
-    fn ask_again_soon(&mut self, replica: SocketAddr) {
-        let soon = self
-            .refusal_told()
-            .and_then(|asked| pause_of_doubt(self.now, asked));
-        let master = self.durable.master;
-        let node = self.nodes.get_mut(&replica);
-        let node = node.filter(|node| master.is_some_and(|master| node.replicates(master)));
-        if let (Some(node), Some(soon)) = (node, soon) {
-            node.next_info = node.next_info.min(self.now.after(soon));
-        }
     }
 
     /// Whether the master's replicas say that it is gone, too: whoever was in touch with it until then. One that cannot be
@@ -248,7 +171,7 @@ impl Closed {
             return;
         }
         if self.wants_opinions() {
-            for id in self.peers_due(|peer| peer.opinion.next()) {
+            for id in self.peers.due(self.now, |peer| peer.opinion.next()) {
                 self.ask_opinion(&id, self.vote_missing(&id));
             }
         }
@@ -344,143 +267,6 @@ impl Closed {
             let gone = finding.gone || (finding.down && told.gone);
             peer.opinion.tells(self.now, Finding { gone, ..finding });
             peer.link.ignore_pending(&Purpose::Opinion(None));
-        }
-    }
-
-    /// A replica that was in touch with the master in its reign tells of the master's history.
-    fn hear_history(&mut self, address: SocketAddr) {
-        let now = self.now;
-        let Some(node) = self.nodes.get(&address) else {
-            return;
-        };
-        let ago = Time::from_millis(node.unheard_seconds().saturating_mul(1000));
-        let asks = self
-            .history
-            .told_by_replica(&node.info.lineage, now.since(ago));
-        self.ask_master_now(asks);
-    }
-
-    /// Asks the master what it is, if `asks`.
-    fn ask_master_now(&mut self, asks: bool) {
-        let master = self.durable.master.filter(|_| asks);
-        if let Some(master) = master.and_then(|master| self.nodes.get_mut(&master)) {
-            master.next_info = self.now;
-        }
-    }
-
-    /// A node answered INFO.
-    pub(crate) fn informed(&mut self, address: SocketAddr, reply: &Frame) {
-        let Some(text) = reply.as_text() else { return };
-        let mut read = info::read(text);
-        let (by_tls, encrypts) = (self.name_master(&mut read), self.encrypts_links());
-        let now = self.now;
-        let master = self.durable.master;
-        let is_master = master == Some(address);
-        let is_aside = !is_master && self.is_aside(&read);
-        let lacks = self
-            .nodes
-            .get(&address)
-            .is_some_and(|node| node.lacks.is_some());
-        let said = self.said_by_master().filter(|_| lacks);
-        let said = said.map(|(at, info)| (at, info.clone()));
-        let Some(node) = self.nodes.get_mut(&address) else {
-            return;
-        };
-        let known = std::mem::replace(&mut node.info, read);
-        let first = node.informed.is_none() && known.run_id.is_empty();
-        let before = if first && is_master {
-            &self.durable.process
-        } else {
-            &known.run_id
-        };
-        let process = match before.is_empty() {
-            true => Process::Unknown,
-            false if *before == node.info.run_id => Process::Same,
-            false => Process::Other,
-        };
-        node.follows_by_tls = by_tls;
-        node.informed = Some(now);
-        node.contact = Contact::default();
-        node.testimony = node.testimony.given();
-        node.pointing = false;
-        let changed = known.role.word() != node.info.role.word();
-        if changed {
-            node.role_since = now;
-        }
-        if process == Process::Other || (first && node.info.role.is_blank()) {
-            node.start(now, is_master);
-        }
-        let asks = node.catch_up(said.as_ref().map(|(at, info)| (*at, info)));
-        let follows = master.is_some_and(|master| node.info.role.follows(master));
-        if !is_aside {
-            node.arrive(now, follows);
-        }
-        let is_behind = follows && !master.is_some_and(|master| node.replicates(master));
-        node.behind = is_behind.then(|| node.behind.unwrap_or(now));
-        let has_touched = master.is_some_and(|master| node.has_touched(now, master));
-        if has_touched && !node.follows_wrong_port(encrypts) {
-            node.stray = None;
-        }
-        // Only whoever has kept what it confirmed is set aside, a former master among them.
-        if has_touched || (is_aside && node.standing != Standing::Former) {
-            node.standing = Standing::Whole;
-        }
-        if has_touched || (is_aside && node.arrival != Arrival::Elsewhere) {
-            self.hear_history(address);
-        }
-        self.ask_master_now(asks);
-        self.ask_again_soon(address);
-        self.hear_of_former_master(address);
-        if is_master {
-            self.master_hung_up = None;
-            self.master_informed(address, process);
-        } else if process == Process::Other {
-            self.publish_node("+reboot", address);
-        }
-        if changed && known.role != Role::Unknown {
-            self.publish_node("+role-change", address);
-        }
-        self.succession.heard(address);
-    }
-
-    /// A former master that has come back may have written what nobody else has.
-    fn hear_of_former_master(&mut self, address: SocketAddr) {
-        let node = self.nodes.get(&address);
-        if let Some(node) =
-            node.filter(|node| node.is_master() && node.standing == Standing::Former)
-        {
-            self.history.told_by_former_master(&node.info);
-        }
-    }
-
-    /// The master said what it is; `process` is the one that said so.
-    fn master_informed(&mut self, address: SocketAddr, process: Process) {
-        let now = self.now;
-        let Some(node) = self.nodes.get(&address) else {
-            return;
-        };
-        let role = &node.info.role;
-        let follows = match role {
-            Role::Master | Role::Unknown => Follows::Nobody,
-            Role::Replica { .. } if role.is_blank() => Follows::Nothing,
-            Role::Replica { .. } if role.mark().is_some() => Follows::NothingByOrder,
-            Role::Replica { .. } => Follows::Another,
-        };
-        let was_lost = self.reign.is_lost();
-        self.reign.told(now, process, follows);
-        // Servers start as replicas of nothing: one that restarted and takes writes was made master again by a
-        // leader this Duke has not heard of yet, and what it has now is what goes on.
-        if node.is_master() {
-            let heard = now.since(Time::default());
-            let info = &node.info;
-            self.history
-                .told_by_master(&info.lineage, info.offset, heard);
-            if !self.reign.is_lost() {
-                self.remember_process(address);
-            }
-        }
-        if self.reign.is_lost() && !was_lost {
-            self.publish_node("+reboot", address);
         }
     }
 }

@@ -1,17 +1,23 @@
 //! The other Dukes: what is known of each, which of them belong to the group, and whether they agree with this one.
 
-mod hello;
+pub(super) mod hello;
 mod recovery;
 
-use std::{net::SocketAddr, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, ops::Deref, time::Duration};
 
-pub(super) use self::{hello::Hello, recovery::Recollection};
+pub(super) use self::hello::Hello;
+use self::recovery::Recollection;
 use crate::{
-    closed::{Closed, durable::Durable, failover::account::Account, link::Purpose},
-    group::{evidence::Opinion, ledger::Unsaved},
+    closed::{Closed, durable::Durable, link::purpose::Purpose},
+    group::{
+        evidence::{Opinion, mark},
+        ledger::Unsaved,
+        roster::Roster,
+    },
+    id::LinkId,
     link::Link,
     mutation::Mutant,
-    time::Time,
+    time::{Time, earliest},
 };
 
 /// Another Duke of the group.
@@ -27,17 +33,18 @@ pub(crate) struct Peer {
     /// What it said of the master.
     pub(crate) opinion: Opinion,
     pub(crate) last_hello: Option<Time>,
-    pub(crate) next_hello: Time,
+    next_hello: Time,
+    /// Whether it remembers the group's past, once it has said so.
     pub(crate) memory: Option<bool>,
-    /// What it said last, believed or not.
+    /// Its last hello, believed or not.
     pub(crate) hello: Option<Hello>,
     /// What it answered to this recovery's nonce.
-    pub(crate) recollection: Option<Recollection>,
-    pub(crate) next_recovery: Time,
+    recollection: Option<Recollection>,
+    next_recovery: Time,
 }
 
 impl Peer {
-    pub(crate) fn new(now: Time, id: String, address: SocketAddr) -> Self {
+    fn new(now: Time, id: String, address: SocketAddr) -> Self {
         Self {
             id,
             address,
@@ -60,21 +67,186 @@ impl Peer {
         let hello = hello.filter(|hello| hello.configured() == configured);
         hello.map(|hello| hello.master)
     }
+
+    /// A new connection stands: whatever is said or asked regularly is due at once.
+    pub(crate) fn connected(&mut self, now: Time) {
+        (self.next_hello, self.next_recovery) = (now, now);
+        self.opinion.ask_at(now);
+    }
+
+    /// It said hello. If it names a master older than `ours`, it is sent our hello at once.
+    fn record_hello(&mut self, now: Time, hello: &Hello, ours: (u64, u64)) {
+        self.last_hello = Some(now);
+        self.memory = Some(true);
+        self.hello = Some(hello.clone());
+        if hello.configured() < ours {
+            self.next_hello = now;
+        }
+    }
+
+    /// It answered `DUKE RECOVER`. Only a Duke with memory and with consistent epochs is believed.
+    fn record_past(&mut self, memory: bool, past: Option<Recollection>) {
+        self.memory = Some(memory);
+        self.recollection = past.filter(|past| memory && past.config_epoch <= past.current_epoch);
+    }
+
+    /// When it is next to be attended to, by a Duke that has `memory` or not, and `consults` the others or not.
+    pub(crate) fn deadline(
+        &self,
+        down_after: Duration,
+        memory: bool,
+        consults: bool,
+    ) -> Option<Time> {
+        let silence = self.link.silence_counts(down_after);
+        let silence = silence.filter(|_| self.down.is_none());
+        let up = self.link.reached().is_some();
+        let regular = if memory {
+            self.next_hello
+        } else {
+            self.next_recovery
+        };
+        let opinion = (up && consults).then(|| self.opinion.next());
+        earliest([
+            self.link.deadline(),
+            silence,
+            up.then_some(regular),
+            opinion,
+        ])
+    }
+}
+
+/// All other Dukes, by their names.
+#[derive(Debug, Default)]
+pub(crate) struct Peers {
+    known: BTreeMap<String, Peer>,
+    /// The sequence with which the roster that names them is durable.
+    roster_saved: u64,
+}
+
+impl Deref for Peers {
+    type Target = BTreeMap<String, Peer>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.known
+    }
+}
+
+impl Peers {
+    pub(crate) fn get_mut(&mut self, id: &str) -> Option<&mut Peer> {
+        self.known.get_mut(id)
+    }
+
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut Peer> {
+        self.known.values_mut()
+    }
+
+    /// Follows the roster, in which this Duke is `own`. Returns the connections of those that left it.
+    pub(crate) fn sync(&mut self, now: Time, roster: &Roster, own: &str) -> Vec<LinkId> {
+        let others = || roster.company().filter(|(id, _)| *id != own);
+        let left = |id: &String, peer: &mut Peer| !others().any(|it| it == (id, &peer.address));
+        let gone = self.known.extract_if(.., left);
+        let gone = gone.filter_map(|(_, peer)| peer.link.id()).collect();
+        for (id, address) in others() {
+            let new = || Peer::new(now, id.clone(), *address);
+            self.known.entry(id.clone()).or_insert_with(new);
+        }
+        gone
+    }
+
+    /// A new roster is durable with this sequence: everybody is told of it at once.
+    pub(crate) fn spread_roster(&mut self, now: Time, saved: u64) {
+        self.roster_saved = saved;
+        self.hurry_hellos(now);
+    }
+
+    /// The next hello goes to everybody at once.
+    pub(crate) fn hurry_hellos(&mut self, now: Time) {
+        for peer in self.values_mut() {
+            peer.next_hello = now;
+        }
+    }
+
+    /// Everybody is asked for its opinion of the master at once.
+    pub(crate) fn hurry_opinions(&mut self, now: Time) {
+        for peer in self.values_mut() {
+            peer.opinion.ask_at(now);
+        }
+    }
+
+    /// Those that can be asked, and whose `turn` has come.
+    pub(crate) fn due(&self, now: Time, turn: impl Fn(&Peer) -> Time) -> Vec<String> {
+        let due = self
+            .values()
+            .filter(|peer| peer.link.reached().is_some() && turn(peer) <= now);
+        due.map(|peer| peer.id.clone()).collect()
+    }
+
+    /// Those that are to be sent a hello now; their next one is due at `next`.
+    fn take_hello_turns(&mut self, now: Time, next: Time) -> Vec<String> {
+        self.take_turns(now, next, |peer| &mut peer.next_hello)
+    }
+
+    /// Those that are to be asked for the group's past now; they are asked again at `next`.
+    fn take_recovery_turns(&mut self, now: Time, next: Time) -> Vec<String> {
+        self.take_turns(now, next, |peer| &mut peer.next_recovery)
+    }
+
+    fn take_turns(
+        &mut self,
+        now: Time,
+        next: Time,
+        turn: fn(&mut Peer) -> &mut Time,
+    ) -> Vec<String> {
+        let mut due = Vec::new();
+        for peer in self.values_mut() {
+            if peer.link.reached().is_some() && *turn(peer) <= now {
+                *turn(peer) = next;
+                due.push(peer.id.clone());
+            }
+        }
+        due
+    }
+
+    /// There is nothing to say yet: hellos that are due are left out until `next`.
+    fn skip_hellos(&mut self, now: Time, next: Time) {
+        for peer in self.values_mut().filter(|peer| peer.next_hello <= now) {
+            peer.next_hello = next;
+        }
+    }
+
+    /// Marks who is down by silence and who is back. Returns the event for each change.
+    pub(crate) fn judge(&mut self, now: Time, down_after: Duration) -> Vec<(&'static str, String)> {
+        let changes = self.values_mut().filter_map(|peer| {
+            let event = mark(&mut peer.down, now, peer.link.is_silent(now, down_after))?;
+            Some((event, peer.id.clone()))
+        });
+        changes.collect()
+    }
+
+    /// The newcomers that clients may be told of now, each of them once. Every Duke in reach must hold the roster first: a
+    /// client that hears of a newcomer asks any Duke who there is, and may go by that answer for good.
+    pub(crate) fn take_newcomers(&mut self, roster: &Roster) -> Vec<String> {
+        let holds = |peer: &Peer| roster.is_held_by(&peer.id) && peer.last_hello.is_some();
+        let mut new = Vec::new();
+        if self.values().filter(|peer| peer.down.is_none()).all(holds) {
+            for peer in self
+                .values_mut()
+                .filter(|peer| !peer.is_announced && holds(peer))
+            {
+                peer.is_announced = true;
+                new.push(peer.id.clone());
+            }
+        }
+        new
+    }
 }
 
 /// How old a hello may be that confirms what we believe.
 const HELLO_LIFE: Duration = Duration::from_millis(2500);
-/// How long whoever was elected may go by that alone.
+/// How long the Duke that promoted the master may give orders without the others' confirmation.
 const LEADERSHIP: Duration = Duration::from_secs(2);
 
 impl Closed {
-    /// The other Dukes that can be asked, and whose turn has come.
-    pub(super) fn peers_due(&self, turn: impl Fn(&Peer) -> Time) -> Vec<String> {
-        let peers = self.peers.values();
-        let due = peers.filter(|peer| peer.link.reached().is_some() && turn(peer) <= self.now);
-        due.map(|peer| peer.id.clone()).collect()
-    }
-
     /// Another Duke says which lists it holds.
     pub(super) fn hear_roster(&mut self, hello: &Hello) {
         let ours = hello.said.name == self.settings.group && self.is_believable(hello);
@@ -105,11 +277,10 @@ impl Closed {
     }
 
     fn follow_roster(&mut self, epoch: u64, unsaved: Unsaved) {
-        let hear = |state: &mut Durable| state.current_epoch = state.current_epoch.max(epoch);
-        let unsaved = unsaved.and(self.durable.change(hear));
+        let unsaved = unsaved.and(self.durable.change(|state| state.raise_epoch(epoch)));
         self.meet();
-        self.roster_saved = self.persist(unsaved);
-        self.hurry_hellos();
+        let saved = self.persist(unsaved);
+        self.peers.spread_roster(self.now, saved);
     }
 
     /// Whether the Dukes that agree are a majority together with this one.
@@ -119,22 +290,17 @@ impl Closed {
         self.durable.roster.carries(counts)
     }
 
-    /// Whether a majority names another master of our very epoch. Of votes no two masters come in one epoch;
-    /// they could of a list of members that reached only some, or of two orders of the operator. Then neither
-    /// is confirmed by Dukes that name the other one, so that nobody gives orders in a minority's name, and
-    /// whoever hears that a majority agrees on the other follows it. Where there is no majority for either the next
-    /// election decides, or the operator's next generation.
+    /// Whether a majority names another master of our own epoch.
+    ///
+    /// Votes never make two masters in one epoch, but a roster that reached only some Dukes can, or two orders of the
+    /// operator. A Duke does not confirm a master that it does not name, so nobody gives orders for a minority, and it follows
+    /// the other master once a majority names that. Without a majority the next election or generation decides.
     pub(super) fn is_outvoted(&self, hello: &Hello) -> bool {
         let epoch = hello.configured();
-        let rival = epoch == self.configured() && self.durable.master != Some(hello.master);
+        let rival = epoch == self.durable.configured() && self.durable.master != Some(hello.master);
         let agrees = |peer: &&Peer| peer.names(epoch) == Some(hello.master) && self.is_fresh(peer);
         let agreeing = self.peers.values().filter(agrees).count();
         rival && agreeing >= self.durable.roster.majority()
-    }
-
-    /// Generation and epoch of the master.
-    fn configured(&self) -> (u64, u64) {
-        (self.durable.generation, self.durable.config_epoch)
     }
 
     /// Whether another Duke's hello is young enough to confirm what we believe.
@@ -145,14 +311,14 @@ impl Closed {
 
     /// Whether another Duke believes in the same master of the same epoch, by its last hello.
     pub(crate) fn is_of_one_mind(&self, peer: &Peer) -> bool {
-        let named = peer.names(self.configured());
+        let named = peer.names(self.durable.configured());
         named.is_some() && named == self.durable.master
     }
 
     /// A Duke that names another master of the same epoch.
     pub(crate) fn rival(&self) -> Option<&Peer> {
         let rival = |peer: &&Peer| {
-            let named = peer.names(self.configured());
+            let named = peer.names(self.durable.configured());
             named.is_some() && named != self.durable.master && self.is_fresh(peer)
         };
         self.peers.values().find(rival)
@@ -164,7 +330,7 @@ impl Closed {
     pub(crate) fn is_confirmed(&self) -> bool {
         // Where replicas confirm writes they follow a new master only when a majority knows of it: others could take them back.
         let may_hurry = self.master_settings().witnesses == 0;
-        let leads = self.made_master() && self.now.since(self.switched) <= LEADERSHIP;
+        let leads = self.made_master() && self.now.since(self.tenure.since()) <= LEADERSHIP;
         self.broken.is(Mutant::SteerInMinority)
             || (may_hurry && leads)
             || self.carries(|peer| self.is_of_one_mind(peer) && self.is_fresh(peer))
@@ -177,15 +343,8 @@ impl Closed {
             || self.carries(|peer| self.is_of_one_mind(peer) && said(peer))
     }
 
-    /// Whether it was this Duke that made the present master, in this life. That it stood in the
-    /// master's epoch is not enough: it may have lost that election.
+    /// Whether this process promoted the present master.
     pub(crate) fn made_master(&self) -> bool {
         self.account_of_master().is_some()
-    }
-
-    /// How the present master came about, if this Duke made it.
-    pub(crate) fn account_of_master(&self) -> Option<&Account> {
-        let (made, account) = self.made.as_ref()?;
-        (*made == self.configured()).then_some(account)
     }
 }

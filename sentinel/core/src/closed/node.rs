@@ -1,40 +1,42 @@
-//! What is known of one data node, and how often it is asked what it is.
+//! What is known of the data nodes of a closed group, and how each thing that is seen of one changes that. Sends nothing.
 
-use std::{net::SocketAddr, time::Duration};
+mod lack;
+mod poll;
 
-use crate::{
-    closed::{
-        Closed,
-        durable::{file_name, process_name},
-        link::Purpose,
-    },
-    group::{
-        evidence::{Contact, Evidence, Testimony},
-        standing::Standing,
-        succession::POLL,
-    },
-    info::{Info, Role},
-    link::Link,
-    time::Time,
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    ops::Deref,
+    time::Duration,
 };
 
-/// Between two looks at a node where all is well.
-const INFO_PERIOD: Duration = Duration::from_secs(1);
-/// Between two looks at a node while something changes.
-const INFO_QUICK: Duration = Duration::from_millis(100);
+use self::lack::Lack;
+use crate::{
+    closed::link::purpose::Purpose,
+    group::{
+        evidence::{Contact, Evidence, Testimony, mark},
+        standing::{Process, Standing},
+    },
+    id::LinkId,
+    info::{Info, Role},
+    input::LinkError,
+    link::Link,
+    time::{Time, earliest},
+};
+
 /// After so long a server has tried again to save its data: it does so every five seconds.
 const SAVES_AGAIN: Duration = Duration::from_secs(10);
 
 /// How a node came to the present master in its reign.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Arrival {
-    /// It has followed it ever since: whatever connection it has may be one of before.
+    /// It has followed that address all along: its connection may be older than the reign.
     #[default]
     Unseen,
-    /// It was seen to follow somebody else, and still does.
+    /// It follows another address.
     Elsewhere,
-    /// It was first seen to follow it then, and was not in touch yet: nor with anybody else since it started, if it is
-    /// `new`.
+    /// It was first seen to follow the master at `since`, not yet in touch. If `new`, its process had never been in touch with
+    /// any master.
     At { since: Time, new: bool },
 }
 
@@ -46,10 +48,10 @@ pub(crate) struct Node {
     pub(crate) info: Info,
     /// When INFO was last answered.
     pub(crate) informed: Option<Time>,
-    pub(crate) next_info: Time,
+    next_info: Time,
     /// When its present role was first reported.
     pub(crate) role_since: Time,
-    /// Whether this Duke finds it down.
+    /// Since when this Duke finds it down.
     pub(crate) down: Option<Time>,
     /// Why, if it does.
     pub(crate) evidence: Evidence,
@@ -67,51 +69,46 @@ pub(crate) struct Node {
     /// Since when it follows the master without being in touch with it.
     pub(crate) behind: Option<Time>,
     /// The port at which it follows its master is the one for TLS.
-    pub(crate) follows_by_tls: bool,
+    follows_by_tls: bool,
     /// It was told to follow the master, and has not said since whom it follows.
     pub(crate) pointing: bool,
     /// When its clients are cut off once more, because it was the master.
-    pub(crate) next_cut: Option<Time>,
+    next_cut: Option<Time>,
     /// It failed to become master and is not asked again before then.
-    pub(crate) unfit_until: Option<Time>,
+    unfit_until: Option<Time>,
 }
 
-/// What a server may lack that was started anew: it has what its disk had, and is sent what it missed a moment after it is in
-/// touch with its master.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Lack {
-    /// When it was found started.
-    since: Time,
-    /// The master's history, and how far that went at a later time.
-    written: Option<(String, u64)>,
+/// The group around a node that answers INFO.
+#[derive(Clone, Copy, Debug)]
+struct Context<'a> {
+    now: Time,
+    master: Option<SocketAddr>,
+    /// The run id on record for the master.
+    process: &'a str,
+    /// The master's last INFO, and when it came.
+    master_info: Option<(Time, &'a Info)>,
+    /// By this INFO the node is set aside for an election.
+    is_aside: bool,
+    /// By this INFO it follows a port for TLS.
+    by_tls: bool,
+    /// The group's links are encrypted.
+    encrypts: bool,
 }
 
-impl Lack {
-    pub(crate) const fn new(since: Time) -> Self {
-        Self {
-            since,
-            written: None,
-        }
-    }
-
-    /// The first word of the master is enough, but for one that names its history anew.
-    fn hear(&mut self, master: &Info) {
-        let name = &master.lineage.now;
-        if self.written.as_ref().is_none_or(|(known, _)| known != name) {
-            self.written = Some((name.clone(), master.offset));
-        }
-    }
-
-    fn is_made_up_by(&self, info: &Info) -> bool {
-        let has = |(name, written): &(String, u64)| {
-            info.lineage.now == *name && info.offset >= *written && !info.unsynced
-        };
-        self.written.as_ref().is_some_and(has)
-    }
+/// What follows for the group from a node's INFO.
+#[derive(Clone, Copy, Debug)]
+struct Update {
+    process: Process,
+    /// It had reported another role before.
+    role_changed: bool,
+    /// It was in touch with the master in this reign, so its lineage is the master's.
+    tells_history: bool,
+    /// The master's offset is needed to tell whether it has caught up.
+    needs_master: bool,
 }
 
 impl Node {
-    pub(crate) fn new(now: Time, address: SocketAddr) -> Self {
+    fn new(now: Time, address: SocketAddr) -> Self {
         Self {
             address,
             link: Link::new(now),
@@ -140,8 +137,8 @@ impl Node {
         self.link.up().is_some() && self.informed.is_some()
     }
 
-    /// Whether it is down, and has said nothing for long since. A master that cannot save its data is down, too, and obeys. It
-    /// tries again by itself after some seconds: as a replica it would end itself before that.
+    /// Whether it is down and has not answered INFO long after that. A master that cannot save its data is down, too, but
+    /// obeys orders. It gets none until it has tried to save again: as a replica it would exit before that.
     pub(crate) fn is_deaf(&self) -> bool {
         let has_spoken = |since| {
             self.informed
@@ -155,8 +152,8 @@ impl Node {
         self.info.role == Role::Master
     }
 
-    /// It said `now` what it is, and whether it follows the present master.
-    pub(crate) fn arrive(&mut self, now: Time, follows: bool) {
+    /// Moves its [`Arrival`] on, by whether it `follows` the present master now.
+    fn arrive(&mut self, now: Time, follows: bool) {
         let is_new = self.info.untouched;
         self.arrival = match self.arrival {
             _ if !follows => Arrival::Elsewhere,
@@ -174,7 +171,7 @@ impl Node {
 
     /// Whether it is in touch with `master`, or was in this reign, as far as was seen. A server that lost touch says how
     /// long ago, in whole seconds, but not with whom: that may have been the master it followed before.
-    pub(crate) fn has_touched(&self, now: Time, master: SocketAddr) -> bool {
+    fn has_touched(&self, now: Time, master: SocketAddr) -> bool {
         let lost = Duration::from_secs(self.info.link_down_seconds.saturating_add(1));
         let was_there =
             matches!(self.arrival, Arrival::At { since, new } if new || now.since(since) >= lost);
@@ -192,22 +189,16 @@ impl Node {
         }
     }
 
-    /// Another process of it runs.
-    pub(crate) fn start(&mut self, now: Time, is_master: bool) {
-        self.standing.start();
-        self.lacks = (!is_master).then(|| Lack::new(now));
-    }
-
-    /// It said what it is, and the master said that of itself at that time. Returns whether the master has to be asked.
-    pub(crate) fn catch_up(&mut self, master: Option<(Time, &Info)>) -> bool {
+    /// Compares what it has with the `master`'s last INFO. Returns whether a newer INFO of the master is needed for that.
+    fn catch_up(&mut self, master: Option<(Time, &Info)>) -> bool {
         let Some(lack) = &mut self.lacks else {
             return false;
         };
-        if let Some((_, master)) = master.filter(|(at, _)| *at > lack.since) {
-            lack.hear(master);
+        if let Some((at, master)) = master {
+            lack.hear(at, master);
         }
         let is_over = lack.is_made_up_by(&self.info);
-        let is_unknown = lack.written.is_none();
+        let is_unknown = !lack.is_measured();
         self.lacks.take_if(|_| is_over);
         is_unknown
     }
@@ -221,104 +212,262 @@ impl Node {
     pub(crate) fn replicates(&self, master: SocketAddr) -> bool {
         self.info.role.follows(master) && self.info.role.is_in_touch()
     }
+
+    /// Whether it follows its master by the port that does not fit. One that is in touch by TLS is left alone: that it
+    /// need not be encrypted any more is no reason to cut it.
+    pub(crate) fn follows_wrong_port(&self, encrypts: bool) -> bool {
+        let Role::Replica { link_up, .. } = self.info.role else {
+            return false;
+        };
+        self.follows_by_tls != encrypts && (encrypts || !link_up)
+    }
+
+    /// When it is next to be attended to.
+    pub(crate) fn deadline(&self, down_after: Duration) -> Option<Time> {
+        // One that is down for refusing connections may still become silent, which is stronger evidence.
+        let is_done = self.down.is_some() && !self.evidence.may_become_silence();
+        let silence = self.link.silence_counts(down_after).filter(|_| !is_done);
+        let next_info = self.link.reached().map(|_| self.next_info);
+        let next_cut = self.next_cut.filter(|_| self.link.up().is_some());
+        earliest([self.link.deadline(), silence, next_info, next_cut])
+    }
+
+    // --- what it says ---
+
+    /// It is next asked for INFO then.
+    pub(crate) fn refresh_at(&mut self, time: Time) {
+        self.next_info = time;
+    }
+
+    /// Something has changed: its last INFO, and any that is on its way, count no more. It is asked again at once.
+    fn invalidate(&mut self, now: Time) {
+        self.informed = None;
+        self.next_info = now;
+        self.link.ignore_pending(&Purpose::Info);
+    }
+
+    /// Takes its answer to INFO.
+    fn record_info(&mut self, info: Info, group: Context<'_>) -> Update {
+        let Context {
+            now,
+            master,
+            is_aside,
+            ..
+        } = group;
+        let is_master = master == Some(self.address);
+        let known = std::mem::replace(&mut self.info, info);
+        let first = self.informed.is_none() && known.run_id.is_empty();
+        let before = if first && is_master {
+            group.process
+        } else {
+            &known.run_id
+        };
+        let process = match before {
+            "" => Process::Unknown,
+            _ if before == self.info.run_id => Process::Same,
+            _ => Process::Other,
+        };
+        self.follows_by_tls = group.by_tls;
+        self.informed = Some(now);
+        self.contact = Contact::default();
+        self.testimony = self.testimony.given();
+        self.pointing = false;
+        let changed = known.role.word() != self.info.role.word();
+        if changed {
+            self.role_since = now;
+        }
+        if process == Process::Other || (first && self.info.role.is_blank()) {
+            self.standing.start();
+            self.lacks = (!is_master).then(|| Lack::new(now));
+        }
+        let needs_master = self.catch_up(group.master_info);
+        let follows = master.is_some_and(|master| self.info.role.follows(master));
+        if !is_aside {
+            self.arrive(now, follows);
+        }
+        let is_behind = follows && !self.info.role.is_in_touch();
+        self.behind = is_behind.then(|| self.behind.unwrap_or(now));
+        let has_touched = master.is_some_and(|master| self.has_touched(now, master));
+        if has_touched && !self.follows_wrong_port(group.encrypts) {
+            self.stray = None;
+        }
+        // A leader sets only nodes aside that have kept what they confirmed; a former master may be one of them.
+        if has_touched || (is_aside && self.standing != Standing::Former) {
+            self.standing = Standing::Whole;
+        }
+        Update {
+            process,
+            role_changed: changed && known.role != Role::Unknown,
+            tells_history: has_touched || (is_aside && self.arrival != Arrival::Elsewhere),
+            needs_master,
+        }
+    }
+
+    /// Nobody said which process became master here: the one that answers first is taken for it.
+    pub(crate) fn forget_process(&mut self) {
+        self.info.forget_process();
+    }
+
+    // --- whether it lives ---
+
+    /// Its connection was lost; `stood` if we had been let in. Returns whether the node itself closed one that stood.
+    pub(crate) fn link_lost(&mut self, now: Time, stood: bool, error: LinkError) -> bool {
+        self.invalidate(now);
+        self.pointing = false;
+        self.contact = self.contact.after(stood, error);
+        stood && self.contact == Contact::Ended
+    }
+
+    /// Marks it down or back; `role_lost` if it is the master and has lost its role. Returns whether that is a change.
+    pub(crate) fn judge(
+        &mut self,
+        now: Time,
+        down_after: Duration,
+        is_master: bool,
+        role_lost: bool,
+    ) -> bool {
+        let was_down = self.down.is_some();
+        // A refused connection is evidence only against the master, and against a node that is down already.
+        let contact = Some(self.contact).filter(|_| is_master || was_down);
+        let silent = self.link.is_silent(now, down_after);
+        let evidence = Evidence::of(role_lost, silent, contact.unwrap_or_default());
+        // A refusal does not replace the stronger evidence by which it was found down.
+        let weaker = was_down && evidence == Some(Evidence::ConnectionRefused);
+        self.evidence = evidence.filter(|_| !weaker).unwrap_or(self.evidence);
+        // A master is back only once it has answered INFO: it may be another process than before.
+        let stays_down = was_down && is_master && self.informed.is_none();
+        mark(&mut self.down, now, evidence.is_some() || stays_down).is_some()
+    }
+
+    // --- what it is told ---
+
+    /// Whether it is not to be promoted now, since it failed to be lately. It may have obeyed after all, too late.
+    pub(crate) fn is_spared(&self, now: Time) -> bool {
+        self.unfit_until.is_some_and(|until| until > now) && !self.is_master()
+    }
+
+    /// It failed to become master, and is not promoted before then.
+    pub(crate) fn spare(&mut self, until: Time) {
+        self.unfit_until = Some(until);
+    }
+
+    /// Notes whether it follows the wrong master now.
+    pub(crate) fn mark_stray(&mut self, now: Time, strays: bool) {
+        self.stray = strays.then(|| self.stray.unwrap_or(now));
+    }
+
+    /// It was told to follow the master. A former master's clients are cut off once more at `second_cut`.
+    pub(crate) fn pointed(&mut self, second_cut: Option<Time>) {
+        self.pointing = true;
+        self.stray = None;
+        self.next_cut = second_cut.or(self.next_cut);
+    }
+
+    /// It refused to follow the master. It is told again after its next INFO, which is asked for at `retry`.
+    pub(crate) fn refused_to_follow(&mut self, retry: Time) {
+        self.invalidate(retry);
+        self.pointing = false;
+    }
 }
 
-impl Closed {
-    /// Asks nodes for INFO whose last one is old.
-    pub(super) fn look(&mut self) {
-        let master = self.durable.master;
-        let busy = self.succession.is_on();
-        let due: Vec<(SocketAddr, Time)> = self
-            .nodes
-            .values()
-            .filter(|node| node.link.reached().is_some() && node.next_info <= self.now)
-            .map(|node| {
-                let settled = !busy
-                    && master.is_some_and(|master| {
-                        if master == node.address {
-                            node.is_master()
-                        } else {
-                            node.replicates(master) && node.lacks.is_none()
-                        }
-                    });
-                let next = if self.succession.hurries(node.address) {
-                    self.now.after(POLL)
-                } else if settled {
-                    self.now.beat(INFO_PERIOD)
-                } else {
-                    self.now.after(INFO_QUICK)
-                };
-                (node.address, next)
-            })
-            .collect();
-        for (address, next) in due {
-            self.inform(address, next);
+/// All data nodes, by their addresses.
+#[derive(Debug, Default)]
+pub(crate) struct Nodes(BTreeMap<SocketAddr, Node>);
+
+impl Deref for Nodes {
+    type Target = BTreeMap<SocketAddr, Node>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl Nodes {
+    pub(crate) fn get_mut(&mut self, address: &SocketAddr) -> Option<&mut Node> {
+        self.0.get_mut(address)
+    }
+
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut Node> {
+        self.0.values_mut()
+    }
+
+    /// The addresses of those that are meant.
+    pub(crate) fn select(&self, is_meant: impl Fn(&Node) -> bool) -> Vec<SocketAddr> {
+        self.values()
+            .filter(|node| is_meant(node))
+            .map(|node| node.address)
+            .collect()
+    }
+
+    /// Keeps exactly the `wanted` ones. Returns the connections of the others.
+    pub(crate) fn sync(&mut self, now: Time, wanted: BTreeSet<SocketAddr>) -> Vec<LinkId> {
+        let gone = self.0.extract_if(.., |at, _| !wanted.contains(at));
+        let gone = gone.filter_map(|(_, node)| node.link.id()).collect();
+        for at in wanted {
+            self.0.entry(at).or_insert_with(|| Node::new(now, at));
         }
+        gone
     }
 
-    /// What the master said of itself last, and when.
-    pub(super) fn said_by_master(&self) -> Option<(Time, &Info)> {
-        let master = self.nodes.get(&self.durable.master?)?;
-        let at = master.informed.filter(|_| master.is_master())?;
-        Some((at, &master.info))
-    }
-
-    /// The master's process was seen at its work.
-    pub(super) fn remember_process(&mut self, master: SocketAddr) {
-        let Some(Node { info, .. }) = self.nodes.get(&master) else {
-            return;
-        };
-        let (process, file) = (process_name(&info.run_id), file_name(&info.config_file));
-        let is_known = self.durable.process == process && self.durable.config_file == file;
-        if !process.is_empty() && !is_known {
-            let unsaved = self.durable.change(|state| {
-                (state.process, state.config_file) = (process.to_owned(), file.to_owned());
-            });
-            self.persist(unsaved);
-        }
-    }
-
-    /// Whether another server of the group has come to the master's address, as after a power cut: what it has on its disk
-    /// is not what the master had. Servers that are started with files of their own, in one folder, are told apart by these.
-    pub(super) fn has_displaced_master(&self, node: &Node) -> bool {
-        if !self.reign.is_lost() || self.durable.master != Some(node.address) {
-            return false;
-        }
-        let known = self.durable.config_file.rsplit_once('/');
-        let found = known.zip(node.info.config_file.rsplit_once('/'));
-        found.is_some_and(|((folder, file), (same, other))| folder == same && file != other)
-    }
-
-    /// Whether too few nodes can be left to know every write that clients were told is confirmed, whoever else is in reach of
-    /// somebody else. A Duke that was started anew cannot tell, and must not lead.
-    pub(super) fn lacks_witnesses(&self) -> bool {
-        let master = self.durable.master;
-        let may_know = |node: &&Node| {
-            if master == Some(node.address) {
-                // One that made way is found down for that after a while, and answers all the same.
-                node.down.is_none() || self.reign.made_way().is_some()
+    /// The master closed its connection. If it died, the replicas that it served until now can tell. They are noted now,
+    /// because one may report its link down before this Duke tries to reconnect and is refused.
+    pub(crate) fn call_witnesses(&mut self, master: SocketAddr) {
+        for node in self.values_mut() {
+            node.testimony = if node.is_served_by(master) {
+                Testimony::Awaited
             } else {
-                node.lacks.is_none() || node.down.is_some()
-            }
-        };
-        let needed = usize::try_from(self.master_settings().witnesses).unwrap_or(usize::MAX);
-        self.nodes.values().filter(may_know).count() < needed
-    }
-
-    /// Asks a node for INFO now, and again at `next`.
-    pub(crate) fn inform(&mut self, address: SocketAddr, next: Time) {
-        self.ask_node(address, Purpose::Info, &["INFO"]);
-        if let Some(node) = self.nodes.get_mut(&address) {
-            node.next_info = next;
+                Testimony::None
+            };
         }
     }
 
-    /// Forgets what a node said of itself, because it was said before something changed.
-    pub(crate) fn doubt(&mut self, address: SocketAddr) {
-        if let Some(node) = self.nodes.get_mut(&address) {
-            node.informed = None;
-            node.next_info = self.now;
-            node.link.ignore_pending(&Purpose::Info);
+    /// If the master has just begun to refuse connections, has all nodes asked anew and returns true: what the witnesses
+    /// said before that tells nothing.
+    pub(crate) fn question_witnesses(&mut self, now: Time, master: SocketAddr) -> bool {
+        let is_new = |node: &&mut Node| node.contact == Contact::Refused(None);
+        let Some(node) = self.get_mut(&master).filter(is_new) else {
+            return false;
+        };
+        node.contact = Contact::Refused(Some(now));
+        for node in self.values_mut() {
+            node.invalidate(now);
+            if node.testimony != Testimony::None || node.is_served_by(master) {
+                node.testimony = Testimony::Awaited;
+            }
+        }
+        true
+    }
+
+    /// Those whose clients are to be cut off once more now.
+    pub(crate) fn take_due_cuts(&mut self, now: Time) -> Vec<SocketAddr> {
+        let connected = self.values_mut().filter(|node| node.link.up().is_some());
+        let due = connected
+            .filter_map(|node| node.next_cut.take_if(|at| *at <= now).map(|_| node.address));
+        due.collect()
+    }
+
+    /// `new` is the master in place of `old`, which may have `restarted`. Forgets what was about the old one.
+    pub(crate) fn switch(
+        &mut self,
+        now: Time,
+        old: Option<SocketAddr>,
+        new: SocketAddr,
+        restarted: bool,
+    ) {
+        for node in self.values_mut() {
+            node.stray = None;
+            node.arrival = Arrival::default();
+            node.testimony = Testimony::None;
+            // A node that failed to take this very master's place is not tried again at once.
+            node.unfit_until = node.unfit_until.filter(|_| old == Some(new));
+            node.next_info = now;
+            if node.address == new {
+                (node.down, node.lacks, node.next_cut) = (None, None, None);
+                node.standing = Standing::Unseen;
+            } else if old == Some(node.address) {
+                node.standing = Standing::Former;
+                node.lacks = restarted.then(|| Lack::new(now));
+            }
         }
     }
 }

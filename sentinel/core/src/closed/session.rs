@@ -8,15 +8,13 @@ pub(crate) mod stranger;
 
 use std::net::SocketAddr;
 
-use duke_proof::Exchange;
-use duke_resp::{Bytes, Frame};
+use duke_proof::{Exchange, User};
+use duke_resp::Frame;
 
 use crate::{
-    closed::{Closed, link::Transport},
+    closed::Closed,
     id::ClientId,
-    output::Output,
     session::{Caller, WRONG_PASSWORD},
-    words::Words,
 };
 
 /// What a client has proved to be.
@@ -32,93 +30,76 @@ pub(crate) enum Right {
     Admin,
 }
 
+/// How a client's connection is made.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Transport {
+    /// Everybody on the way can read it.
+    Plain,
+    /// By TLS.
+    Tls,
+}
+
+impl Transport {
+    /// Both, for what is said to clients of either kind.
+    pub(crate) const ALL: [Self; 2] = [Self::Plain, Self::Tls];
+}
+
 /// One client.
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) id: ClientId,
     pub(crate) caller: Caller,
     pub(crate) transport: Transport,
-    pub(crate) right: Right,
+    right: Right,
     pub(crate) user: &'static str,
-    /// It knew a client's password.
-    pub(crate) is_admitted: bool,
+    /// It gave a client's password, or joined before one was asked for.
+    is_admitted: bool,
     /// Which other Duke it has proved to be.
     pub(crate) peer: Option<String>,
-    /// In which it has yet to prove who it is.
-    pub(crate) exchange: Option<Exchange>,
+    /// The challenge that it has yet to answer.
+    exchange: Option<Exchange>,
 }
 
 impl Session {
-    pub(crate) fn new(id: ClientId, address: SocketAddr, transport: Transport) -> Self {
+    pub(crate) fn new(
+        id: ClientId,
+        address: SocketAddr,
+        transport: Transport,
+        is_admitted: bool,
+    ) -> Self {
         Self {
             id,
             caller: Caller::new(address),
             transport,
             right: Right::Discover,
             user: "default",
-            is_admitted: false,
+            is_admitted,
             peer: None,
             exchange: None,
         }
     }
+
+    /// It was sent a challenge, which replaces any earlier one.
+    pub(crate) fn challenge(&mut self, exchange: Exchange) {
+        self.exchange = Some(exchange);
+    }
+
+    /// Takes the open challenge: each is good for one attempt.
+    pub(crate) fn take_challenge(&mut self) -> Option<Exchange> {
+        self.exchange.take()
+    }
+
+    /// It answered this challenge rightly.
+    pub(crate) fn accept_proof(&mut self, exchange: Exchange) {
+        self.user = exchange.user.name();
+        (self.right, self.peer) = match exchange.user {
+            User::Agent => (Right::Agent, None),
+            User::Duke => (Right::Peer, Some(exchange.initiator.name)),
+        };
+    }
 }
 
 impl Closed {
-    /// A client connected.
-    pub(super) fn join(&mut self, client: ClientId, address: SocketAddr, transport: Transport) {
-        let mut session = Session::new(client, address, transport);
-        // Whoever came before a password was asked for stays, as with servers.
-        session.is_admitted = !self.passwords.are_asked_of_clients();
-        self.sessions.insert(client, session);
-        self.trust(client);
-    }
-
-    /// A client sent a command; says whether everything is as it was before.
-    pub(crate) fn asked(&mut self, client: ClientId, words: &[Bytes]) -> bool {
-        if !self.sessions.contains_key(&client) || words.is_empty() {
-            return true;
-        }
-        let words = Words(words);
-        // Whose disk fails is asked what is the matter, and names no master meanwhile.
-        let reports = self.outbox.is_failing() && super::command::is_report(words);
-        let looks = super::command::only_looks(words) && (reports || !self.tells_too_early(words));
-        let promises = !looks && self.promises(words);
-        for reply in self.answers(client, words) {
-            // A refusal promises nothing either.
-            let free = !promises || matches!(reply, Frame::Error(_));
-            let answer = Output::Answer { client, reply };
-            if free {
-                self.tell(answer);
-            } else {
-                self.emit(answer);
-            }
-        }
-        self.trust(client);
-        looks && !super::command::tells_opinion(words)
-    }
-
-    /// Whether the answer to a command that changes something may promise what must not be forgotten. That to a
-    /// hello does not, nor that to whoever asks for a vote which is refused because the disk fails: what waits for
-    /// the disk keeps back all that is said on the same connection, and others would take that for silence.
-    fn promises(&self, words: Words<'_>) -> bool {
-        let votes = super::command::tells_opinion(words) && self.is_writing();
-        let is_hello = words.is(0, "publish");
-        votes || !(super::command::tells_opinion(words) || is_hello)
-    }
-
-    /// Whether a command asks for a master that is not on disk yet. Who is told of it writes there: if
-    /// this Duke forgot it in a crash, nobody would know that it was master.
-    fn tells_too_early(&self, words: Words<'_>) -> bool {
-        super::command::names_master(words) && !self.is_durable(self.switch_saved)
-    }
-
-    pub(crate) fn session(&mut self, client: ClientId) -> &mut Session {
-        let address = SocketAddr::from(([0, 0, 0, 0], 0));
-        self.sessions
-            .entry(client)
-            .or_insert_with(|| Session::new(client, address, Transport::Plain))
-    }
-
     pub(crate) fn right(&self, client: ClientId) -> Right {
         self.sessions
             .get(&client)

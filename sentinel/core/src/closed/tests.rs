@@ -114,7 +114,7 @@ fn whoever_is_elected_asks_each_node_once() {
     drain(&mut duke);
     // All nodes are to be looked at anyway when its vote is on disk.
     for node in duke.nodes.values_mut() {
-        node.next_info = now;
+        node.refresh_at(now);
     }
     duke.handle(now, Input::Disk(DiskInput::Persisted(own)));
     assert_eq!(duke.succession.word(), "select_slave");
@@ -144,7 +144,7 @@ fn the_directory_names_a_master_that_is_on_disk() {
     let unsaved = duke.durable.change(|state| state.config_epoch += 1);
     duke.adopt(SocketAddr::from(([10, 0, 0, 1], 2)), unsaved);
     duke.tick(Time::default());
-    let sequence = duke.switch_saved;
+    let sequence = duke.tenure.saved();
     assert_eq!(entries(&mut duke), [None]);
     duke.handle(Time::default(), Input::Disk(DiskInput::Persisted(sequence)));
     assert_eq!(entries(&mut duke), [Some(at(2))]);
@@ -247,7 +247,7 @@ fn a_duke_sleeps_while_the_old_master_is_dead() {
         process: "b".to_owned(),
         held: true,
     };
-    duke.cut = Some(Cut::new(duke.now, old));
+    duke.tenure.defer_cut(duke.now, old);
     for _ in 0..100 {
         let deadline = duke.deadline().unwrap();
         duke.tick(deadline);

@@ -128,6 +128,11 @@ impl Ballot {
         self.due
     }
 
+    /// The master is another one: earlier elections mean nothing any more.
+    pub(crate) fn reset(&mut self) {
+        *self = Self::default();
+    }
+
     /// There is no reason for an election.
     pub(crate) fn rest(&mut self) {
         *self = Self {

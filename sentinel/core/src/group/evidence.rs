@@ -314,6 +314,11 @@ impl Agreement {
         self.since.is_some()
     }
 
+    /// The master is another one: nobody has found it down yet.
+    pub(crate) fn reset(&mut self) {
+        self.since = None;
+    }
+
     /// Draws the conclusion from how many Dukes find the master down: this one, if `own`, and `others`. Says which event
     /// to publish if it is another one than before, and what more to say of it.
     pub(crate) fn conclude(

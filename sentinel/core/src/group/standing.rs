@@ -84,6 +84,11 @@ impl Reign {
         };
     }
 
+    /// The process that answers at the master's address counts as the master from now on.
+    pub(crate) fn reset(&mut self) {
+        *self = Self::Holds;
+    }
+
     pub(crate) fn is_lost(self) -> bool {
         self == Self::Lost
     }

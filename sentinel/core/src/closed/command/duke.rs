@@ -231,21 +231,11 @@ impl Closed {
             ));
         }
         let first = !self.durable.memory;
-        let unsaved = self.durable.change(|state| {
-            state.generation = generation;
-            state.current_epoch = state.current_epoch.max(epoch);
-            state.config_epoch = epoch;
-            if first {
-                // Whom an earlier life voted for is not known: no vote in any epoch up to this one.
-                state.leader_epoch = state.leader_epoch.max(epoch);
-                state.leader = String::new();
-            }
-            state.memory = true;
-            state.roster.begin(generation, members, quorum);
-        });
+        let seed = |state: &mut Durable| state.seed((generation, epoch), members, quorum);
+        let unsaved = self.durable.change(seed);
         self.history.forget();
         self.adopt(master, unsaved);
-        self.roster_saved = self.switch_saved;
+        self.peers.spread_roster(self.now, self.tenure.saved());
         if first {
             self.emit(Output::Control(Control::Ready(true)));
         }
@@ -276,7 +266,7 @@ impl Closed {
     fn status(&self) -> Frame {
         let durable = &self.durable;
         // One that a failing disk does not know of may be forgotten: nobody is sent there.
-        let known = !self.outbox.is_failing() || self.is_durable(self.switch_saved);
+        let known = !self.outbox.is_failing() || self.is_durable(self.tenure.saved());
         let (ip, port) = address_words(durable.master.filter(|_| known));
         let roster = &durable.roster;
         let settings = self.master_settings();

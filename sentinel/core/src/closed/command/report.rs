@@ -4,12 +4,8 @@ use duke_resp::Frame;
 
 use crate::{
     closed::{
-        Closed,
-        config::Durability,
-        link::{Purpose, Transport},
-        liveness::OPINION_LIFE,
-        member::Peer,
-        node::Node,
+        Closed, config::Durability, link::purpose::Purpose, liveness::OPINION_LIFE, member::Peer,
+        node::Node, session::Transport,
     },
     info::Role,
     session::report::{Fields, Instance, joined},
@@ -18,8 +14,7 @@ use crate::{
 
 impl Closed {
     pub(super) fn master_flags(&self) -> String {
-        let master = self.durable.master;
-        let node = master.and_then(|master| self.nodes.get(&master));
+        let node = self.master();
         joined(&[
             (node.is_some_and(|node| node.down.is_some()), "s_down"),
             (self.agreement.is_reached(), "o_down"),
@@ -33,7 +28,7 @@ impl Closed {
     }
 
     pub(super) fn report_master(&self, transport: Transport) -> Option<Frame> {
-        let node = self.nodes.get(&self.durable.master?)?;
+        let node = self.master()?;
         let instance = Instance {
             name: self.settings.group.clone(),
             failover: self.succession.is_on().then(|| self.succession.word()),

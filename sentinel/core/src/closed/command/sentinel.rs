@@ -9,8 +9,7 @@ use crate::{
         Closed,
         config::{self, Durability, Encryption, WITNESSES},
         durable::Durable,
-        link::Transport,
-        session::Right,
+        session::{Right, Transport},
     },
     group::evidence::{Finding, GONE, answer},
     id::ClientId,
@@ -229,7 +228,8 @@ impl Closed {
                 if config::set(&mut settings, &option, value).is_err() {
                     return invalid();
                 }
-                self.durable.change(|state| state.settings = Some(settings))
+                self.durable
+                    .change(|state| state.override_settings(settings))
             };
             self.persist(unsaved);
             self.publish_master("+set", &format!("{option} {value}"));

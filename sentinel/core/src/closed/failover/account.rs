@@ -2,7 +2,7 @@
 //!
 //! For people, in the log and in `DUKE STATUS`. Nothing is decided by it.
 
-use std::{fmt, time::Duration};
+use std::{fmt, net::SocketAddr, time::Duration};
 
 use duke_resp::Frame;
 
@@ -70,7 +70,7 @@ impl Account {
     }
 
     /// A stage is over. One that was gone through again is over when it was the last time.
-    pub(crate) fn note(&mut self, now: Time, event: &str) {
+    fn note(&mut self, now: Time, event: &str) {
         if let Some(stage) = Stage::ended_by(event) {
             self.ends.retain(|(other, _)| *other < stage);
             self.ends.push((stage, now));
@@ -82,10 +82,6 @@ impl Account {
         let begins = std::iter::once(self.begun).chain(self.ends.iter().map(|(_, end)| *end));
         let ends = self.ends.iter().zip(begins);
         ends.map(|((stage, end), begin)| (stage.word(), end.since(begin)))
-    }
-
-    pub(crate) fn evidence(&self) -> &str {
-        &self.evidence
     }
 
     /// What `DUKE STATUS` says of it.
@@ -108,13 +104,41 @@ impl fmt::Display for Account {
     }
 }
 
+/// The accounts of the running succession and of the last one that this Duke finished.
+#[derive(Debug, Default)]
+pub(crate) struct Accounts {
+    open: Account,
+    /// With the generation and epoch of the master that it made.
+    closed: Option<((u64, u64), Account)>,
+    /// When the present master closed its connection to this Duke, unless it has answered since.
+    hung_up: Option<Time>,
+}
+
+impl Accounts {
+    pub(crate) fn master_hung_up(&mut self, now: Time) {
+        self.hung_up = Some(now);
+    }
+
+    /// The master answered, or is another one.
+    pub(crate) fn forget_hang_up(&mut self) {
+        self.hung_up = None;
+    }
+
+    /// The running succession has made `by` the master of this generation and epoch.
+    pub(crate) fn close(&mut self, by: SocketAddr, (generation, epoch): (u64, u64)) {
+        let account = std::mem::take(&mut self.open);
+        tracing::info!(%by, epoch, evidence = account.evidence.as_str(), stages = %account, "made a master");
+        self.closed = Some(((generation, epoch), account));
+    }
+}
+
 impl Closed {
-    /// This Duke stands for election.
+    /// Opens the account of a succession for which this Duke stands.
     pub(crate) fn open_account(&mut self) {
-        self.account = match (self.lost_master(), self.agreement.since()) {
+        self.accounts.open = match (self.lost_master(), self.agreement.since()) {
             (Some((master, down)), Some(agreed)) => {
                 let silent = master.link.silent_since();
-                let last = self.master_hung_up.into_iter().chain(silent).min();
+                let last = self.accounts.hung_up.into_iter().chain(silent).min();
                 let ends = [(Stage::Detection, down), (Stage::Agreement, agreed)];
                 Account {
                     evidence: self.words_for(master.evidence),
@@ -126,16 +150,27 @@ impl Closed {
         };
     }
 
-    /// The master may be lost only after somebody ordered it to be moved.
-    pub(crate) fn amend_account(&mut self) {
-        if let (Some((master, _)), true) = (self.lost_master(), self.agreement.is_reached()) {
-            self.account.evidence = self.words_for(master.evidence);
+    /// Enters an event of the running succession. The master may have been lost after somebody ordered it to be moved.
+    pub(crate) fn enter_in_account(&mut self, event: &str) {
+        self.accounts.open.note(self.now, event);
+        if event == "+selected-slave"
+            && self.agreement.is_reached()
+            && let Some((master, _)) = self.lost_master()
+        {
+            self.accounts.open.evidence = self.words_for(master.evidence);
         }
+    }
+
+    /// How the present master came about, if this process promoted it. To have stood in its epoch is not enough: this Duke
+    /// may have lost that election.
+    pub(crate) fn account_of_master(&self) -> Option<&Account> {
+        let (made, account) = self.accounts.closed.as_ref()?;
+        (*made == self.durable.configured()).then_some(account)
     }
 
     /// The master, and since when this Duke finds it down, if it does.
     fn lost_master(&self) -> Option<(&Node, Time)> {
-        let master = self.nodes.get(&self.durable.master?)?;
+        let master = self.master()?;
         Some((master, master.down?))
     }
 

@@ -7,7 +7,7 @@ use std::{net::SocketAddr, time::Duration};
 use duke_resp::Frame;
 
 use crate::{
-    closed::{Closed, election::UNFINISHED, link::Purpose, node::Node},
+    closed::{Closed, election::UNFINISHED, link::purpose::Purpose, node::Node},
     group::{standing::Standing, succession::transaction::Besides},
     mutation::Mutant,
     time::Time,
@@ -51,12 +51,8 @@ impl Closed {
         let mut strays = false;
         for node in self.nodes.values_mut().filter(|node| listens(node)) {
             let follows = node.info.role.follows(master) && !node.follows_wrong_port(encrypts);
-            if follows || (leaves_masters && node.is_master()) {
-                node.stray = None;
-            } else {
-                node.stray.get_or_insert(self.now);
-                strays = true;
-            }
+            node.mark_stray(self.now, !(follows || (leaves_masters && node.is_master())));
+            strays |= node.stray.is_some();
         }
         if !strays {
             return;
@@ -87,8 +83,8 @@ impl Closed {
             // It may be the group's master by now, in an epoch that this Duke has not heard of, or confirm writes to that one.
             let may_know = node.is_master() || (confirms && !node.info.role.follows_nothing());
             // Who follows the master before this one has only not been told yet.
-            let is_late = behind && self.now.since(self.switched) < UNFINISHED;
-            let since = if is_late { self.switched } else { since };
+            let is_late = behind && self.now.since(self.tenure.since()) < UNFINISHED;
+            let since = if is_late { self.tenure.since() } else { since };
             let confirmed = confirmed && (!may_know || is_former || self.is_confirmed_since(since));
             if confirmed && (useless || places > 0) {
                 places = places.saturating_sub(usize::from(!useless));
@@ -111,9 +107,9 @@ impl Closed {
 
     /// The old master whose clients are not cut off yet, because some Duke may still send them back to it.
     fn spared_master(&mut self, master: SocketAddr) -> Option<SocketAddr> {
-        let cut = self.cut.as_ref()?;
-        let ours = (self.durable.generation, self.durable.config_epoch);
-        let all_know = self.is_durable(self.switch_saved)
+        let cut = self.tenure.cut()?;
+        let ours = self.durable.configured();
+        let all_know = self.is_durable(self.tenure.saved())
             && self.peers.values().all(|peer| {
                 let out_of_reach = peer.down.is_some() || peer.link.up().is_none();
                 out_of_reach || peer.names(ours).is_some()
@@ -122,7 +118,7 @@ impl Closed {
         let old = cut.old.at;
         let spared = !cut.is_due(self.now, all_know);
         if self.nodes.get(&old).is_none_or(follows) {
-            self.cut = None;
+            self.tenure.take_cut(&old);
         }
         spared.then_some(old)
     }
@@ -171,12 +167,12 @@ impl Closed {
 
     /// The master, if it is well and said so after it became master.
     fn sane_master(&self) -> Option<SocketAddr> {
-        let node = self.nodes.get(&self.durable.master?)?;
+        let node = self.master()?;
         let sane = node.is_known()
             && node.is_master()
             && node.down.is_none()
             && !self.reign.is_lost()
-            && node.informed.is_some_and(|at| at >= self.switched);
+            && node.informed.is_some_and(|at| at >= self.tenure.since());
         sane.then_some(node.address)
     }
 
@@ -193,7 +189,7 @@ impl Closed {
         let node = self.nodes.get(&address);
         let was_master = node.is_some_and(|node| node.standing == Standing::Former);
         let second_cut = was_master.then(|| self.now.after(SECOND_CUT));
-        let cut = self.cut.take_if(|cut| cut.old.at == address);
+        let cut = self.tenure.take_cut(&address);
         let moves = !node.is_some_and(|node| node.info.role.follows(master));
         let besides = Besides {
             // Whoever reads from a replica that only changes its port may go on.
@@ -203,9 +199,7 @@ impl Closed {
         };
         self.give_role(address, [&ip, &port], besides, Purpose::Pointing);
         if let Some(node) = self.nodes.get_mut(&address) {
-            node.pointing = true;
-            node.stray = None;
-            node.next_cut = second_cut.or(node.next_cut);
+            node.pointed(second_cut);
         }
     }
 
@@ -215,17 +209,7 @@ impl Closed {
     /// libraries then take the connection they have just made for one to the new master, and keep it although every
     /// write on it is refused.
     pub(crate) fn cut_again(&mut self) {
-        let now = self.now;
-        let is_due = |node: &Node| {
-            let due = node.next_cut.is_some_and(|at| at <= now);
-            due && node.link.up().is_some()
-        };
-        let due = self.nodes.values().filter(|node| is_due(node));
-        let due: Vec<SocketAddr> = due.map(|node| node.address).collect();
-        for address in due {
-            if let Some(node) = self.nodes.get_mut(&address) {
-                node.next_cut = None;
-            }
+        for address in self.nodes.take_due_cuts(self.now) {
             for kind in ["normal", "pubsub"] {
                 let words = ["CLIENT", "KILL", "TYPE", kind];
                 self.ask_node(address, Purpose::Part, &words);
@@ -248,12 +232,8 @@ impl Closed {
         if let Some(text) = refused {
             let text = String::from_utf8_lossy(&text);
             tracing::warn!(%address, %text, "a node refused to follow the master");
-            // It is told again once it said anew what it is, not each millisecond.
-            self.doubt(address);
-            let later = self.now.after(REFUSAL);
             if let Some(node) = self.nodes.get_mut(&address) {
-                node.pointing = false;
-                node.next_info = later;
+                node.refused_to_follow(self.now.after(REFUSAL));
             }
         }
     }

@@ -9,38 +9,17 @@ use duke_resp::Frame;
 
 use super::links;
 use crate::{
-    closed::{Closed, command, config::Encryption, node::Node, session::Right},
+    closed::{
+        Closed, command,
+        config::Encryption,
+        session::{Right, Transport},
+    },
     id::{ClientId, LinkId},
     info::{Info, Role},
     input::LinkError,
     output::{Control, Output},
     words::Words,
 };
-
-/// How a client's connection is made.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Transport {
-    /// Everybody on the way can read it.
-    Plain,
-    /// By TLS.
-    Tls,
-}
-
-impl Transport {
-    /// Both, for what is said to clients of either kind.
-    pub(crate) const ALL: [Self; 2] = [Self::Plain, Self::Tls];
-}
-
-impl Node {
-    /// Whether it follows its master by the port that does not fit. One that is in touch by TLS is left alone: that it
-    /// need not be encrypted any more is no reason to cut it.
-    pub(crate) fn follows_wrong_port(&self, encrypts: bool) -> bool {
-        let Role::Replica { link_up, .. } = self.info.role else {
-            return false;
-        };
-        self.follows_by_tls != encrypts && (encrypts || !link_up)
-    }
-}
 
 impl Closed {
     /// How far the group relies on TLS; nothing if this Duke speaks none.
@@ -82,13 +61,8 @@ impl Closed {
         session.map_or(Transport::Plain, |session| session.transport)
     }
 
-    /// Makes all connections anew once that is to be done with TLS, or without it.
-    pub(crate) fn encrypt_links(&mut self) {
-        let encrypts = self.encrypts_links();
-        if self.encrypts == encrypts {
-            return;
-        }
-        self.encrypts = encrypts;
+    /// Makes all connections anew, with TLS or without it.
+    pub(crate) fn reconnect_all(&mut self, encrypts: bool) {
         self.overtake(Output::Control(Control::Encrypt(encrypts)));
         let standing = links(&mut self.nodes, &mut self.peers);
         let standing: Vec<LinkId> = standing.filter_map(|link| link.id()).collect();
@@ -100,7 +74,7 @@ impl Closed {
     /// Replaces the port at which a replica follows its master by the one that the master is known by; says whether it
     /// was the one for TLS.
     pub(crate) fn name_master(&self, info: &mut Info) -> bool {
-        let Role::Replica { port, address, .. } = &mut info.role else {
+        let Role::Replica { address, .. } = info.role else {
             return false;
         };
         let secured = self.settings.tls.as_ref().map(|tls| tls.node_port);
@@ -109,7 +83,7 @@ impl Closed {
         };
         let mut known = self.nodes.keys();
         if let Some(master) = known.find(|node| node.ip() == reached.ip()) {
-            (*port, *address) = (master.port(), Some(*master));
+            info.role.readdress(*master);
         }
         true
     }

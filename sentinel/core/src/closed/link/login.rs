@@ -18,7 +18,7 @@ use duke_resp::Frame;
 use crate::{
     closed::{
         Closed,
-        link::{Owner, Purpose},
+        link::{Owner, purpose::Purpose},
     },
     id::LinkId,
     input::LinkError,

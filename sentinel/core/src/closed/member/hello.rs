@@ -6,7 +6,7 @@ use std::{
 };
 
 use crate::{
-    closed::{Closed, link::Purpose},
+    closed::{Closed, link::purpose::Purpose},
     group::{
         hello::{self, CHANNEL},
         roster::Word,
@@ -58,33 +58,20 @@ impl Hello {
 }
 
 impl Closed {
-    /// The next hello goes out at once.
-    pub(crate) fn hurry_hellos(&mut self) {
-        let now = self.now;
-        for peer in self.peers.values_mut() {
-            peer.next_hello = now;
-        }
-    }
-
     /// Says hello to everybody whose turn it is.
     pub(crate) fn greet(&mut self) {
         let address = self.durable.roster.address_of(&self.durable.id);
         let (Some(address), Some(master)) = (address, self.durable.master) else {
-            // Nothing to say yet; asked again when there is.
-            let later = self.now.after(HELLO_PERIOD);
-            for peer in self
+            return self
                 .peers
-                .values_mut()
-                .filter(|peer| peer.next_hello <= self.now)
-            {
-                peer.next_hello = later;
-            }
-            return;
+                .skip_hellos(self.now, self.now.after(HELLO_PERIOD));
         };
         if !self.durable.memory {
             return;
         }
-        let due = self.peers_due(|peer| peer.next_hello);
+        let due = self
+            .peers
+            .take_hello_turns(self.now, self.now.beat(HELLO_PERIOD));
         if due.is_empty() {
             return;
         }
@@ -105,12 +92,12 @@ impl Closed {
             word: self.durable.roster.word(self.durable.current_epoch),
         };
         let text = hello.print();
-        let next = self.now.beat(HELLO_PERIOD);
-        // A master that this Duke made is one, by votes that are on disk, whatever becomes of this Duke: while it
-        // writes that down, the others may, too.
+
+        // A master that this Duke promoted stands by votes that are on disk, whatever becomes of this Duke. So the others
+        // are told while this one is still writing it down.
         let is_news = self.made_master()
-            && self.outbox.is_last(self.switch_saved)
-            && self.is_durable(self.roster_saved);
+            && self.outbox.is_last(self.tenure.saved())
+            && self.is_durable(self.peers.roster_saved);
         let purpose = if is_news {
             Purpose::News
         } else {
@@ -118,15 +105,11 @@ impl Closed {
         };
         for id in due {
             self.ask_peer(&id, purpose, &["PUBLISH", CHANNEL, &text]);
-            if let Some(peer) = self.peers.get_mut(&id) {
-                peer.next_hello = next;
-            }
         }
     }
 
     /// Takes what another Duke said in its hello. Whoever is no member is not believed.
     pub(crate) fn hear(&mut self, hello: &Hello) {
-        let now = self.now;
         self.hear_roster(hello);
         let (said, id) = (&hello.said, &hello.said.id);
         let known = self.peers.get_mut(id);
@@ -134,13 +117,7 @@ impl Closed {
             tracing::warn!(%id, "ignored a hello of no member");
             return;
         };
-        peer.last_hello = Some(now);
-        peer.memory = Some(true);
-        peer.hello = Some(hello.clone());
-        if hello.configured() < (self.durable.generation, self.durable.config_epoch) {
-            // Whoever knows less is told at once.
-            peer.next_hello = now;
-        }
+        peer.record_hello(self.now, hello, self.durable.configured());
         self.announce_peers();
         // Without memory nothing is adopted from one alone: a majority is asked instead.
         let older = hello.generation < self.durable.generation;
@@ -163,9 +140,8 @@ impl Closed {
                 && self.broken.is(Mutant::HearOlderMasters));
         if reseeded || newer || self.is_outvoted(hello) {
             let unsaved = self.durable.change(|state| {
-                state.generation = hello.generation;
-                state.current_epoch = state.current_epoch.max(said.current_epoch);
-                state.config_epoch = said.config_epoch;
+                state.configure(hello.configured());
+                state.raise_epoch(said.current_epoch);
             });
             self.publish_peer("+config-update-from", id);
             if reseeded {

@@ -5,7 +5,7 @@ use std::{net::SocketAddr, time::Duration};
 use duke_resp::Frame;
 
 use crate::{
-    closed::{Closed, epoch, link::Purpose},
+    closed::{Closed, epoch, link::purpose::Purpose},
     group::roster::Word,
     mutation::Mutant,
     output::{Control, Output},
@@ -33,13 +33,10 @@ impl Closed {
             return;
         }
         let nonce = self.nonce.to_string();
-        let due = self.peers_due(|peer| peer.next_recovery);
+
         let next = self.now.after(RECOVERY_PERIOD);
-        for id in due {
+        for id in self.peers.take_recovery_turns(self.now, next) {
             self.ask_peer(&id, Purpose::Recovery, &["DUKE", "RECOVER", &nonce]);
-            if let Some(peer) = self.peers.get_mut(&id) {
-                peer.next_recovery = next;
-            }
         }
     }
 
@@ -77,10 +74,9 @@ impl Closed {
                 },
             })
         })();
-        let told = |past: &Recollection| memory && past.config_epoch <= past.current_epoch;
+
         if let Some(peer) = self.peers.get_mut(id) {
-            peer.memory = Some(memory);
-            peer.recollection = read.filter(told);
+            peer.record_past(memory, read);
         }
         self.remember();
     }
@@ -106,7 +102,7 @@ impl Closed {
         if !told.iter().any(|past| past.word.in_force == version) {
             return;
         }
-        let told = epoch::reasonable(told, needed);
+        let told = epoch::reasonable(told, needed, |past| (past.generation, past.current_epoch));
         if told.len() < needed {
             return;
         }
@@ -119,15 +115,10 @@ impl Closed {
         };
         let highest = |of: fn(&Recollection) -> u64| told.iter().map(of).max().unwrap_or(0);
         let epoch = highest(|past| past.current_epoch).max(highest(|past| past.leader_epoch));
-        let unsaved = self.durable.change(|state| {
-            state.memory = true;
-            state.generation = newest.generation;
-            state.current_epoch = epoch;
-            // Whom its predecessor voted for is not known: it votes in no epoch up to this one.
-            state.leader_epoch = epoch;
-            state.leader = String::new();
-            state.config_epoch = newest.config_epoch;
-        });
+        let configured = (newest.generation, newest.config_epoch);
+        let unsaved = self
+            .durable
+            .change(|state| state.recover(configured, epoch));
         self.history.forget();
         if let Some(master) = newest.master {
             self.adopt(master, unsaved);

@@ -61,7 +61,7 @@ fn each_client_is_told_the_port_that_fits_how_it_asks() {
     duke.adopt(SocketAddr::from(([10, 0, 0, 1], 2)), unsaved);
     duke.handle(
         Time::default(),
-        Input::Disk(DiskInput::Persisted(duke.switch_saved)),
+        Input::Disk(DiskInput::Persisted(duke.tenure.saved())),
     );
     let told: Vec<(Vec<ClientId>, String)> = drain(&mut duke)
         .into_iter()

@@ -14,9 +14,9 @@ use crate::{closed::Closed, group::evidence::Evidence};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
     /// Events published, by name.
-    pub(crate) events: BTreeMap<&'static str, u64>,
+    events: BTreeMap<&'static str, u64>,
     /// How often this process was not run for so long that silence told nothing.
-    pub(crate) stalls: u64,
+    stalls: u64,
     /// How often it found the master down, by what it went by.
     findings: BTreeMap<Evidence, u64>,
 }
@@ -30,6 +30,10 @@ impl Tally {
     pub(crate) fn count_finding(&mut self, evidence: Evidence) {
         let count = self.findings.entry(evidence).or_default();
         *count = count.saturating_add(1);
+    }
+
+    pub(crate) fn count_stall(&mut self) {
+        self.stalls = self.stalls.saturating_add(1);
     }
 
     fn events_of(&self, is_meant: impl Fn(&str) -> bool) -> u64 {

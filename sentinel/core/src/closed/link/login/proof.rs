@@ -8,8 +8,7 @@ use rand::RngExt as _;
 use crate::{
     closed::{
         Closed,
-        link::{Owner, Purpose},
-        session::Right,
+        link::{Owner, purpose::Purpose},
     },
     id::{ClientId, LinkId},
     link::{Way, client_name, refusal},
@@ -64,9 +63,7 @@ impl Closed {
         links.introduce(outbox, &mut peer.link, Purpose::Proof(nonces), &words);
         let name = client_name(&self.durable.id, "cmd");
         links.say(outbox, id, Way::Behind, &["CLIENT", "SETNAME", &name]);
-        peer.next_hello = now;
-        peer.opinion.ask_at(now);
-        peer.next_recovery = now;
+        peer.connected(now);
     }
 
     /// It answered our proof, with its own if it took ours.
@@ -125,7 +122,7 @@ impl Closed {
         let responder = self.party();
         let answer = responder.answer();
         let group = self.settings.group.clone();
-        self.session(client).exchange = Some(Exchange {
+        self.session(client).challenge(Exchange {
             group,
             user,
             initiator,
@@ -137,12 +134,12 @@ impl Closed {
     /// `DUKE PROVE proof …`: it proves that it knows the password, and so does this Duke. Each challenge is good
     /// for one attempt.
     pub(in crate::closed) fn take_proof(&mut self, client: ClientId, words: Words<'_>) -> Frame {
-        let Some(exchange) = self.session(client).exchange.take() else {
+        let Some(exchange) = self.session(client).take_challenge() else {
             return Frame::error("ERR there is nothing to prove: send DUKE CHALLENGE first");
         };
-        let (password, right) = match exchange.user {
-            User::Agent => (&self.passwords.agent, Right::Agent),
-            User::Duke => (&self.passwords.peer, Right::Peer),
+        let password = match exchange.user {
+            User::Agent => &self.passwords.agent,
+            User::Duke => &self.passwords.peer,
         };
         let known = password.accepted(self.now);
         let proven = |index: usize| exchange.proven(Side::Initiator, &known, words.text(index));
@@ -153,10 +150,7 @@ impl Closed {
             );
         };
         let answer = Frame::bulk(exchange.proof(Side::Responder, known));
-        let session = self.session(client);
-        session.right = right;
-        session.user = exchange.user.name();
-        session.peer = (exchange.user == User::Duke).then_some(exchange.initiator.name);
+        self.session(client).accept_proof(exchange);
         answer
     }
 }

@@ -1,0 +1,185 @@
+//! Asks the data nodes of a closed group for INFO, and takes their answers to the parts that they concern.
+
+use std::{net::SocketAddr, time::Duration};
+
+use duke_resp::Frame;
+
+use super::{Context, Node};
+use crate::{
+    closed::{Closed, durable::Durable, link::purpose::Purpose},
+    group::{
+        evidence::pause_of_doubt,
+        standing::{Follows, Process, Standing},
+        succession::POLL,
+    },
+    info::{self, Role},
+    time::Time,
+};
+
+/// Between two INFOs of a node where all is well.
+const INFO_PERIOD: Duration = Duration::from_secs(1);
+/// Between two INFOs of a node while something changes.
+const INFO_QUICK: Duration = Duration::from_millis(100);
+
+impl Closed {
+    /// Asks the nodes for INFO whose turn has come.
+    pub(crate) fn look(&mut self) {
+        let is_due = |node: &Node| node.link.reached().is_some() && node.next_info <= self.now;
+        for address in self.nodes.select(is_due) {
+            let is_settled = self
+                .nodes
+                .get(&address)
+                .is_some_and(|node| self.is_settled(node));
+            let next = if self.succession.hurries(address) {
+                self.now.after(POLL)
+            } else if is_settled {
+                self.now.beat(INFO_PERIOD)
+            } else {
+                self.now.after(INFO_QUICK)
+            };
+            self.inform(address, next);
+        }
+    }
+
+    /// Whether a node has the role that it should have, and nothing is about to change that.
+    fn is_settled(&self, node: &Node) -> bool {
+        match self.durable.master.filter(|_| !self.succession.is_on()) {
+            Some(master) if master == node.address => node.is_master(),
+            Some(master) => node.replicates(master) && node.lacks.is_none(),
+            None => false,
+        }
+    }
+
+    /// Asks a node for INFO now, and again at `next`.
+    pub(crate) fn inform(&mut self, address: SocketAddr, next: Time) {
+        self.ask_node(address, Purpose::Info, &["INFO"]);
+        if let Some(node) = self.nodes.get_mut(&address) {
+            node.refresh_at(next);
+        }
+    }
+
+    /// Forgets what a node said of itself, because it was said before something changed.
+    pub(crate) fn doubt(&mut self, address: SocketAddr) {
+        if let Some(node) = self.nodes.get_mut(&address) {
+            node.invalidate(self.now);
+        }
+    }
+
+    /// Has the master asked for INFO at once.
+    pub(crate) fn refresh_master(&mut self) {
+        if let Some(master) = self.durable.master.and_then(|at| self.nodes.get_mut(&at)) {
+            master.refresh_at(self.now);
+        }
+    }
+
+    /// A node answered INFO.
+    pub(crate) fn informed(&mut self, address: SocketAddr, reply: &Frame) {
+        let Some(text) = reply.as_text() else { return };
+        let mut read = info::read(text);
+        let by_tls = self.name_master(&mut read);
+        let is_master = self.durable.master == Some(address);
+        let lacks = self
+            .nodes
+            .get(&address)
+            .is_some_and(|node| node.lacks.is_some());
+        let master = self.master().filter(|master| lacks && master.is_master());
+        let master_info = master.and_then(|master| Some((master.informed?, master.info.clone())));
+        let context = Context {
+            now: self.now,
+            master: self.durable.master,
+            process: &self.durable.process,
+            master_info: master_info.as_ref().map(|(at, info)| (*at, info)),
+            is_aside: !is_master && self.is_aside(&read),
+            by_tls,
+            encrypts: self.encrypts_links(),
+        };
+        let Some(node) = self.nodes.get_mut(&address) else {
+            return;
+        };
+        let update = node.record_info(read, context);
+        let mut needs_master = update.needs_master;
+        if update.tells_history {
+            let ago = Time::from_millis(node.unheard_seconds().saturating_mul(1000));
+            needs_master |= self
+                .history
+                .told_by_replica(&node.info.lineage, self.now.since(ago));
+        }
+        if node.is_master() && node.standing == Standing::Former {
+            // It may have taken writes that no other node has.
+            self.history.told_by_former_master(&node.info);
+        }
+        if needs_master {
+            self.refresh_master();
+        }
+        self.refresh_witness(address);
+        if is_master {
+            self.accounts.forget_hang_up();
+            self.master_informed(address, update.process);
+        } else if update.process == Process::Other {
+            self.publish_node("+reboot", address);
+        }
+        if update.role_changed {
+            self.publish_node("+role-change", address);
+        }
+        self.succession.heard(address);
+    }
+
+    /// A replica that is in touch with a master that refuses connections may not have noticed yet: it is asked again soon.
+    fn refresh_witness(&mut self, replica: SocketAddr) {
+        let soon = self
+            .refusal_told()
+            .and_then(|asked| pause_of_doubt(self.now, asked));
+        if let (Some(soon), Some(master)) = (soon, self.durable.master)
+            && let Some(node) = self.nodes.get_mut(&replica)
+            && node.replicates(master)
+        {
+            node.refresh_at(node.next_info.min(self.now.after(soon)));
+        }
+    }
+
+    /// The master said what it is; `process` is the one that said so.
+    fn master_informed(&mut self, address: SocketAddr, process: Process) {
+        let now = self.now;
+        let Some(node) = self.nodes.get(&address) else {
+            return;
+        };
+        let role = &node.info.role;
+        let follows = match role {
+            Role::Master | Role::Unknown => Follows::Nobody,
+            Role::Replica { .. } if role.is_blank() => Follows::Nothing,
+            Role::Replica { .. } if role.mark().is_some() => Follows::NothingByOrder,
+            Role::Replica { .. } => Follows::Another,
+        };
+        let was_lost = self.reign.is_lost();
+        self.reign.told(now, process, follows);
+        // Servers start as replicas of nothing: one that restarted and takes writes was made master again by a
+        // leader this Duke has not heard of yet, and what it has now is what goes on.
+        if node.is_master() {
+            let heard = now.since(Time::default());
+            let info = &node.info;
+            self.history
+                .told_by_master(&info.lineage, info.offset, heard);
+            if !self.reign.is_lost() {
+                self.remember_process();
+            }
+        }
+        if self.reign.is_lost() && !was_lost {
+            self.publish_node("+reboot", address);
+        }
+    }
+
+    /// Writes down which process is the master, if that is news.
+    pub(crate) fn remember_process(&mut self) {
+        let Some(Node { address, info, .. }) =
+            self.durable.master.and_then(|at| self.nodes.get(&at))
+        else {
+            return;
+        };
+        let (run_id, file) = (&info.run_id, &info.config_file);
+        if self.durable.is_other_process(run_id, file) {
+            let record = |state: &mut Durable| state.record_master(*address, run_id, file);
+            let unsaved = self.durable.change(record);
+            self.persist(unsaved);
+        }
+    }
+}

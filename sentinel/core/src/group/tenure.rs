@@ -1,0 +1,80 @@
+//! The present master's time in office: when it began, whether the disk knows of it, and whether the clients of the
+//! master before it are still to be cut off.
+
+use super::succession::cut::{Cut, Old};
+use crate::time::Time;
+
+/// How this Duke came to know the present master.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Origin {
+    /// From its state or its configuration.
+    Configured,
+    /// From another Duke, or from the operator.
+    Adopted,
+    /// It promoted that node itself.
+    Promoted,
+}
+
+/// The tenure of one master. `N` names a data node.
+#[derive(Debug)]
+pub(crate) struct Tenure<N> {
+    since: Time,
+    origin: Origin,
+    saved: u64,
+    cut: Option<Cut<N>>,
+}
+
+impl<N> Tenure<N> {
+    /// That of a master which is known from the start.
+    pub(crate) fn new(now: Time) -> Self {
+        Self {
+            since: now,
+            origin: Origin::Configured,
+            saved: 0,
+            cut: None,
+        }
+    }
+
+    /// Another master's tenure begins; it is on disk once the sequence `saved` is durable.
+    pub(crate) fn begin(&mut self, now: Time, origin: Origin, saved: u64) {
+        *self = Self {
+            since: now,
+            origin,
+            saved,
+            cut: None,
+        };
+    }
+
+    /// When this Duke learned of the master.
+    pub(crate) fn since(&self) -> Time {
+        self.since
+    }
+
+    #[expect(dead_code, reason = "open groups are next")]
+    pub(crate) fn origin(&self) -> Origin {
+        self.origin
+    }
+
+    /// The sequence that must be durable before a client is told of the master.
+    pub(crate) fn saved(&self) -> u64 {
+        self.saved
+    }
+
+    /// The master before made way, and its clients wait to be cut off.
+    pub(crate) fn defer_cut(&mut self, now: Time, old: Old<N>) {
+        self.cut = Some(Cut::new(now, old));
+    }
+
+    /// The cut that is still to be made.
+    pub(crate) fn cut(&self) -> Option<&Cut<N>> {
+        self.cut.as_ref()
+    }
+
+    /// Takes the cut that is still to be made, if it is that of this node's clients.
+    pub(crate) fn take_cut(&mut self, node: &N) -> Option<Cut<N>>
+    where
+        N: Eq,
+    {
+        self.cut.take_if(|cut| cut.old.at == *node)
+    }
+}
