@@ -10,21 +10,17 @@ mod rename;
 mod sentinel;
 mod tls;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    time::Duration,
-};
+use std::{collections::BTreeMap, net::IpAddr};
 
 use duke_resp::split_words;
 use thiserror::Error;
 
 pub use bytes::{decode, encode};
+pub use directive::{LocalConf, ServerConf, Supervision};
 pub use document::{Document, Owned, quote};
 pub use rename::Renames;
+pub use sentinel::{MasterConf, Place, SentinelConf};
 pub use tls::read as read_tls;
-
-use crate::output::LogLevel;
 
 /// A line that cannot be obeyed.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
@@ -72,203 +68,6 @@ pub struct Conf {
     pub started_unix_ms: u64,
     /// What the command line said besides, which is owned by this process: `(key, line)`.
     pub added: Vec<(String, String)>,
-}
-
-/// Directives that Sentinel shares with the data server.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct ServerConf {
-    /// The port for plain connections, 0 for none.
-    pub port: u16,
-    /// The port for TLS connections, 0 for none.
-    pub tls_port: u16,
-    /// Addresses to listen on; all unless given.
-    pub bind: Vec<String>,
-    /// The folder relative paths and scripts start from.
-    pub dir: Option<String>,
-    /// The log; standard output unless given.
-    pub logfile: String,
-    /// What is logged.
-    pub loglevel: LogLevel,
-    /// Where the process's number is written, if anywhere.
-    pub pidfile: Option<String>,
-    /// It goes to the background, unless somebody looks after it.
-    pub daemonize: bool,
-    /// Who may look after it.
-    pub supervised: Supervision,
-    /// What its own commands are called.
-    pub renames: Renames,
-    /// Clients served at a time.
-    pub clients_max: usize,
-    /// How long a client may say nothing before its connection is closed; for ever unless given.
-    pub idle_max: Option<Duration>,
-    /// A socket in the file system besides the ports.
-    pub local: LocalConf,
-    /// Without a password only clients of this host are served.
-    pub protected: bool,
-    /// The password of the user `default`.
-    pub requirepass: String,
-    /// The rules of every `user` line, after that word.
-    pub users: Vec<Vec<String>>,
-    /// The file of users, instead of `user` lines.
-    pub aclfile: Option<String>,
-    /// TLS: paths and switches by directive, as they stand (`tls-cert-file`, …).
-    pub tls: BTreeMap<String, String>,
-}
-
-impl Default for ServerConf {
-    fn default() -> Self {
-        Self {
-            port: directive::PORT,
-            tls_port: 0,
-            bind: Vec::new(),
-            dir: None,
-            logfile: String::new(),
-            loglevel: LogLevel::Notice,
-            pidfile: None,
-            daemonize: false,
-            supervised: Supervision::No,
-            renames: Renames::default(),
-            clients_max: 10_000,
-            idle_max: None,
-            local: LocalConf::default(),
-            protected: false,
-            requirepass: String::new(),
-            users: Vec::new(),
-            aclfile: None,
-            tls: BTreeMap::new(),
-        }
-    }
-}
-
-/// Who started this process and waits until it is ready.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Supervision {
-    /// Nobody.
-    No,
-    /// systemd, by its socket for notifications.
-    Systemd,
-    /// Upstart, by waiting until the process stops itself.
-    Upstart,
-    /// Whichever of them is there.
-    Auto,
-}
-
-/// A socket in the file system.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct LocalConf {
-    /// Where it is; empty for none.
-    pub path: String,
-    /// Who may use it, as chmod(2) says it; as the process's mask has it unless given.
-    pub permissions: Option<u32>,
-    /// The group it belongs to, by name or number; the process's unless given.
-    pub group: Option<String>,
-}
-
-/// Directives about this Duke.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct SentinelConf {
-    /// Forty hexadecimal digits; empty before the first start.
-    pub id: String,
-    /// The highest epoch heard of.
-    pub current_epoch: u64,
-    /// The address others are told, instead of the one they see.
-    pub announce_ip: String,
-    /// The port others are told; 0 for the one listened on.
-    pub announce_port: u16,
-    /// Host names may stand where addresses do.
-    pub resolve_hostnames: bool,
-    /// Host names are told where addresses would be.
-    pub announce_hostnames: bool,
-    /// `SENTINEL SET` may not change scripts.
-    pub deny_scripts_reconfig: bool,
-    /// Who to log in as at other sentinels.
-    pub sentinel_user: String,
-    /// With which password.
-    pub sentinel_pass: String,
-}
-
-impl Default for SentinelConf {
-    fn default() -> Self {
-        Self {
-            id: String::new(),
-            current_epoch: 0,
-            announce_ip: String::new(),
-            announce_port: 0,
-            resolve_hostnames: false,
-            announce_hostnames: false,
-            deny_scripts_reconfig: true,
-            sentinel_user: String::new(),
-            sentinel_pass: String::new(),
-        }
-    }
-}
-
-/// Where somebody is, as it was written: an IP address or a host's name, and a port.
-#[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Place {
-    /// Address or name.
-    pub host: String,
-    /// Port; 0 is nobody's.
-    pub port: u16,
-}
-
-/// One monitored master.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct MasterConf {
-    /// Where it is.
-    pub place: Place,
-    /// How many sentinels must find it down.
-    pub quorum: u32,
-    /// Silence longer than this is down.
-    pub down_after: Duration,
-    /// The longest a failover may take.
-    pub failover_timeout: Duration,
-    /// Replicas re-pointed at a time.
-    pub parallel_syncs: u32,
-    /// How long a master that restarted may load; zero for ever.
-    pub reboot_down_after: Duration,
-    /// Who to log in as.
-    pub auth_user: String,
-    /// With which password.
-    pub auth_pass: String,
-    /// Run at every warning.
-    pub notification_script: String,
-    /// Run when the master changes.
-    pub reconfig_script: String,
-    /// Commands that are called otherwise there, upper case to new name.
-    pub renames: BTreeMap<String, String>,
-    /// The epoch its address is of.
-    pub config_epoch: u64,
-    /// The epoch of the last vote.
-    pub leader_epoch: u64,
-    /// Its replicas.
-    pub replicas: BTreeSet<Place>,
-    /// The other sentinels, by id.
-    pub sentinels: BTreeMap<String, Place>,
-}
-
-impl MasterConf {
-    /// A master with Sentinel's defaults.
-    #[must_use]
-    pub const fn new(place: Place, quorum: u32) -> Self {
-        Self {
-            place,
-            quorum,
-            down_after: Duration::from_secs(30),
-            failover_timeout: Duration::from_mins(3),
-            parallel_syncs: 1,
-            reboot_down_after: Duration::ZERO,
-            auth_user: String::new(),
-            auth_pass: String::new(),
-            notification_script: String::new(),
-            reconfig_script: String::new(),
-            renames: BTreeMap::new(),
-            config_epoch: 0,
-            leader_epoch: 0,
-            replicas: BTreeSet::new(),
-            sentinels: BTreeMap::new(),
-        }
-    }
 }
 
 /// Whether a configuration is that of a closed group, which the operator writes.
@@ -341,7 +140,8 @@ impl Conf {
         }
         for line in passes.iter().flatten() {
             let arguments = line.words.get(1..).unwrap_or_default();
-            sentinel::obey(&mut conf, arguments).map_err(|reason| line.wrong(reason))?;
+            let obeyed = sentinel::obey(&mut conf.sentinel, &mut conf.masters, arguments);
+            obeyed.map_err(|reason| line.wrong(reason))?;
         }
         Ok(conf)
     }
@@ -363,6 +163,20 @@ impl Conf {
             obeyed.map_err(|reason| line.wrong(reason))?;
         }
         Ok(())
+    }
+
+    /// Changes one option of this Duke while it runs, as its directive in the file would.
+    pub(crate) fn set(&mut self, option: &str, value: &str) {
+        let obeyed = match option {
+            "loglevel" => directive::obey(&mut self.server, &[option, value].map(str::to_owned)),
+            _ => sentinel::of_duke(&mut self.sentinel, option, value),
+        };
+        debug_assert!(obeyed.is_ok(), "the caller checks the value of {option}");
+    }
+
+    /// Hands over the masters: the engine keeps them from then on.
+    pub(crate) fn take_masters(&mut self) -> BTreeMap<String, MasterConf> {
+        std::mem::take(&mut self.masters)
     }
 
     /// Files that must be there and executable, each with the error if they are not.

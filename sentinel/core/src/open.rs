@@ -23,30 +23,26 @@ mod server;
 mod session;
 mod timer;
 
-use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
-    net::{IpAddr, SocketAddr},
-    time::Duration,
-};
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
-use duke_resp::Bytes;
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
 pub use self::master::view::OpenView;
 use self::{
     acl::Users,
-    address::Address,
+    address::{Address, name::Resolver},
+    command::debug::Crashes,
     link::Owner,
     master::Master,
-    peer::{Peer, Witness},
-    script::Job,
+    peer::Peers,
+    script::Scripts,
     server::Server,
-    session::Session,
-    timer::{Periods, Sleeper, Timers, Turns},
+    session::Sessions,
+    timer::{Periods, RunQueue, Sleeper, Task, Timers, Turns},
 };
 use crate::{
     conf::{Conf, MasterConf},
-    group::{hello::Hello, ledger::Ledger},
+    group::ledger::Ledger,
     id::{ClientId, LinkId},
     input::{ClientInput, DiskInput, ErrandInput, Input, LinkInput},
     link::{Lapse, Links, STALL},
@@ -57,6 +53,8 @@ use crate::{
 };
 
 /// A Duke without a list of members.
+///
+/// Only this file assigns these fields. The modules below read them, and change them by the verbs of their types.
 #[derive(Debug)]
 pub(crate) struct Open {
     /// What it is told about itself; masters live in `masters` instead.
@@ -69,52 +67,26 @@ pub(crate) struct Open {
     /// Of this process; not the sentinel's id.
     run_id: String,
     masters: BTreeMap<String, Box<Master>>,
-    peers: BTreeMap<u64, Peer>,
-    links: Links<Owner>,
-    /// Where masters were last found by their addresses; not always where they are.
+    /// A cache of masters' names by their addresses; an entry may be out of date.
     places: BTreeMap<SocketAddr, String>,
+    peers: Peers,
+    links: Links<Owner>,
     turns: Turns,
     timers: Timers,
-    /// Masters something happened to.
-    touched: BTreeSet<String>,
-    /// Other sentinels something happened to.
-    awake: BTreeSet<u64>,
-    /// Hellos that were heard and not looked at yet.
-    heard: VecDeque<(Hello, Bytes)>,
-    sessions: BTreeMap<ClientId, Session>,
-    /// Those of them that subscribed to something.
-    subscribers: BTreeSet<ClientId>,
-    /// Those with commands behind one that waits.
-    behind: BTreeSet<ClientId>,
-    /// Clients that ever came.
-    joined: u64,
-    /// Commands they ever sent.
-    commands: u64,
+    run_queue: RunQueue,
+    sessions: Sessions,
     users: Users,
-    scripts: VecDeque<Job>,
-    /// What hosts' names meant last; nothing if they mean nothing.
-    names: BTreeMap<String, Option<IpAddr>>,
-    /// Names that are being looked up.
-    asked_names: BTreeSet<String>,
-    /// Whether files can be run, as far as was asked.
-    files: BTreeMap<String, bool>,
-    /// Whoever waits for the file to be written, with the sequence.
-    saving: VecDeque<(u64, ClientId)>,
-    /// How long this process ran, itself and in the kernel, while it is being told.
-    usage: Option<(Duration, Duration)>,
-    /// Whoever waits for the file of users to be read, and to be written.
-    loading: VecDeque<ClientId>,
-    storing: VecDeque<ClientId>,
     /// What was refused for want of permission.
     denials: acl::log::Log,
-    /// Clients that go once they have been answered.
-    leaving: Vec<ClientId>,
-
+    scripts: Scripts,
+    resolver: Resolver,
+    /// Whether files can be run, as far as was asked.
+    files: BTreeMap<String, bool>,
+    /// The CPU time of this process, user and system, while those who asked for it are answered.
+    usage: Option<(Duration, Duration)>,
     /// When the disk last said whether it can be written.
     disk_heard: Option<Time>,
-    /// Simulated failures: after the election, after the promotion.
-    crash_elected: bool,
-    crash_promoted: bool,
+    crashes: Crashes,
     rng: ChaCha8Rng,
     outbox: Outbox,
     pub(crate) broken: Broken,
@@ -133,33 +105,23 @@ impl Open {
             started: now,
             run_id,
             masters: BTreeMap::new(),
-            peers: BTreeMap::new(),
+            peers: Peers::default(),
             links: Links::new(),
             places: BTreeMap::new(),
             turns: Turns::default(),
             timers: Timers::default(),
-            touched: BTreeSet::new(),
-            awake: BTreeSet::new(),
-            heard: VecDeque::new(),
-            sessions: BTreeMap::new(),
-            subscribers: BTreeSet::new(),
-            behind: BTreeSet::new(),
-            joined: 0,
-            commands: 0,
-            scripts: VecDeque::new(),
-            names: BTreeMap::new(),
-            asked_names: BTreeSet::new(),
+            run_queue: RunQueue::default(),
+            sessions: Sessions::default(),
+            scripts: Scripts::default(),
+            resolver: Resolver::default(),
             files: BTreeMap::new(),
-            saving: VecDeque::new(),
+
             usage: None,
-            loading: VecDeque::new(),
-            storing: VecDeque::new(),
+
             denials: acl::log::Log::default(),
-            leaving: Vec::new(),
 
             disk_heard: None,
-            crash_elected: false,
-            crash_promoted: false,
+            crashes: Crashes::default(),
             rng,
             outbox: Outbox::default(),
             broken: Broken::default(),
@@ -171,9 +133,9 @@ impl Open {
     fn begin(&mut self) {
         let fresh = self.conf.sentinel.id.is_empty();
         if fresh {
-            self.conf.sentinel.id = identity(&mut self.rng);
+            self.conf.set("myid", &identity(&mut self.rng));
         }
-        for (name, conf) in std::mem::take(&mut self.conf.masters) {
+        for (name, conf) in self.conf.take_masters() {
             self.watch(&name, conf);
         }
         if fresh {
@@ -197,31 +159,55 @@ impl Open {
         let address = Address::new(&conf.place.host, conf.place.port, ip);
         let turn = self.turns.take(self.now);
         let server = Server::new(turn, self.links.number(), address, by_name, false);
-        let mut master = Box::new(Master::new(name, conf, server));
-        let conf = &mut master.conf;
-        for place in std::mem::take(&mut conf.replicas) {
+        let mut master = Box::new(Master::new(self.now, name, conf, server));
+        let (replicas, sentinels) = master.conf.take_members();
+        for place in replicas {
             let ip = self.resolve(&place.host);
             let address = Address::new(&place.host, place.port, ip);
             if !address.same(&master.server.address) {
                 let turn = self.turns.take(self.now);
                 let server = Server::new(turn, self.links.number(), address, by_name, true);
-                master.replicas.insert(server.name.clone(), server.into());
+                master.add_replica(server);
             }
         }
-        for (id, place) in std::mem::take(&mut master.conf.sentinels) {
+        for (id, place) in sentinels {
             if id == self.conf.sentinel.id {
                 continue;
             }
             let ip = self.resolve(&place.host);
             let address = Address::new(&place.host, place.port, ip);
-            let peer = self.peer_for(&id, &address);
-            if let Some(peer) = self.peers.get_mut(&peer) {
-                peer.masters.insert(name.to_owned());
-            }
-            master.sentinels.insert(id, Witness::new(self.now, peer));
+            let peer = self.join_peer(name, &id, &address);
+            master.add_sentinel(self.now, &id, peer);
         }
         self.masters.insert(name.to_owned(), master);
-        self.touched.insert(name.to_owned());
+        self.run_queue.wake_master(name);
+    }
+
+    /// Stops watching a master, and returns what was known of it.
+    fn unwatch(&mut self, name: &str) -> Option<Box<Master>> {
+        self.timers.set(Sleeper::Master(name.to_owned()), None);
+        self.run_queue.cancel_master(name);
+        self.masters.remove(name)
+    }
+
+    /// The master at an address. Where it was found is remembered: of thousands that are down together each
+    /// is asked about ten times a second.
+    fn name_at(&mut self, asked: &Address) -> Option<String> {
+        let is_there = |master: &Master| master.server.address.same(asked);
+        let socket = asked.socket();
+        let known = socket.and_then(|socket| self.places.get(&socket));
+        let known = known.and_then(|name| self.masters.get(name));
+        if let Some(master) = known.filter(|master| is_there(master)) {
+            return Some(master.name.clone());
+        }
+        let meant = self.masters.values().find(|master| is_there(master));
+        let name = meant.map(|master| master.name.clone());
+        match (socket, &name) {
+            (Some(socket), Some(name)) => drop(self.places.insert(socket, name.clone())),
+            (Some(socket), None) => drop(self.places.remove(&socket)),
+            (None, _) => {}
+        }
+        name
     }
 
     pub(crate) fn held(&self) -> usize {
@@ -234,7 +220,7 @@ impl Open {
         match input {
             // Nothing has changed but numbers.
             Input::Client(client, ClientInput::Served { count, at }) => {
-                return self.served(client, count, at);
+                return self.sessions.count_commands(client, count, "sentinel", at);
             }
             Input::Client(client, input) => self.client_input(client, input),
             Input::Disk(input) => {
@@ -257,11 +243,11 @@ impl Open {
                 self.welcome(client, address, &[]);
             }
             ClientInput::JoinedAs(address, users) => self.welcome(client, address, &users),
-            ClientInput::Left => {
-                self.left(client);
-            }
+            ClientInput::Left => self.sessions.leave(client),
             ClientInput::Quiet => self.quiet(client),
-            ClientInput::Served { count, at } => self.served(client, count, at),
+            ClientInput::Served { count, at } => {
+                self.sessions.count_commands(client, count, "sentinel", at);
+            }
         }
     }
 
@@ -283,7 +269,7 @@ impl Open {
                 self.files.insert(path, executable);
                 self.resume();
                 // A command that names two files waits for the other one still.
-                if self.behind.is_empty() {
+                if !self.sessions.has_backlog() {
                     self.files.clear();
                 }
             }
@@ -340,7 +326,7 @@ impl Open {
                     server.forgive(now, lapse);
                 }
             }
-            for peer in self.peers.values_mut() {
+            for (_, peer) in self.peers.iter_mut() {
                 peer.link.forgive(now, lapse);
             }
             self.withdraw_all();
@@ -351,25 +337,18 @@ impl Open {
     fn settle(&mut self) {
         while let Some(sleeper) = self.timers.due(self.now) {
             match sleeper {
-                Sleeper::Master(name) => {
-                    self.touched.insert(name);
-                }
-                Sleeper::Peer(number) => {
-                    self.awake.insert(number);
-                }
+                Sleeper::Master(name) => self.run_queue.wake_master(name),
+                Sleeper::Peer(number) => self.run_queue.wake_peer(number),
                 Sleeper::Scripts => self.run_scripts(),
             }
         }
-        loop {
-            if let Some(number) = self.awake.pop_first() {
-                self.tend_peer(number);
-            } else if let Some((hello, text)) = self.heard.pop_front() {
-                let name = hello.name.clone();
-                self.with(&name, |open, master| open.hear(master, &hello, &text));
-            } else if let Some(name) = self.touched.pop_first() {
-                self.look_after(&name);
-            } else {
-                break;
+        while let Some(task) = self.run_queue.pop() {
+            match task {
+                Task::Peer(number) => self.tend_peer(number),
+                Task::Hello(hello, text) => {
+                    self.with(&hello.name, |open, master| open.hear(master, &hello, &text));
+                }
+                Task::Master(name) => self.look_after(&name),
             }
         }
         if self.timers.next().is_some_and(|time| time <= self.now) {
@@ -391,7 +370,7 @@ impl Open {
         self.greet(&mut master);
         self.list(&mut master);
         let due = self.master_deadline(&master);
-        // What is due at once was done; a rule that finds more to do says so by touching.
+        // What is due at once was done; a rule that finds more to do wakes the master again.
         let due = due.map(|due| due.max(self.now.after(Duration::from_millis(1))));
         self.timers.set(Sleeper::Master(key.clone()), due);
         self.masters.insert(key, master);
@@ -405,9 +384,18 @@ impl Open {
     ) -> Option<T> {
         let (key, mut master) = self.masters.remove_entry(name)?;
         let result = act(self, &mut master);
-        self.touched.insert(key.clone());
+        self.run_queue.wake_master(name);
         self.masters.insert(key, master);
         Some(result)
+    }
+
+    /// Does something to every master, without waking any.
+    fn with_all(&mut self, mut act: impl FnMut(&mut Self, &mut Master)) {
+        let mut masters = std::mem::take(&mut self.masters);
+        for master in masters.values_mut() {
+            act(self, master);
+        }
+        self.masters = masters;
     }
 
     /// Wants something done, once everything remembered until now is durable.

@@ -52,6 +52,12 @@ impl User {
         Ok((name.clone(), user))
     }
 
+    /// It has this password and no other.
+    pub(crate) fn require(&mut self, password: &str) {
+        self.nopass = false;
+        self.passwords = vec![digest(password)];
+    }
+
     /// Applies one rule of `ACL SETUSER`.
     pub(crate) fn apply(&mut self, rule: &str) -> Result<(), &'static str> {
         if let Some(inside) = rule.strip_prefix('(') {

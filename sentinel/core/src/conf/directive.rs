@@ -3,9 +3,9 @@
 //! Decides which of them mean something to a sentinel; all others that a server of Redis 7.0, 8.0 or
 //! Valkey 8.1 knows are taken and left alone, so that any file stock starts with will do.
 
-use std::{fmt::Display, str::FromStr, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, str::FromStr, time::Duration};
 
-use super::{ServerConf, Supervision};
+use super::rename::Renames;
 use crate::{acl::User, output::LogLevel};
 
 /// Where clients connect unless told otherwise, as with Sentinel.
@@ -127,6 +127,96 @@ const RESTRICTING: &[(&str, &str, &str)] = &[
 const IDLE_MAX: u32 = i32::MAX.unsigned_abs();
 /// Every permission there is, as chmod(2) says it.
 const MODE_MAX: u32 = 0o777;
+
+/// Directives that Sentinel shares with the data server.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ServerConf {
+    /// The port for plain connections, 0 for none.
+    pub port: u16,
+    /// The port for TLS connections, 0 for none.
+    pub tls_port: u16,
+    /// Addresses to listen on; all unless given.
+    pub bind: Vec<String>,
+    /// The folder relative paths and scripts start from.
+    pub dir: Option<String>,
+    /// The log; standard output unless given.
+    pub logfile: String,
+    /// What is logged.
+    pub loglevel: LogLevel,
+    /// Where the process's number is written, if anywhere.
+    pub pidfile: Option<String>,
+    /// It goes to the background, unless somebody looks after it.
+    pub daemonize: bool,
+    /// Who may look after it.
+    pub supervised: Supervision,
+    /// What its own commands are called.
+    pub renames: Renames,
+    /// Clients served at a time.
+    pub clients_max: usize,
+    /// How long a client may say nothing before its connection is closed; for ever unless given.
+    pub idle_max: Option<Duration>,
+    /// A socket in the file system besides the ports.
+    pub local: LocalConf,
+    /// Without a password only clients of this host are served.
+    pub protected: bool,
+    /// The password of the user `default`.
+    pub requirepass: String,
+    /// The rules of every `user` line, after that word.
+    pub users: Vec<Vec<String>>,
+    /// The file of users, instead of `user` lines.
+    pub aclfile: Option<String>,
+    /// TLS: paths and switches by directive, as they stand (`tls-cert-file`, …).
+    pub tls: BTreeMap<String, String>,
+}
+
+impl Default for ServerConf {
+    fn default() -> Self {
+        Self {
+            port: PORT,
+            tls_port: 0,
+            bind: Vec::new(),
+            dir: None,
+            logfile: String::new(),
+            loglevel: LogLevel::Notice,
+            pidfile: None,
+            daemonize: false,
+            supervised: Supervision::No,
+            renames: Renames::default(),
+            clients_max: 10_000,
+            idle_max: None,
+            local: LocalConf::default(),
+            protected: false,
+            requirepass: String::new(),
+            users: Vec::new(),
+            aclfile: None,
+            tls: BTreeMap::new(),
+        }
+    }
+}
+
+/// Who started this process and waits until it is ready.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Supervision {
+    /// Nobody.
+    No,
+    /// systemd, by its socket for notifications.
+    Systemd,
+    /// Upstart, by waiting until the process stops itself.
+    Upstart,
+    /// Whichever of them is there.
+    Auto,
+}
+
+/// A socket in the file system.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct LocalConf {
+    /// Where it is; empty for none.
+    pub path: String,
+    /// Who may use it, as chmod(2) says it; as the process's mask has it unless given.
+    pub permissions: Option<u32>,
+    /// The group it belongs to, by name or number; the process's unless given.
+    pub group: Option<String>,
+}
 
 /// Obeys one directive with its arguments.
 pub(super) fn obey(server: &mut ServerConf, words: &[String]) -> Result<(), String> {

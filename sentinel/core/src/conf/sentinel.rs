@@ -2,9 +2,145 @@
 //!
 //! Decides what each means; error texts are stock's.
 
-use std::{str::FromStr, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    str::FromStr,
+    time::Duration,
+};
 
-use super::{Conf, MasterConf, Place};
+/// Directives about this Duke.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct SentinelConf {
+    /// Forty hexadecimal digits; empty before the first start.
+    pub id: String,
+    /// The highest epoch heard of.
+    pub current_epoch: u64,
+    /// The address others are told, instead of the one they see.
+    pub announce_ip: String,
+    /// The port others are told; 0 for the one listened on.
+    pub announce_port: u16,
+    /// Host names may stand where addresses do.
+    pub resolve_hostnames: bool,
+    /// Host names are told where addresses would be.
+    pub announce_hostnames: bool,
+    /// `SENTINEL SET` may not change scripts.
+    pub deny_scripts_reconfig: bool,
+    /// Who to log in as at other sentinels.
+    pub sentinel_user: String,
+    /// With which password.
+    pub sentinel_pass: String,
+}
+
+impl Default for SentinelConf {
+    fn default() -> Self {
+        Self {
+            id: String::new(),
+            current_epoch: 0,
+            announce_ip: String::new(),
+            announce_port: 0,
+            resolve_hostnames: false,
+            announce_hostnames: false,
+            deny_scripts_reconfig: true,
+            sentinel_user: String::new(),
+            sentinel_pass: String::new(),
+        }
+    }
+}
+
+/// Where somebody is, as it was written: an IP address or a host's name, and a port.
+#[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub struct Place {
+    /// Address or name.
+    pub host: String,
+    /// Port; 0 is nobody's.
+    pub port: u16,
+}
+
+/// One monitored master.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct MasterConf {
+    /// Where it is.
+    pub place: Place,
+    /// How many sentinels must find it down.
+    pub quorum: u32,
+    /// Silence longer than this is down.
+    pub down_after: Duration,
+    /// The longest a failover may take.
+    pub failover_timeout: Duration,
+    /// Replicas re-pointed at a time.
+    pub parallel_syncs: u32,
+    /// How long a master that restarted may load; zero for ever.
+    pub reboot_down_after: Duration,
+    /// Who to log in as.
+    pub auth_user: String,
+    /// With which password.
+    pub auth_pass: String,
+    /// Run at every warning.
+    pub notification_script: String,
+    /// Run when the master changes.
+    pub reconfig_script: String,
+    /// Commands that are called otherwise there, upper case to new name.
+    pub renames: BTreeMap<String, String>,
+    /// The epoch its address is of.
+    pub config_epoch: u64,
+    /// The epoch of the last vote.
+    pub leader_epoch: u64,
+    /// Its replicas.
+    pub replicas: BTreeSet<Place>,
+    /// The other sentinels, by id.
+    pub sentinels: BTreeMap<String, Place>,
+}
+
+impl MasterConf {
+    /// A master with Sentinel's defaults.
+    #[must_use]
+    pub const fn new(place: Place, quorum: u32) -> Self {
+        Self {
+            place,
+            quorum,
+            down_after: Duration::from_secs(30),
+            failover_timeout: Duration::from_mins(3),
+            parallel_syncs: 1,
+            reboot_down_after: Duration::ZERO,
+            auth_user: String::new(),
+            auth_pass: String::new(),
+            notification_script: String::new(),
+            reconfig_script: String::new(),
+            renames: BTreeMap::new(),
+            config_epoch: 0,
+            leader_epoch: 0,
+            replicas: BTreeSet::new(),
+            sentinels: BTreeMap::new(),
+        }
+    }
+
+    /// `SENTINEL SET`: changes one option, as its directive in the file would.
+    pub(crate) fn set(&mut self, option: &str, value: &str) -> Result<(), String> {
+        if option == "quorum" {
+            self.quorum = number(value);
+            return Ok(());
+        }
+        of_master(Some(self), option, &[value])
+    }
+
+    /// `SENTINEL SET rename-command`: a command that is given its own name is renamed no more.
+    pub(crate) fn rename(&mut self, old: &str, new: &str) {
+        let old = old.to_ascii_uppercase();
+        if old.eq_ignore_ascii_case(new) {
+            self.renames.remove(&old);
+        } else {
+            self.renames.insert(old, new.to_owned());
+        }
+    }
+
+    /// Hands over the replicas and sentinels that the file names: the engine keeps them from then on.
+    pub(crate) fn take_members(&mut self) -> (BTreeSet<Place>, BTreeMap<String, Place>) {
+        (
+            std::mem::take(&mut self.replicas),
+            std::mem::take(&mut self.sentinels),
+        )
+    }
+}
 
 /// In which pass a directive is obeyed, from 0.
 pub(super) fn pass(name: &str) -> usize {
@@ -44,17 +180,28 @@ fn switch(name: &str, word: &str) -> Result<bool, String> {
 }
 
 /// Obeys one directive, given without the word `sentinel`.
-pub(super) fn obey(conf: &mut Conf, words: &[String]) -> Result<(), String> {
+pub(super) fn obey(
+    own: &mut SentinelConf,
+    masters: &mut BTreeMap<String, MasterConf>,
+    words: &[String],
+) -> Result<(), String> {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let [name, arguments @ ..] = words.as_slice() else {
         return Err("Unrecognized sentinel configuration statement.".to_owned());
     };
     let name = name.to_ascii_lowercase();
     match (name.as_str(), arguments) {
-        ("monitor", [master, host, port, quorum]) => monitor(conf, master, host, port, quorum),
-        (_, [value]) => of_duke(conf, &name, value),
+        ("monitor", [master, host, port, quorum]) => {
+            let conf = monitor(own, host, port, quorum)?;
+            if masters.contains_key(*master) {
+                return Err("Duplicate master name.".to_owned());
+            }
+            masters.insert((*master).to_owned(), conf);
+            Ok(())
+        }
+        (_, [value]) => of_duke(own, &name, value),
         (_, [master, arguments @ ..]) => {
-            let known = conf.masters.get_mut(*master);
+            let known = masters.get_mut(*master);
             of_master(known, &name, arguments)
         }
         (_, []) => Err(unknown()),
@@ -65,13 +212,7 @@ fn unknown() -> String {
     "Unrecognized sentinel configuration statement.".to_owned()
 }
 
-fn monitor(
-    conf: &mut Conf,
-    name: &str,
-    host: &str,
-    port: &str,
-    quorum: &str,
-) -> Result<(), String> {
+fn monitor(own: &SentinelConf, host: &str, port: &str, quorum: &str) -> Result<MasterConf, String> {
     let quorum = number::<u32>(quorum);
     if quorum == 0 {
         return Err("Quorum must be 1 or greater.".to_owned());
@@ -79,23 +220,18 @@ fn monitor(
     let Ok(port) = port.parse::<u16>() else {
         return Err("Invalid port number.".to_owned());
     };
-    if super::ip(host).is_none() && !conf.sentinel.resolve_hostnames {
+    if super::ip(host).is_none() && !own.resolve_hostnames {
         return Err("Can't resolve instance hostname.".to_owned());
     }
-    if conf.masters.contains_key(name) {
-        return Err("Duplicate master name.".to_owned());
-    }
+
     let place = Place {
         host: host.to_owned(),
         port,
     };
-    let master = MasterConf::new(place, quorum);
-    conf.masters.insert(name.to_owned(), master);
-    Ok(())
+    Ok(MasterConf::new(place, quorum))
 }
 
-fn of_duke(conf: &mut Conf, name: &str, value: &str) -> Result<(), String> {
-    let own = &mut conf.sentinel;
+pub(super) fn of_duke(own: &mut SentinelConf, name: &str, value: &str) -> Result<(), String> {
     match name {
         "announce-ip" => value.clone_into(&mut own.announce_ip),
         "announce-port" => own.announce_port = number(value),

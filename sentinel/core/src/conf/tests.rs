@@ -1,5 +1,7 @@
 //! What comes out of a sentinel.conf, and what goes back into it.
 
+use std::time::Duration;
+
 use super::{document::Owned, *};
 
 const FILE: &str = "\

@@ -50,9 +50,14 @@ impl<N> Tenure<N> {
         self.since
     }
 
-    #[expect(dead_code, reason = "open groups are next")]
-    pub(crate) fn origin(&self) -> Origin {
-        self.origin
+    /// The same, if the master has changed since this Duke began to watch the group.
+    pub(crate) fn switched(&self) -> Option<Time> {
+        (self.origin != Origin::Configured).then_some(self.since)
+    }
+
+    /// Whether this Duke promoted the master itself.
+    pub(crate) fn is_own(&self) -> bool {
+        self.origin == Origin::Promoted
     }
 
     /// The sequence that must be durable before a client is told of the master.
@@ -70,11 +75,8 @@ impl<N> Tenure<N> {
         self.cut.as_ref()
     }
 
-    /// Takes the cut that is still to be made, if it is that of this node's clients.
-    pub(crate) fn take_cut(&mut self, node: &N) -> Option<Cut<N>>
-    where
-        N: Eq,
-    {
-        self.cut.take_if(|cut| cut.old.at == *node)
+    /// Takes the cut that is still to be made, if it is the one that is meant.
+    pub(crate) fn take_cut(&mut self, is_meant: impl FnOnce(&Old<N>) -> bool) -> Option<Cut<N>> {
+        self.cut.take_if(|cut| is_meant(&cut.old))
     }
 }

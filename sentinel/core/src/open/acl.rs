@@ -3,7 +3,7 @@
 
 pub(crate) mod log;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Deref};
 
 use crate::{
     acl::User,
@@ -13,7 +13,15 @@ use crate::{
 
 /// All users.
 #[derive(Clone, Debug)]
-pub(crate) struct Users(pub(crate) BTreeMap<String, User>);
+pub(crate) struct Users(BTreeMap<String, User>);
+
+impl Deref for Users {
+    type Target = BTreeMap<String, User>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
 
 impl Users {
     /// The users a configuration names.
@@ -34,9 +42,25 @@ impl Users {
     /// `requirepass`: the user `default` has this password and no other.
     fn require(&mut self, password: &str) {
         if let Some(default) = self.0.get_mut("default") {
-            default.nopass = false;
-            default.passwords = vec![digest(password)];
+            default.require(password);
         }
+    }
+
+    /// `ACL SETUSER`
+    pub(crate) fn define(&mut self, name: String, user: User) {
+        self.0.insert(name, user);
+    }
+
+    /// `ACL DELUSER`; returns whether there was such a user.
+    pub(crate) fn delete(&mut self, name: &str) -> bool {
+        self.0.remove(name).is_some()
+    }
+
+    /// `ACL LOAD`: replaces all users. Returns the names of those that changed or are gone, but for `default`.
+    pub(crate) fn reload(&mut self, server: &ServerConf) -> Vec<String> {
+        let old = std::mem::replace(self, Self::new(server)).0.into_iter();
+        let changed = old.filter(|(name, user)| name != "default" && self.get(name) != Some(user));
+        changed.map(|(name, _)| name).collect()
     }
 
     /// Who somebody is who has not logged in.
@@ -117,6 +141,6 @@ mod tests {
         let text = format!("user {}\n", users.printed().concat());
         let mut conf = Conf::default();
         conf.read_users(&text).unwrap();
-        assert_eq!(Users::new(&conf.server).0.get("o ps"), users.0.get("o ps"));
+        assert_eq!(Users::new(&conf.server).0.get("o ps"), users.get("o ps"));
     }
 }

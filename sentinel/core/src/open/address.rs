@@ -1,6 +1,6 @@
 //! Where an instance is: what was said (an address or a host's name) and what it means just now.
 
-mod name;
+pub(super) mod name;
 
 use std::{
     fmt::{self, Display},
@@ -41,6 +41,11 @@ impl Address {
     pub(crate) fn socket(&self) -> Option<SocketAddr> {
         let ip = self.ip.filter(|_| self.port != 0)?;
         Some(SocketAddr::new(ip, self.port))
+    }
+
+    /// `host` was found to mean `ip`. Returns whether this address changed by that.
+    pub(crate) fn resolved(&mut self, host: &str, ip: IpAddr) -> bool {
+        self.host == host && self.ip.replace(ip) != Some(ip)
     }
 
     /// Whether the host is a name that is to be looked up.

@@ -6,8 +6,8 @@
 mod acl;
 mod client;
 mod config;
-mod debug;
-pub(crate) mod directory;
+pub(super) mod debug;
+mod directory;
 mod failover;
 mod help;
 mod monitor;
@@ -23,31 +23,19 @@ use duke_resp::{Bytes, Frame};
 use super::{
     Open,
     acl::log::{Denial, Reason},
+    master::Master,
+    session::Reply,
 };
 use crate::{
     acl::catalogue,
     group::hello::CHANNEL,
     id::ClientId,
+    mutation::Mutant,
     output::{Control, Output},
     session::{Introduction, NO_PASSWORD, WRONG_PASSWORD, read_hello},
     subscription,
     words::{Words, ping, shortened, unknown},
 };
-
-/// What a command is answered with.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Reply {
-    /// This.
-    Now(Frame),
-    /// `+OK` or an error, once the file with this number is written or cannot be.
-    WhenSaved(u64),
-    /// The command is to be given again: something it needs was asked for.
-    AskAgain,
-    /// The answer comes when what was asked for is done.
-    Later,
-    /// Nothing.
-    None,
-}
 
 /// Why a command is not obeyed.
 enum Refusal {
@@ -69,7 +57,7 @@ fn channels<'a>(name: &str, words: Words<'a>) -> &'a [Bytes] {
 
 /// Whether a command changes nothing that must be remembered, and its answer promises nothing: it
 /// need not wait for the disk.
-pub(super) fn only_looks(words: Words<'_>) -> bool {
+fn only_looks(words: Words<'_>) -> bool {
     match words.lower(0).as_str() {
         "auth" | "client" | "command" | "info" | "ping" | "publish" | "role" | "hello" | "acl"
         | "subscribe" | "unsubscribe" | "psubscribe" | "punsubscribe" => true,
@@ -94,10 +82,34 @@ impl Open {
         }
     }
 
+    /// Whether a command asks for a master that is not on disk yet. Who is told of it writes there: if
+    /// this Duke forgot it in a crash, another might be promoted beside it.
+    fn tells_too_early(&self, words: Words<'_>) -> bool {
+        if words.lower(0) != "sentinel" {
+            return false;
+        }
+        let early = |master: &Master| {
+            !self.outbox.is_durable(master.tenure.saved()) && !self.broken.is(Mutant::NameEarly)
+        };
+        match words.lower(1).as_str() {
+            "masters" | "primaries" => self.masters.values().any(|master| early(master)),
+            "master" | "primary" | "get-master-addr-by-name" | "get-primary-addr-by-name" => self
+                .masters
+                .get(words.text(2))
+                .is_some_and(|master| early(master)),
+            _ => false,
+        }
+    }
+
+    /// Whether the answer to a command may leave before what is being written is durable.
+    pub(super) fn may_skip_disk(&self, words: Words<'_>) -> bool {
+        only_looks(words) && !self.tells_too_early(words)
+    }
+
     /// Everything there is to say to one command.
     pub(super) fn replies(&mut self, client: ClientId, words: Words<'_>) -> Vec<Reply> {
         let name = words.lower(0);
-        self.note_command(client, &name);
+        self.sessions.count_commands(client, 1, &name, self.now);
         let Some(session) = self.sessions.get(&client) else {
             return Vec::new();
         };
@@ -106,7 +118,7 @@ impl Open {
             return vec![Reply::Now(self.refuse(client, refusal))];
         }
         if subscription::is_command(&name) {
-            let frames = self.change_subscriptions(client, &name, words);
+            let frames = self.sessions.change_subscriptions(client, &name, words);
             return frames.into_iter().map(Reply::Now).collect();
         }
         if name == "quit" {
@@ -142,7 +154,7 @@ impl Open {
             }))
         };
         let sub = words.lower(1);
-        let known = self.users.0.get(user);
+        let known = self.users.get(user);
         if !opens && !known.is_some_and(|user| user.may(name, &sub)) {
             let object = if catalogue::is_container(name) {
                 format!("{name}|{sub}")
@@ -218,7 +230,7 @@ impl Open {
     }
 
     fn log_in_default(&mut self, client: ClientId, password: &str) -> Frame {
-        let open = self.users.0.get("default").is_some_and(|user| user.nopass);
+        let open = self.users.get("default").is_some_and(|user| user.nopass);
         if open {
             return Frame::error(NO_PASSWORD);
         }
@@ -237,8 +249,8 @@ impl Open {
             };
             return self.refuse(client, Refusal::Denied(denial));
         }
-        if let Some(session) = self.sessions.get_mut(&client) {
-            session.user = Some(user.to_owned());
+        if let Some(session) = self.sessions.get_mut(client) {
+            session.log_in(user);
         }
         Frame::ok()
     }
@@ -246,10 +258,10 @@ impl Open {
     /// Has a client be the first of the users its certificate names who is there and enabled; a password does not matter.
     /// Whoever is none of them stays who it is, and is noted by the last name. Valkey: the same.
     pub(super) fn log_in_certified(&mut self, client: ClientId, users: &[String]) {
-        let enabled = |name: &&String| self.users.0.get(*name).is_some_and(|user| user.enabled);
+        let enabled = |name: &&String| self.users.get(*name).is_some_and(|user| user.enabled);
         if let Some(name) = users.iter().find(enabled) {
-            if let Some(session) = self.sessions.get_mut(&client) {
-                session.user = Some(name.clone());
+            if let Some(session) = self.sessions.get_mut(client) {
+                session.log_in(name);
             }
         } else if let Some(name) = users.last() {
             let denial = Denial {
@@ -261,26 +273,6 @@ impl Open {
         }
     }
 
-    fn change_subscriptions(
-        &mut self,
-        client: ClientId,
-        name: &str,
-        words: Words<'_>,
-    ) -> Vec<Frame> {
-        let Some(session) = self.sessions.get_mut(&client) else {
-            return Vec::new();
-        };
-        let names = words.0.get(1..).unwrap_or_default();
-        let subscriptions = &mut session.caller.subscriptions;
-        let replies = subscriptions.change(name, names);
-        if subscriptions.count() > 0 {
-            self.subscribers.insert(client);
-        } else {
-            self.subscribers.remove(&client);
-        }
-        replies
-    }
-
     fn hello_command(&mut self, client: ClientId, words: Words<'_>) -> Frame {
         let read = read_hello(words, |said| match said {
             Introduction::LogIn(user, password) => {
@@ -289,7 +281,7 @@ impl Open {
                 Some(reply).filter(|reply| reply.as_error().is_some())
             }
             Introduction::Name(name) => {
-                let session = self.sessions.get_mut(&client);
+                let session = self.sessions.get_mut(client);
                 session.and_then(|session| session.caller.set_name(name))
             }
         });
@@ -297,7 +289,7 @@ impl Open {
             Ok(protocol) => protocol,
             Err(refusal) => return refusal,
         };
-        let Some(session) = self.sessions.get_mut(&client) else {
+        let Some(session) = self.sessions.get_mut(client) else {
             return Frame::Null;
         };
         if session.user.is_none() {

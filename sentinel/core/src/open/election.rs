@@ -104,7 +104,7 @@ impl Open {
         let most = self.periods.election.min(master.conf.failover_timeout);
         let until = self.now.after(patience.min(most));
         master.succession.stand(cause, epoch, own, until);
-        self.touched.insert(master.name.clone());
+        self.run_queue.wake_master(&master.name);
     }
 
     /// Whoever elects the leader of a succession, as far as is known now.
@@ -131,7 +131,7 @@ impl Open {
         master.succession.end();
         let chance = self.random_below(master.ballot.retry_span_ms(RETRY_MAX_MS));
         master.ballot.retry(self.now, chance, soon);
-        self.touched.insert(master.name.clone());
+        self.run_queue.wake_master(&master.name);
     }
 
     /// Takes an epoch somebody told of; false if it is beyond reason.

@@ -33,7 +33,7 @@ impl Open {
             tracing::info!(target: "duke::event", "{name} {payload}");
         }
         let event = Event::new(name, payload);
-        let subscribers = self.subscribers.iter().filter_map(|client| {
+        let subscribers = self.sessions.subscribers.iter().filter_map(|client| {
             let session = self.sessions.get(client)?;
             Some((*client, &session.caller.subscriptions))
         });

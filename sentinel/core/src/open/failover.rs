@@ -15,12 +15,11 @@ use std::{collections::BTreeSet, time::Duration};
 
 use duke_resp::Frame;
 
-pub(crate) use self::courtesy::Given;
 use super::{
     Open,
-    link::Way,
+    link::purpose::Purpose,
     master::Master,
-    server::{Purpose, Reconf, Server},
+    server::{Reconf, Server},
 };
 use crate::{
     group::{
@@ -28,10 +27,12 @@ use crate::{
         history::Data,
         succession::{
             Cause, ORDER_PATIENCE, Step, Succession,
-            cut::{Cut, Old},
+            cut::Old,
             transaction::{Besides, NOWHERE},
         },
+        tenure::Origin,
     },
+    link::Way,
     output::{Control, Output},
     time::{Time, millis},
 };
@@ -73,12 +74,12 @@ impl Open {
         master: &mut Master,
         act: impl FnOnce(&mut Succession<u64>, Time, &Sight<'_, u64>),
     ) -> bool {
-        let mut succession = std::mem::take(&mut master.succession);
-        if succession.is_on() {
-            let sight = self.sight(master, succession.cause());
-            act(&mut succession, self.now, &sight);
-        }
-        master.succession = succession;
+        master.with_succession(|succession, master| {
+            if succession.is_on() {
+                let sight = self.sight(master, succession.cause());
+                act(succession, self.now, &sight);
+            }
+        });
         self.carry_out(master)
     }
 
@@ -89,9 +90,10 @@ impl Open {
         let leader = leader.map(|server| server.id);
         let is_mistaken = master.meant_instead().is_some();
         let said = |server: &'a Server| {
-            let mut said = self.said(master, server);
+            let said = self.said(master, server);
             if is_mistaken && leader != Some(server.id) {
-                said.data = Data::Useless("does not follow the group's master");
+                let data = Data::Useless("does not follow the group's master");
+                return (server.id, Said { data, ..said });
             }
             (server.id, said)
         };
@@ -167,14 +169,16 @@ impl Open {
             self.take_step(master, step);
         }
         if any {
-            self.touched.insert(master.name.clone());
+            self.run_queue.wake_master(&master.name);
         }
         any
     }
 
     fn take_step(&mut self, master: &mut Master, step: Step<u64>) {
         match step {
-            Step::AskAll if self.crash_elected => self.emit(Output::Control(Control::Crash(99))),
+            Step::AskAll if self.crashes.after_election => {
+                self.emit(Output::Control(Control::Crash(99)));
+            }
             // Nobody is set aside here.
             Step::AskAll | Step::SetAside(_) => self.ask_all(master),
             Step::Ask(id) => self.inform(master, id),
@@ -215,9 +219,8 @@ impl Open {
             }
             Step::Publish(event, None) => self.master_event(master, event),
             Step::Spare(id) => {
-                let until = self.now.after(UNFIT);
                 if let Some(server) = master.server_of_mut(id) {
-                    server.unfit_until = Some(until);
+                    server.spare(self.now.after(UNFIT));
                 }
             }
             Step::Withdraw(id) => self.withdraw_from(master, id),
@@ -248,7 +251,7 @@ impl Open {
         self.ask(master, id, Purpose::Hold(epoch), &words);
         // What is published there would wait, and everything behind it: also what the disk still holds back.
         if let Some(server) = master.server_of_mut(id) {
-            server.next_hello = until;
+            server.hello_at(until);
             let hellos = server.unanswered(|purpose| *purpose == Purpose::Hello);
             self.take_back(server, &hellos);
         }
@@ -257,7 +260,7 @@ impl Open {
     /// The master answered whether it holds writes.
     pub(super) fn hold_answered(&mut self, master: &mut Master, epoch: u64, reply: &Frame) {
         if reply.as_error().is_some() {
-            master.server.next_hello = self.now;
+            master.server.hello_at(self.now);
         }
         self.decide(master, |succession, now, sight| {
             succession.hold_answered(now, sight, epoch, reply);
@@ -280,7 +283,7 @@ impl Open {
         let words = ["CLIENT", "UNPAUSE"];
         self.ask_by(Way::Behind, master, id, Purpose::Nothing, &words);
         if let Some(server) = master.server_of_mut(id) {
-            server.next_hello = self.now;
+            server.hello_at(self.now);
         }
     }
 
@@ -290,19 +293,20 @@ impl Open {
             return;
         };
         let from = self.endpoint(&master.server.address);
-        if self.crash_promoted {
+        if self.crashes.after_promotion {
             return self.emit(Output::Control(Control::Crash(99)));
         }
         let old = master.server.id;
-        self.switch(master, &to, epoch, true);
+        self.switch(master, &to, epoch, Origin::Promoted);
         if let Some(gone) = made_way {
-            let at = gone.at;
-            let cut = Cut::new(self.now, gone);
-            if let Some(server) = master.server_of_mut(at) {
-                // It would wait there with the writes, and the order behind it.
-                server.next_hello = cut.until;
+            master.tenure.defer_cut(self.now, gone);
+            let cut = master.tenure.cut().map(|cut| (cut.old.at, cut.until));
+            if let Some((at, until)) = cut
+                && let Some(server) = master.server_of_mut(at)
+            {
+                // A hello would wait there with the writes, and the order behind it.
+                server.hello_at(until);
             }
-            master.cut = Some(cut);
         }
         let endpoint = self.endpoint(&to);
         if old != by {
@@ -310,7 +314,7 @@ impl Open {
         }
         let until = self.now.after(master.conf.failover_timeout);
         master.succession.follow(until);
-        self.touched.insert(master.name.clone());
+        self.run_queue.wake_master(&master.name);
     }
 
     /// Another Duke made the present master anew, in an epoch as new as that in which this one was about to

@@ -10,9 +10,9 @@ use std::time::Duration;
 use super::{
     Open,
     address::{Address, is_host},
+    link::purpose::Purpose,
     master::{Master, Term},
-    peer::{Peer, Witness},
-    server::Purpose,
+    peer::Witness,
     timer::again,
 };
 use crate::{
@@ -40,13 +40,15 @@ impl Open {
         let next = again(now, self.periods.publish);
         if self.outbox.held() > HELD_MAX {
             // The disk hangs: what is said waits for it, and need not be said twice.
-            let switched = master.switched.map(|(at, _)| now.since(at));
+            let switched = master.tenure.switched().map(|at| now.since(at));
             let is_news = switched.is_some_and(|since| since <= self.periods.publish);
             let next = if is_news { now.after(NEWS_PAUSE) } else { next };
-            let servers = master.servers_mut().map(|server| &mut server.next_hello);
-            servers.for_each(|due| *due = (*due).max(next));
-            let witnesses = master.sentinels.values_mut();
-            witnesses.for_each(|witness| witness.next_hello = witness.next_hello.max(next));
+            for server in master.servers_mut() {
+                server.hello_at(server.next_hello.max(next));
+            }
+            for witness in master.sentinels.values_mut() {
+                witness.hello_at(witness.next_hello.max(next));
+            }
             return;
         }
         let by_name = self.conf.sentinel.announce_hostnames;
@@ -61,23 +63,21 @@ impl Open {
             let Some(server) = master.server_of_mut(id) else {
                 continue;
             };
-            server.next_hello = next;
+            server.hello_at(next);
             // In the middle of its own failover it would wait there, and everything behind it.
             let Some(text) = text.filter(|_| !server.info.fails_over) else {
                 continue;
             };
             self.ask(master, id, Purpose::Hello, &["PUBLISH", CHANNEL, &text]);
         }
-        let due: Vec<u64> = master
+        let mut due = Vec::new();
+        for witness in master
             .sentinels
-            .values()
-            .filter(|witness| witness.next_hello <= now)
-            .map(|witness| witness.peer)
-            .collect();
-        for witness in master.sentinels.values_mut() {
-            if witness.next_hello <= now {
-                witness.next_hello = next;
-            }
+            .values_mut()
+            .filter(|it| it.next_hello <= now)
+        {
+            witness.hello_at(next);
+            due.push(witness.peer);
         }
         for peer in due {
             let local = self.peers.get(&peer).and_then(|peer| peer.link.up());
@@ -129,16 +129,6 @@ impl Open {
         }
     }
 
-    /// The next hello goes to everybody at once.
-    pub(crate) fn hurry_hellos(&mut self, master: &mut Master) {
-        for server in master.servers_mut() {
-            server.next_hello = self.now;
-        }
-        for witness in master.sentinels.values_mut() {
-            witness.next_hello = self.now;
-        }
-    }
-
     /// Somebody said this, as a hello.
     pub(crate) fn take_hello(&mut self, text: &Bytes) {
         if self.knows_hello(text) {
@@ -149,7 +139,7 @@ impl Open {
             && more.next().is_none()
             && hello.id != self.conf.sentinel.id
         {
-            self.heard.push_back((hello, text.clone()));
+            self.run_queue.push_hello(hello, text.clone());
         }
     }
 
@@ -182,13 +172,12 @@ impl Open {
             let to = Address::new(&hello.master_host, hello.master_port, ip);
             let witness = self.at_sentinel(master, &hello.id);
             if to.same(&master.server.address) {
-                let made = |term: &mut Term| term.config_epoch = hello.config_epoch;
+                let made = |term: &mut Term| term.renew(hello.config_epoch);
                 let unsaved = master.term.change(made);
                 self.keep(unsaved);
                 self.outdone(master);
                 // It was made master anew: what it said before is old.
                 master.server.doubt(now);
-                master.server.next_info = now;
             } else {
                 self.event(Some(master), "+config-update-from", &witness);
                 self.go_over(master, &to, hello.config_epoch);
@@ -201,16 +190,12 @@ impl Open {
                 && current.ip == self.lookup(&hello.master_host)
                 && current.port == hello.master_port;
         if let Some(witness) = master.sentinels.get_mut(&hello.id) {
-            witness.last_hello = now;
             // Two orders of `SENTINEL FAILOVER` may make two masters in one epoch.
-            witness.believes = told.then_some(hello.config_epoch);
-            witness.differs = (!told).then(|| {
-                let address = Address::new(&hello.master_host, hello.master_port, None);
-                (hello.config_epoch, address)
-            });
+            let other = (!told).then(|| Address::new(&hello.master_host, hello.master_port, None));
+            witness.record_hello(now, hello.config_epoch, other);
             if told_less && now.since(witness.next_hello) < self.periods.publish {
                 // Whoever knows less is told soon, not only at the next round.
-                witness.next_hello = now;
+                witness.hello_at(now);
             }
         }
         self.note_hello(master, hello, text);
@@ -277,8 +262,8 @@ impl Open {
                 address.port
             );
             self.event(Some(master), "+sentinel-address-switch", &payload);
-            let old = self.peers.get_mut(&peer).map(|peer| {
-                peer.address = address.clone();
+            let old = self.peers.get_mut(peer).map(|peer| {
+                peer.relocate(address.clone());
                 peer.link.id()
             });
             if let Some(Some(link)) = old {
@@ -288,12 +273,8 @@ impl Open {
             return;
         }
         self.displace(master, id, address);
-        let peer = self.peer_for(id, address);
-        if let Some(peer) = self.peers.get_mut(&peer) {
-            peer.masters.insert(master.name.clone());
-        }
-        let witness = Witness::new(self.now, peer);
-        master.sentinels.insert(id.to_owned(), witness);
+        let peer = self.join_peer(&master.name, id, address);
+        master.add_sentinel(self.now, id, peer);
         let payload = self.at_sentinel(master, id);
         self.event(Some(master), "+sentinel", &payload);
         self.save();
@@ -311,45 +292,12 @@ impl Open {
             if master.sentinels.contains_key(&stale) {
                 let payload = self.at_sentinel(master, &stale);
                 self.event(Some(master), "+sentinel-invalid-addr", &payload);
-                master.sentinels.remove(&stale);
+                master.remove_sentinel(&stale);
             }
             for other in self.masters.values_mut() {
-                other.sentinels.remove(&stale);
+                other.remove_sentinel(&stale);
             }
             self.drop_peer(number);
-        }
-    }
-
-    /// The connection to the sentinel `id`, shared between all masters it watches.
-    pub(crate) fn peer_for(&mut self, id: &str, address: &Address) -> u64 {
-        let known = self.peers.iter().find(|(_, peer)| peer.id == id);
-        if let Some((number, _)) = known {
-            return *number;
-        }
-        let number = self.links.number();
-        self.peers
-            .insert(number, Peer::new(self.now, id, address.clone()));
-        self.awake.insert(number);
-        number
-    }
-
-    /// The sentinel is not known for `master` any more.
-    pub(crate) fn leave_peer(&mut self, master: &str, number: u64) {
-        let unused = self.peers.get_mut(&number).is_some_and(|peer| {
-            peer.masters.remove(master);
-            peer.masters.is_empty()
-        });
-        if unused {
-            self.drop_peer(number);
-        }
-    }
-
-    fn drop_peer(&mut self, number: u64) {
-        if let Some(peer) = self.peers.remove(&number) {
-            self.timers.set(super::timer::Sleeper::Peer(number), None);
-            if let Some(link) = peer.link.id() {
-                self.disconnect(link);
-            }
         }
     }
 }

@@ -8,44 +8,18 @@ use duke_resp::Frame;
 use super::{
     Open,
     address::{Address, is_host},
-    link::INFO_UNSETTLED,
+    link::purpose::Purpose,
     master::Master,
-    server::{Purpose, Reconf, Server},
+    server::Server,
 };
-use crate::{
-    group::evidence::{OPINION_PERIOD, mark},
-    info::{self, Role},
-};
+use crate::group::evidence::OPINION_PERIOD;
 
 impl Open {
     /// Marks who is down and who is back.
     pub(super) fn judge(&mut self, master: &mut Master) {
         let now = self.now;
-        let down_after = master.conf.down_after;
-        let reboot = master.conf.reboot_down_after;
         let is_master = master.server.id;
-        let mut changed = Vec::new();
-        for server in master.servers_mut() {
-            let own = server.id == is_master;
-            // Sentinel waits for two INFO periods more; who lost its master wants it back sooner. And who
-            // restarted has no master's work to go on with: nothing gets better by waiting.
-            let for_long = server.role_lost.is_some() || now.since(server.role_since) > down_after;
-            let wrong_role = own && server.reports_slave && for_long;
-            let loads = own
-                && reboot > Duration::ZERO
-                && server
-                    .rebooted
-                    .is_some_and(|since| now.since(since) > reboot);
-            let down = server.command.is_silent(now, down_after) || wrong_role || loads;
-            if down {
-                server.last_down = Some(now);
-            }
-            if let Some(name) = mark(&mut server.down, now, down) {
-                server.script_kill_sent &= down;
-                changed.push((server.id, name));
-            }
-        }
-        for (id, name) in changed {
+        for (id, name) in master.judge(now) {
             self.server_event(master, id, name);
             if id == is_master && name == "+sdown" {
                 for witness in master.sentinels.values_mut() {
@@ -63,7 +37,7 @@ impl Open {
         for (id, witness) in &mut master.sentinels {
             let peer = self.peers.get(&witness.peer);
             let is_silent = peer.is_some_and(|peer| peer.link.is_silent(now, down_after));
-            let news = mark(&mut witness.down, now, is_silent);
+            let news = witness.judge(now, is_silent);
             changed.extend(news.map(|name| (id.clone(), name)));
         }
         for (id, name) in changed {
@@ -103,9 +77,9 @@ impl Open {
         self.event(Some(master), event, payload.trim_end());
         if master.agreement.is_reached() {
             for server in master.servers_mut() {
-                server.next_info = now;
+                server.refresh_at(now);
             }
-            self.touched.insert(master.name.clone());
+            self.run_queue.wake_master(&master.name);
         }
     }
 
@@ -159,46 +133,12 @@ impl Open {
     /// A server answered INFO.
     pub(super) fn informed(&mut self, master: &mut Master, id: u64, reply: &Frame) {
         let Some(text) = reply.as_text() else { return };
-        let now = self.now;
-        let is_master = master.server.id == id;
-        let reboots = master.conf.reboot_down_after > Duration::ZERO;
-        let down_after = master.conf.down_after;
-        let Some(server) = master.server_of_mut(id) else {
+        let Some(update) = master.record_info(self.now, id, text) else {
             return;
         };
-        server.informed = Some(now);
-        server.info_at = Some(now);
-        let mut other = false;
-        if server.info_text.as_ref() != Some(text) {
-            server.info_text = Some(text.clone());
-            let known = std::mem::replace(&mut server.info, info::read(text));
-            other = !known.run_id.is_empty() && known.run_id != server.info.run_id;
-            if other {
-                server.aliases.clear();
-            }
-        }
-        let slave = matches!(server.info.role, Role::Replica { .. });
-        if server.info.role == Role::Master {
-            server.last_master = Some(now);
-        }
-        let changed = slave != server.reports_slave;
-        if changed {
-            server.reports_slave = slave;
-            server.role_since = now;
-            // It was asked as one that has settled.
-            server.next_info = server.next_info.min(now.after(INFO_UNSETTLED));
-        }
-        if other && is_master && reboots {
-            server.rebooted = Some(now);
-        }
-        // Of one that was found down meanwhile the others know; stock's tests want to see it come back.
-        let in_time = server.was_up_for(now, down_after);
-        let lost = (other && is_master && in_time).then_some(now);
-        server.role_lost = server.role_lost.or(lost).filter(|_| slave);
-        if slave {
-            server.former = false;
-        }
-        if other {
+        let (is_master, changed) = (master.server.id == id, update.role_changed);
+        let slave = master.server_of(id).is_some_and(|it| it.reports_slave);
+        if update.restarted {
             self.server_event(master, id, "+reboot");
         }
         if changed {
@@ -246,13 +186,13 @@ impl Open {
             }
             let server = Server::new(self.now, self.links.number(), address, by_name, true);
             let id = server.id;
-            master.replicas.insert(server.name.clone(), server.into());
+            master.add_replica(server);
             self.server_event(master, id, "+slave");
             found = true;
         }
         if found {
             self.save();
-            self.touched.insert(master.name.clone());
+            self.run_queue.wake_master(&master.name);
         }
     }
 
@@ -262,17 +202,9 @@ impl Open {
         let Some(server) = master.server_of_mut(id) else {
             return;
         };
-        let follows = server.follows(&to);
-        if matches!(server.reconf, Reconf::Sent(_)) && follows {
-            server.reconf = Reconf::Following;
-            self.server_event(master, id, "+slave-reconf-inprog");
-        }
-        let Some(server) = master.server_of_mut(id) else {
-            return;
-        };
-        if server.reconf == Reconf::Following && follows && server.in_touch() {
-            server.reconf = Reconf::Done;
-            self.server_event(master, id, "+slave-reconf-done");
+        let (follows, in_touch) = (server.follows(&to), server.in_touch());
+        for event in server.reconf.advance(follows, in_touch) {
+            self.server_event(master, id, event);
         }
     }
 }

@@ -2,26 +2,26 @@
 //! them regularly.
 
 mod login;
+pub(super) mod purpose;
 mod reply;
 mod request;
 
 use std::time::Duration;
 
+use self::purpose::Purpose;
 use super::{
     Open,
     master::Master,
-    server::{Purpose, Server},
+    server::{INFO_UNSETTLED, Server},
     timer::{Sleeper, again},
 };
-pub(crate) use crate::link::Way;
+
 use crate::{
     group::succession::POLL, id::LinkId, input::LinkError, link::Link, output::Output, time::Time,
 };
 
 /// Between two looks at a server while something changes.
 const INFO_QUICK: Duration = Duration::from_millis(100);
-/// The same while a replica is merely out of touch with its master. Sentinel: one second for both.
-pub(super) const INFO_UNSETTLED: Duration = Duration::from_secs(1);
 
 /// Whose connection it is.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -120,7 +120,7 @@ impl Open {
         self.ask(master, id, Purpose::Info, &["INFO"]);
         let next = again(self.now, self.info_period(master, id));
         if let Some(server) = master.server_of_mut(id) {
-            server.next_info = next;
+            server.refresh_at(next);
         }
     }
 
@@ -162,10 +162,10 @@ impl Open {
         let down_after = masters.map(|master| master.conf.down_after).min();
         let down_after = down_after.unwrap_or(self.periods.down_after);
         let period = self.periods.ping.min(down_after);
-        let Some(peer) = self.peers.get_mut(&number) else {
+        let Some(peer) = self.peers.get_mut(number) else {
             return;
         };
-        peer.patience = down_after;
+        peer.tolerate(down_after);
         let (links, outbox) = (&mut self.links, &mut self.outbox);
         if peer.link.is_stale(now, renewal(down_after)) {
             links.renew(outbox, now, &mut peer.link);
@@ -256,7 +256,7 @@ impl Open {
         let own = [
             Self::election_deadline(master),
             self.failover_deadline(master),
-            master.cut.as_ref().map(|cut| cut.until),
+            master.tenure.cut().map(|cut| cut.until),
         ];
         servers.chain(sentinels).chain(own).flatten().min()
     }

@@ -6,14 +6,21 @@ pub(super) mod view;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::{command::directory::Entry, peer::Witness, server::Server};
+use duke_resp::{Bytes, Frame};
+
+use super::{
+    address::Address,
+    peer::Witness,
+    server::{Server, Update},
+};
 use crate::{
     conf::MasterConf,
     group::{
         ballot::Ballot,
         evidence::Agreement,
         ledger::Ledger,
-        succession::{Succession, cut::Cut},
+        succession::Succession,
+        tenure::{Origin, Tenure},
     },
     time::Time,
 };
@@ -34,6 +41,25 @@ impl Term {
         self.leader_epoch = epoch;
         self.leader = Some(candidate.to_owned());
     }
+
+    /// The same server was made master again, in this epoch.
+    pub(crate) fn renew(&mut self, epoch: u64) {
+        self.config_epoch = epoch;
+    }
+
+    /// A master was made in this epoch: whom this Duke voted for before is of no interest any more.
+    pub(crate) fn switch(&mut self, epoch: u64) {
+        self.renew(epoch);
+        self.leader = None;
+    }
+}
+
+/// A master's entry in the directory, with what it was printed from.
+#[derive(Debug)]
+pub(crate) struct Listing {
+    pub(crate) address: Address,
+    pub(crate) by_name: bool,
+    pub(crate) reply: Frame,
 }
 
 /// One group of servers under a master's name.
@@ -44,7 +70,7 @@ pub(crate) struct Master {
     pub(crate) conf: MasterConf,
     pub(crate) term: Ledger<Term>,
     /// Somebody made it master, or saw that it is: it has an epoch, or replicas were found by it.
-    pub(crate) was_made: bool,
+    was_made: bool,
     pub(crate) server: Server,
     /// By their names. Boxed, because a map makes room for eleven values as soon as it has one.
     pub(crate) replicas: BTreeMap<String, Box<Server>>,
@@ -52,19 +78,15 @@ pub(crate) struct Master {
     pub(crate) sentinels: BTreeMap<String, Witness>,
     pub(crate) agreement: Agreement,
     pub(crate) succession: Succession<u64>,
-    /// Clients of the master before, while they are not cut off yet.
-    pub(crate) cut: Option<Cut<u64>>,
+
     pub(crate) ballot: Ballot,
-    /// When its address last changed, and whether that was this Duke's doing.
-    pub(crate) switched: Option<(Time, bool)>,
-    /// The sequence under which its present address is on disk.
-    pub(crate) switch_saved: u64,
+    pub(crate) tenure: Tenure<u64>,
     /// What the directory says of it.
-    pub(crate) listed: Option<Entry>,
+    pub(crate) listed: Option<Listing>,
 }
 
 impl Master {
-    pub(crate) fn new(name: &str, conf: MasterConf, server: Server) -> Self {
+    pub(crate) fn new(now: Time, name: &str, conf: MasterConf, server: Server) -> Self {
         Self {
             name: name.to_owned(),
             term: Ledger::new(Term {
@@ -79,10 +101,9 @@ impl Master {
             sentinels: BTreeMap::new(),
             agreement: Agreement::default(),
             succession: Succession::default(),
-            cut: None,
+
             ballot: Ballot::default(),
-            switched: None,
-            switch_saved: 0,
+            tenure: Tenure::new(now),
             listed: None,
         }
     }
@@ -184,6 +205,101 @@ impl Master {
             && !self.agreement.is_reached()
             && !self.server.reports_slave
             && self.server.informed.is_some_and(fresh)
+    }
+
+    // --- who belongs to it ---
+
+    pub(crate) fn add_replica(&mut self, server: Server) {
+        self.replicas.insert(server.name.clone(), server.into());
+    }
+
+    /// Takes the replicas that are meant out of the group.
+    pub(crate) fn remove_replicas(&mut self, is_meant: impl Fn(&Server) -> bool) -> Vec<Server> {
+        let removed = self.replicas.extract_if(.., |_, server| is_meant(server));
+        removed.map(|(_, server)| *server).collect()
+    }
+
+    /// The sentinel `id`, whose connection has the number `peer`, watches it, too.
+    pub(crate) fn add_sentinel(&mut self, now: Time, id: &str, peer: u64) {
+        self.sentinels
+            .insert(id.to_owned(), Witness::new(now, peer));
+    }
+
+    pub(crate) fn remove_sentinel(&mut self, id: &str) {
+        self.sentinels.remove(id);
+    }
+
+    /// Puts a server into the master's place, and the master among the replicas. Returns the id of the former master.
+    pub(crate) fn exchange(&mut self, now: Time, promoted: Server, by_name: bool) -> u64 {
+        let mut old = std::mem::replace(&mut self.server, promoted);
+        let id = old.id;
+        old.depose(now, by_name);
+        self.add_replica(old);
+        id
+    }
+
+    /// Another tenure begins, which is on disk with the sequence `saved`. Everybody is told at once.
+    pub(crate) fn switch(&mut self, now: Time, origin: Origin, moved: bool, saved: u64) {
+        for server in self.servers_mut() {
+            server.switch(now, moved);
+            server.hello_at(now);
+        }
+        if origin != Origin::Promoted {
+            // An INFO that is on its way may be of the time before.
+            self.server.doubt(now);
+        }
+        for witness in self.sentinels.values_mut() {
+            witness.switch();
+            witness.hello_at(now);
+        }
+        self.agreement.reset();
+        self.ballot.reset();
+        self.tenure.begin(now, origin, saved);
+        self.was_made = true;
+    }
+
+    /// `SENTINEL RESET`: keeps only settings and epochs, and begins anew with this server.
+    pub(crate) fn reset(&mut self, server: Server) {
+        self.server = server;
+        self.replicas.clear();
+        self.sentinels.clear();
+        self.term.note(|term| term.leader = None);
+        self.succession = Succession::default();
+        self.tenure.take_cut(|_| true);
+        self.agreement.reset();
+        self.ballot.reset();
+    }
+
+    // --- its parts ---
+
+    /// Marks which servers are down and which are back. Returns each change with its event.
+    pub(crate) fn judge(&mut self, now: Time) -> Vec<(u64, &'static str)> {
+        let replicas = self.replicas.values_mut().map(|it| (it.as_mut(), false));
+        let servers = std::iter::once((&mut self.server, true)).chain(replicas);
+        let judge = |(server, is_master): (&mut Server, bool)| {
+            Some((server.id, server.judge(now, &self.conf, is_master)?))
+        };
+        servers.filter_map(judge).collect()
+    }
+
+    /// Hands an answer to INFO to the server that gave it.
+    pub(crate) fn record_info(&mut self, now: Time, id: u64, text: &Bytes) -> Option<Update> {
+        if self.server.id == id {
+            return Some(self.server.record_info(now, text, Some(&self.conf)));
+        }
+        Some(self.server_of_mut(id)?.record_info(now, text, None))
+    }
+
+    /// Lends out the succession beside the rest of the group, which it decides by.
+    pub(crate) fn with_succession(&mut self, act: impl FnOnce(&mut Succession<u64>, &Self)) {
+        let mut succession = std::mem::take(&mut self.succession);
+        act(&mut succession, self);
+        self.succession = succession;
+    }
+
+    /// The driver was given this entry for the directory.
+    pub(crate) fn relist(&mut self, listing: Option<Listing>) {
+        self.listed = listing;
     }
 }
 

@@ -1,10 +1,20 @@
 //! Other sentinels: one connection to each, however many masters it watches with us, and what it
 //! said of each of these.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Deref,
+    time::Duration,
+};
 
-use super::{address::Address, hello::repeat::Heard, server::Purpose};
-use crate::{group::evidence::Opinion, link::Link, time::Time};
+use duke_resp::Bytes;
+
+use super::{Open, address::Address, link::purpose::Purpose, timer::Sleeper};
+use crate::{
+    group::evidence::{Opinion, mark},
+    link::Link,
+    time::Time,
+};
 
 /// Another sentinel as a process with one connection.
 #[derive(Debug)]
@@ -20,7 +30,7 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    pub(crate) fn new(now: Time, id: &str, address: Address) -> Self {
+    fn new(now: Time, id: &str, address: Address) -> Self {
         let mut link = Link::new(now);
         link.owed(now);
         Self {
@@ -40,6 +50,84 @@ impl Peer {
             && self.link.may_ping()
             && owes.is_none_or(|since| now.since(since) <= self.patience)
     }
+
+    /// It announced another address.
+    pub(crate) fn relocate(&mut self, address: Address) {
+        self.address = address;
+    }
+
+    /// The shortest down-after of its masters is this one.
+    pub(crate) fn tolerate(&mut self, silence: Duration) {
+        self.patience = silence;
+    }
+}
+
+/// All other sentinels, by the numbers of their connections.
+#[derive(Debug, Default)]
+pub(crate) struct Peers(BTreeMap<u64, Peer>);
+
+impl Deref for Peers {
+    type Target = BTreeMap<u64, Peer>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl Peers {
+    pub(crate) fn get_mut(&mut self, number: u64) -> Option<&mut Peer> {
+        self.0.get_mut(&number)
+    }
+
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&u64, &mut Peer)> {
+        self.0.iter_mut()
+    }
+}
+
+impl Open {
+    /// The sentinel `id` watches `master` with us. Returns the number of its connection, which all its masters share.
+    pub(super) fn join_peer(&mut self, master: &str, id: &str, address: &Address) -> u64 {
+        let known = self.peers.iter().find(|(_, peer)| peer.id == id);
+        let number = known.map_or_else(|| self.links.number(), |(number, _)| *number);
+        let peer = self.peers.0.entry(number).or_insert_with(|| {
+            self.run_queue.wake_peer(number);
+            Peer::new(self.now, id, address.clone())
+        });
+        peer.masters.insert(master.to_owned());
+        number
+    }
+
+    /// The sentinel is not known for `master` any more.
+    pub(super) fn leave_peer(&mut self, master: &str, number: u64) {
+        let unused = self.peers.get_mut(number).is_some_and(|peer| {
+            peer.masters.remove(master);
+            peer.masters.is_empty()
+        });
+        if unused {
+            self.drop_peer(number);
+        }
+    }
+
+    /// The sentinel is not known for any master any more.
+    pub(super) fn drop_peer(&mut self, number: u64) {
+        if let Some(peer) = self.peers.0.remove(&number) {
+            self.timers.set(Sleeper::Peer(number), None);
+            if let Some(link) = peer.link.id() {
+                self.disconnect(link);
+            }
+        }
+    }
+}
+
+/// A hello after which both sentinels agreed, with what this Duke believed then.
+#[derive(Debug)]
+struct Heard {
+    text: Bytes,
+    /// Where its sentinel was.
+    at: Address,
+    /// Where the master was, and in which epoch it was made.
+    master: Address,
+    config_epoch: u64,
 }
 
 /// What another sentinel thinks of one master.
@@ -52,7 +140,7 @@ pub(crate) struct Witness {
     pub(crate) opinion: Opinion,
     pub(crate) last_hello: Time,
     /// Its last hello, if it may be said again without being read.
-    pub(crate) heard: Option<Heard>,
+    heard: Option<Heard>,
     pub(crate) next_hello: Time,
     /// The config epoch it believes in, by its last hello, if it named the same master as we do.
     pub(crate) believes: Option<u64>,
@@ -72,5 +160,65 @@ impl Witness {
             believes: None,
             differs: None,
         }
+    }
+
+    /// Marks it down or back. Returns the event if that is a change.
+    pub(crate) fn judge(&mut self, now: Time, is_silent: bool) -> Option<&'static str> {
+        mark(&mut self.down, now, is_silent)
+    }
+
+    /// The next hello is sent to it then.
+    pub(crate) fn hello_at(&mut self, time: Time) {
+        self.next_hello = time;
+    }
+
+    /// It said hello, and named a master of this epoch: ours, or an `other` one.
+    pub(crate) fn record_hello(&mut self, now: Time, config_epoch: u64, other: Option<Address>) {
+        self.last_hello = now;
+        self.believes = other.is_none().then_some(config_epoch);
+        self.differs = other.map(|address| (config_epoch, address));
+    }
+
+    /// Keeps the text of its last hello, said from `at`, if that agreed with our `master` of this epoch.
+    pub(crate) fn cache_hello(
+        &mut self,
+        text: &[u8],
+        at: &Address,
+        master: &Address,
+        config_epoch: u64,
+    ) {
+        self.heard = (self.believes == Some(config_epoch)).then(|| Heard {
+            text: Bytes::copy_from_slice(text),
+            at: at.clone(),
+            master: master.clone(),
+            config_epoch,
+        });
+    }
+
+    /// Whether this is the hello that was kept, and nothing has changed since.
+    pub(crate) fn is_cached(
+        &self,
+        text: &[u8],
+        at: &Address,
+        master: &Address,
+        config_epoch: u64,
+    ) -> bool {
+        self.heard.as_ref().is_some_and(|it| {
+            it.text == text
+                && it.config_epoch == config_epoch
+                && it.master == *master
+                && it.at == *at
+        })
+    }
+
+    /// It repeated its last hello.
+    pub(crate) fn repeated(&mut self, now: Time) {
+        self.last_hello = now;
+    }
+
+    /// The master is another one: what it said of the one before tells nothing.
+    pub(crate) fn switch(&mut self) {
+        self.opinion.forget();
+        self.differs = None;
     }
 }

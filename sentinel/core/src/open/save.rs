@@ -8,7 +8,7 @@ use std::{
 
 use duke_resp::Frame;
 
-use super::Open;
+use super::{Open, master::Master, session::Awaited};
 use crate::{
     conf::{MasterConf, Owned, quote},
     group::ledger::Unsaved,
@@ -257,12 +257,10 @@ impl Open {
         self.settle_saving(sequence, &Frame::ok());
         // A candidate's own vote may be on disk now, or the epoch of an order; and clients may be told of a new
         // master.
-        let concerned = self
-            .masters
-            .values()
-            .filter(|master| master.succession.is_on() || master.listed.is_none());
-        let names: Vec<String> = concerned.map(|master| master.name.clone()).collect();
-        self.touched.extend(names);
+        let concerned = |master: &Master| master.succession.is_on() || master.listed.is_none();
+        for master in self.masters.values().filter(|master| concerned(master)) {
+            self.run_queue.wake_master(&master.name);
+        }
     }
 
     pub(super) fn save_failed(&mut self, sequence: u64) {
@@ -272,11 +270,8 @@ impl Open {
     }
 
     fn settle_saving(&mut self, sequence: u64, reply: &Frame) {
-        while let Some((wanted, client)) = self.saving.front().copied() {
-            if wanted > sequence {
-                break;
-            }
-            self.saving.pop_front();
+        let is_done = |it| matches!(it, Awaited::Saved(wanted) if wanted <= sequence);
+        while let Some(client) = self.sessions.next_waiter(is_done) {
             self.end_wait(client, reply.clone());
         }
         self.resume();

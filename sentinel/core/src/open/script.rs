@@ -3,7 +3,7 @@
 //! Decides by stock's rules: at most sixteen at a time, ten attempts, half a minute before the second
 //! and twice as long before every further one, a minute for each run.
 
-use std::time::Duration;
+use std::{collections::VecDeque, time::Duration};
 
 use super::{Open, master::Master, timer::Sleeper};
 use crate::{
@@ -16,6 +16,12 @@ use crate::{
 const QUEUE_MAX: usize = 256;
 const RUNNING_MAX: usize = 16;
 const ATTEMPTS_MAX: u32 = 10;
+
+/// The programs that run or wait, the oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct Scripts {
+    pub(crate) jobs: VecDeque<Job>,
+}
 
 /// One program to be run.
 #[derive(Debug)]
@@ -41,15 +47,15 @@ pub(crate) enum State {
 impl Open {
     /// Has a program run.
     pub(crate) fn schedule(&mut self, words: Vec<String>) {
-        self.scripts.push_back(Job {
+        self.scripts.jobs.push_back(Job {
             words,
             attempts: 0,
             state: State::Waiting(self.now),
         });
-        if self.scripts.len() > QUEUE_MAX {
+        if self.scripts.jobs.len() > QUEUE_MAX {
             let waiting = |job: &Job| matches!(job.state, State::Waiting(_));
-            if let Some(oldest) = self.scripts.iter().position(waiting) {
-                self.scripts.remove(oldest);
+            if let Some(oldest) = self.scripts.jobs.iter().position(waiting) {
+                self.scripts.jobs.remove(oldest);
             }
         }
         self.timers.set(Sleeper::Scripts, Some(self.now));
@@ -74,7 +80,7 @@ impl Open {
 
     pub(crate) fn running(&self) -> usize {
         let running = |job: &&Job| matches!(job.state, State::Running { .. });
-        self.scripts.iter().filter(running).count()
+        self.scripts.jobs.iter().filter(running).count()
     }
 
     /// Starts what may run, ends what runs too long.
@@ -85,10 +91,10 @@ impl Open {
         let mut wake: Option<Time> = None;
         let mut sooner =
             |time: Time| wake = Some(wake.map_or(time, |before: Time| before.min(time)));
-        for index in 0..self.scripts.len() {
+        for index in 0..self.scripts.jobs.len() {
             let script = ScriptId(self.links.number());
             let longest = self.periods.script_max;
-            let Some(job) = self.scripts.get_mut(index) else {
+            let Some(job) = self.scripts.jobs.get_mut(index) else {
                 break;
             };
             match &mut job.state {
@@ -129,7 +135,7 @@ impl Open {
     }
 
     pub(crate) fn script_started(&mut self, number: ScriptId, process: u32) {
-        for job in &mut self.scripts {
+        for job in &mut self.scripts.jobs {
             if let State::Running { script, pid, .. } = &mut job.state
                 && *script == number
             {
@@ -140,10 +146,10 @@ impl Open {
 
     pub(crate) fn script_ended(&mut self, number: ScriptId, end: ScriptEnd) {
         let is = |job: &Job| matches!(job.state, State::Running { script, .. } if script == number);
-        let Some(index) = self.scripts.iter().position(is) else {
+        let Some(index) = self.scripts.jobs.iter().position(is) else {
             return;
         };
-        let Some(mut job) = self.scripts.remove(index) else {
+        let Some(mut job) = self.scripts.jobs.remove(index) else {
             return;
         };
         let State::Running { pid, killed, .. } = job.state else {
@@ -161,7 +167,7 @@ impl Open {
                 .unwrap_or(u32::MAX);
             let pause = self.periods.script_retry.saturating_mul(doublings);
             job.state = State::Waiting(self.now.after(pause));
-            self.scripts.push_back(job);
+            self.scripts.jobs.push_back(job);
         } else if end != ScriptEnd::Exited(0) {
             let (signal, status) = match end {
                 ScriptEnd::Exited(status) => (0, status),

@@ -1,55 +1,31 @@
 //! What is known of one data server: its two connections, what it says of itself, and how far it is
 //! in a failover.
 
+pub(super) mod order;
+mod reconf;
+
 use std::{collections::BTreeSet, time::Duration};
 
-use duke_resp::Bytes;
+use duke_resp::{Bytes, Frame};
 
-use super::{address::Address, failover::Given};
+use self::order::OrderLog;
+pub(crate) use self::reconf::Reconf;
+use super::{address::Address, link::purpose::Purpose, timer::Periods};
 use crate::{
-    group::succession::transaction::Courtesy,
+    conf::MasterConf,
+    group::evidence::mark,
     id::RequestId,
-    info::{Info, Role},
-    link::{Lapse, Link},
+    info::{self, Info, Role},
+    link::{Lapse, Link, is_pong},
     time::Time,
 };
 
-/// What a request to a server or another sentinel was for.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) enum Purpose {
-    /// AUTH, the first thing said on a connection.
-    Login,
-    /// Which process refused it, in these words.
-    Identity(String),
-    /// Its answer tells nothing.
-    #[default]
-    Nothing,
-    Ping,
-    Info,
-    /// A hello.
-    Hello,
-    /// Part of an order, whose answer tells nothing; or its EXEC.
-    Order,
-    /// What goes with an order, and need not be done.
-    Courtesy(Courtesy),
-    /// That the master holds its clients' writes, for a switchover in this epoch.
-    Hold(u64),
-    /// The EXEC that gives a server another role, by whoever leads in this epoch.
-    Role(u64),
-    /// Whether the peer finds this master down, and its vote, asked for in this epoch or not at all.
-    Opinion(String, Option<u64>),
-}
-
-/// How far a replica is in following the new master.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Reconf {
-    None,
-    /// It was told then.
-    Sent(Time),
-    /// It follows, but has not all data yet.
-    Following,
-    Done,
-}
+/// Between two INFOs of a replica that is merely out of touch with its master. Sentinel: one second, too.
+pub(super) const INFO_UNSETTLED: Duration = Duration::from_secs(1);
+/// Between two orders to one server.
+const ORDER_PERIOD: Duration = Duration::from_secs(1);
+/// For so long another address of a server is not taken for another server: it may lead to one in the end.
+const ALIAS_LIFE: Duration = Duration::from_mins(10);
 
 /// One data server.
 #[derive(Debug)]
@@ -58,7 +34,7 @@ pub(crate) struct Server {
     pub(crate) id: u64,
     pub(crate) address: Address,
     /// Other addresses at which the same process answered, and when.
-    pub(crate) aliases: Vec<(Address, Time)>,
+    aliases: Vec<(Address, Time)>,
     /// The name it had when it was found, for replicas.
     pub(crate) name: String,
     pub(crate) command: Link<Purpose>,
@@ -70,7 +46,7 @@ pub(crate) struct Server {
     pub(crate) info_text: Option<Bytes>,
     /// When INFO was last answered on the present connection.
     pub(crate) informed: Option<Time>,
-    /// When it was ever last answered.
+    /// When INFO was last answered on any connection.
     pub(crate) info_at: Option<Time>,
     pub(crate) next_info: Time,
     pub(crate) next_hello: Time,
@@ -78,14 +54,14 @@ pub(crate) struct Server {
     /// Whether the role it reports is that of a replica; before it reports any, what it should be.
     pub(crate) reports_slave: bool,
     /// Since when it is in the middle of its own `FAILOVER`.
-    pub(crate) fails_over: Option<Time>,
+    fails_over: Option<Time>,
     /// When it last said that it is a master.
     pub(crate) last_master: Option<Time>,
-    /// It was back then as another process that is a replica: what it held as a master is gone for good.
-    pub(crate) role_lost: Option<Time>,
+    /// When it came back as another process that is a replica: what it held as a master is gone for good.
+    role_lost: Option<Time>,
     pub(crate) down: Option<Time>,
     /// When it was last down, to tell the sane from the shaky.
-    pub(crate) last_down: Option<Time>,
+    last_down: Option<Time>,
     /// It restarted then and has not answered PING since.
     pub(crate) rebooted: Option<Time>,
     /// `SCRIPT KILL` was sent while it was down.
@@ -94,15 +70,20 @@ pub(crate) struct Server {
     pub(crate) former: bool,
     pub(crate) reconf: Reconf,
     /// Since when it follows the wrong master.
-    pub(crate) stray: Option<Time>,
+    stray: Option<Time>,
     /// It is not given orders again before then.
     pub(crate) next_order: Time,
-    /// The last order, in case it must be given again.
-    pub(crate) given: Option<Given>,
-    /// What it would not do besides, as far as the log was told.
-    pub(crate) refuses: BTreeSet<Courtesy>,
+    pub(crate) order_log: OrderLog,
     /// It did not become master when it was told to.
     pub(crate) unfit_until: Option<Time>,
+}
+
+/// What is news in a server's INFO.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Update {
+    /// It is another process than before.
+    pub(crate) restarted: bool,
+    pub(crate) role_changed: bool,
 }
 
 impl Server {
@@ -145,8 +126,7 @@ impl Server {
             reconf: Reconf::None,
             stray: None,
             next_order: now,
-            given: None,
-            refuses: BTreeSet::new(),
+            order_log: OrderLog::default(),
             unfit_until: None,
         }
     }
@@ -228,5 +208,183 @@ impl Server {
     pub(crate) fn was_up_for(&self, now: Time, span: Duration) -> bool {
         let calm = self.last_down.is_none_or(|last| now.since(last) > span);
         self.down.is_none() && calm
+    }
+
+    /// Whether both are one process, as far as they have said.
+    pub(crate) fn is_one_with(&self, other: &Self) -> bool {
+        !self.info.run_id.is_empty() && self.info.run_id == other.info.run_id
+    }
+
+    /// Whether an address leads to it, or did lately.
+    pub(crate) fn is_at(&self, address: &Address, now: Time) -> bool {
+        let lately = |(alias, since): &(Address, Time)| {
+            now.since(*since) <= ALIAS_LIFE && alias.same(address)
+        };
+        self.address.same(address) || self.aliases.iter().any(lately)
+    }
+
+    /// The same process answered at this address, too.
+    pub(crate) fn add_alias(&mut self, now: Time, address: Address) {
+        self.aliases.push((address, now));
+    }
+
+    // --- when it is asked and told ---
+
+    /// It is next asked for INFO then.
+    pub(crate) fn refresh_at(&mut self, time: Time) {
+        self.next_info = time;
+    }
+
+    /// The next hello is published on it then.
+    pub(crate) fn hello_at(&mut self, time: Time) {
+        self.next_hello = time;
+    }
+
+    /// The periods have changed: nothing waits longer than the new ones allow.
+    pub(crate) fn hurry(&mut self, now: Time, periods: &Periods) {
+        self.command.hurry(now, periods.ping);
+        self.next_info = self.next_info.min(now.after(periods.info));
+        self.next_hello = self.next_hello.min(now.after(periods.publish));
+    }
+
+    // --- what it says ---
+
+    /// Its channel showed life.
+    pub(crate) fn channel_heard(&mut self, now: Time) {
+        self.heard = now;
+    }
+
+    /// Takes its answer to PING. Returns whether `SCRIPT KILL` is to be sent: once, if a script keeps it down.
+    pub(crate) fn record_pong(&mut self, now: Time, reply: &Frame) -> bool {
+        self.command.ponged(now, reply);
+        self.rebooted.take_if(|_| is_pong(reply));
+        let busy = matches!(reply, Frame::Error(text) if text.starts_with(b"BUSY"));
+        busy && self.down.is_some() && !std::mem::replace(&mut self.script_kill_sent, true)
+    }
+
+    /// Takes its answer to INFO; `as_master` has its group's settings if it is the master.
+    pub(crate) fn record_info(
+        &mut self,
+        now: Time,
+        text: &Bytes,
+        as_master: Option<&MasterConf>,
+    ) -> Update {
+        (self.informed, self.info_at) = (Some(now), Some(now));
+        let mut restarted = false;
+        if self.info_text.as_ref() != Some(text) {
+            self.info_text = Some(text.clone());
+            let known = std::mem::replace(&mut self.info, info::read(text));
+            restarted = !known.run_id.is_empty() && known.run_id != self.info.run_id;
+        }
+        if restarted {
+            self.aliases.clear();
+        }
+        if self.info.role == Role::Master {
+            self.last_master = Some(now);
+        }
+        let slave = matches!(self.info.role, Role::Replica { .. });
+        let role_changed = slave != self.reports_slave;
+        if role_changed {
+            (self.reports_slave, self.role_since) = (slave, now);
+            // Its next INFO was planned for a server that has settled.
+            self.next_info = self.next_info.min(now.after(INFO_UNSETTLED));
+        }
+        if let Some(conf) = as_master.filter(|_| restarted) {
+            if conf.reboot_down_after > Duration::ZERO {
+                self.rebooted = Some(now);
+            }
+            // The others know of a master that was found down meanwhile, and stock's tests want to see it come back.
+            if self.was_up_for(now, conf.down_after) {
+                self.role_lost.get_or_insert(now);
+            }
+        }
+        self.role_lost.take_if(|_| !slave);
+        self.former &= !slave;
+        Update {
+            restarted,
+            role_changed,
+        }
+    }
+
+    /// Marks it down or back by its group's settings. Returns the event if that is a change.
+    pub(crate) fn judge(
+        &mut self,
+        now: Time,
+        conf: &MasterConf,
+        is_master: bool,
+    ) -> Option<&'static str> {
+        // Sentinel gives a master that reports another role two more INFO periods. Here it gets down-after, and one that
+        // restarted gets nothing: it has no master's work to go on with.
+        let for_long = self.role_lost.is_some() || now.since(self.role_since) > conf.down_after;
+        let reboot = conf.reboot_down_after;
+        let loads =
+            reboot > Duration::ZERO && self.rebooted.is_some_and(|at| now.since(at) > reboot);
+        let unfit = (self.reports_slave && for_long) || loads;
+        let down = self.command.is_silent(now, conf.down_after) || (is_master && unfit);
+        if down {
+            self.last_down = Some(now);
+        }
+        let event = mark(&mut self.down, now, down)?;
+        self.script_kill_sent &= down;
+        Some(event)
+    }
+
+    /// Whether its own `FAILOVER` is to be aborted now, having lasted longer than `patience`; never without one.
+    pub(crate) fn is_stuck(&mut self, now: Time, patience: Option<Duration>) -> bool {
+        self.fails_over = self.info.fails_over.then(|| self.fails_over.unwrap_or(now));
+        let is_over = |since: &mut Time| patience.is_some_and(|most| now.since(*since) > most);
+        self.fails_over.take_if(is_over).is_some()
+    }
+
+    // --- its place in the group ---
+
+    /// Notes whether it follows the wrong master now. Returns for how long it has.
+    pub(crate) fn mark_stray(&mut self, now: Time, strays: bool) -> Duration {
+        self.stray = strays.then(|| self.stray.unwrap_or(now));
+        now.since(self.stray.unwrap_or(now))
+    }
+
+    /// It was told to follow the master.
+    pub(crate) fn pointed(&mut self, now: Time) {
+        self.next_order = now.after(ORDER_PERIOD);
+        self.stray = None;
+    }
+
+    /// It made way for the present master, and its clients were now cut off by the order to follow that one.
+    pub(crate) fn cut_off(&mut self, now: Time) {
+        self.former = false;
+        self.next_order = now.after(ORDER_PERIOD);
+        self.next_hello = now;
+        self.reconf.begin(now);
+    }
+
+    /// An order was withdrawn before it left. If it was to follow a new master it is given again, to a master at once.
+    pub(crate) fn order_withdrawn(&mut self) {
+        if matches!(self.reconf, Reconf::Sent(_)) {
+            self.reconf.reset();
+            self.former |= !self.reports_slave;
+        }
+    }
+
+    /// It failed to become master, and is not promoted before then.
+    pub(crate) fn spare(&mut self, until: Time) {
+        self.unfit_until = Some(until);
+    }
+
+    /// It was the master, and is listed among the replicas from now on. Others may have made it follow already.
+    pub(crate) fn depose(&mut self, now: Time, by_name: bool) {
+        self.former = true;
+        self.name = self.address.joined(by_name);
+        self.doubt(now);
+    }
+
+    /// Another master's tenure begins, which has `moved` to another server or not. Forgets what was about the last one.
+    pub(crate) fn switch(&mut self, now: Time, moved: bool) {
+        (self.down, self.last_down, self.stray) = (None, None, None);
+        (self.rebooted, self.role_lost) = (None, None);
+        self.reconf.reset();
+        // A server that failed to take this very master's place is not tried again at once.
+        self.unfit_until.take_if(|_| moved);
+        (self.next_order, self.next_info, self.role_since) = (now, now, now);
     }
 }

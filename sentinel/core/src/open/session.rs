@@ -1,13 +1,14 @@
 //! Clients: who each is, what it subscribed to, and in which order its commands are answered.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     net::SocketAddr,
+    ops::Deref,
 };
 
 use duke_resp::{Bytes, Frame};
 
-use super::{Open, command::Reply, master::Master};
+use super::Open;
 use crate::{
     id::ClientId,
     mutation::Mutant,
@@ -31,6 +32,32 @@ pub(crate) enum Replies {
     NotTheNext,
 }
 
+/// What a command is answered with.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Reply {
+    /// This.
+    Now(Frame),
+    /// `+OK` or an error, once the file with this number is written or cannot be.
+    WhenSaved(u64),
+    /// The command is to be given again: something it needs was asked for.
+    AskAgain,
+    /// The answer comes when this is done.
+    Later(Awaited),
+    /// Nothing.
+    None,
+}
+
+/// What a client's answer waits for.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Awaited {
+    /// That sentinel.conf is written, with this sequence.
+    Saved(u64),
+    /// That the file of users is read.
+    UsersRead,
+    /// That it is written.
+    UsersWritten,
+}
+
 /// One client.
 #[derive(Debug)]
 pub(crate) struct Session {
@@ -42,17 +69,17 @@ pub(crate) struct Session {
     pub(crate) lib_ver: String,
     pub(crate) last_command: String,
     pub(crate) last_at: Time,
-    pub(crate) replies: Replies,
+    replies: Replies,
     /// Its last command is not answered yet.
-    pub(crate) waiting: bool,
-    /// And will not be.
-    pub(crate) mute: bool,
+    waiting: bool,
+    /// That command is not to be answered at all.
+    mute: bool,
     /// Commands behind that one.
-    pub(crate) backlog: VecDeque<Vec<Bytes>>,
+    backlog: VecDeque<Vec<Bytes>>,
 }
 
 impl Session {
-    pub(crate) fn new(address: SocketAddr, now: Time, user: Option<String>) -> Self {
+    fn new(address: SocketAddr, now: Time, user: Option<String>) -> Self {
         Self {
             caller: Caller::new(address),
             joined: now,
@@ -68,12 +95,120 @@ impl Session {
         }
     }
 
-    /// Takes down its last command.
-    pub(crate) fn note(&mut self, name: &str, at: Time) {
-        self.last_at = at;
-        if self.last_command != name {
-            name.clone_into(&mut self.last_command);
+    /// It proved to be this user.
+    pub(crate) fn log_in(&mut self, user: &str) {
+        self.user = Some(user.to_owned());
+    }
+
+    /// `CLIENT REPLY`
+    pub(crate) fn want_replies(&mut self, replies: Replies) {
+        self.replies = replies;
+    }
+
+    /// `CLIENT SETINFO`; returns false if there is no such attribute.
+    pub(crate) fn describe_library(&mut self, attribute: &str, value: &str) -> bool {
+        match attribute {
+            "lib-name" => value.clone_into(&mut self.lib_name),
+            "lib-ver" => value.clone_into(&mut self.lib_ver),
+            _ => return false,
         }
+        true
+    }
+
+    /// Whether one of its commands waits for an answer, or for its turn.
+    fn is_busy(&self) -> bool {
+        self.waiting || !self.backlog.is_empty()
+    }
+
+    /// Whether its next command would be answered at once, in the usual way.
+    pub(crate) fn takes_answers(&self) -> bool {
+        !self.is_busy() && !self.caller.only_listens() && self.replies == Replies::All
+    }
+}
+
+/// All clients.
+#[derive(Debug, Default)]
+pub(crate) struct Sessions {
+    all: BTreeMap<ClientId, Session>,
+    /// Those that subscribed to something.
+    pub(crate) subscribers: BTreeSet<ClientId>,
+    /// Those with commands behind one that waits.
+    behind: BTreeSet<ClientId>,
+    /// Those whose answers wait for a file, in the order in which they asked.
+    waiters: VecDeque<(Awaited, ClientId)>,
+    /// Those that are closed once they have been answered.
+    leaving: Vec<ClientId>,
+    /// How many ever connected.
+    pub(crate) joined: u64,
+    /// How many commands they ever sent.
+    pub(crate) commands: u64,
+}
+
+impl Deref for Sessions {
+    type Target = BTreeMap<ClientId, Session>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.all
+    }
+}
+
+impl Sessions {
+    pub(crate) fn get_mut(&mut self, client: ClientId) -> Option<&mut Session> {
+        self.all.get_mut(&client)
+    }
+
+    /// Counts commands of a client; the last one had this name and came then.
+    pub(crate) fn count_commands(&mut self, client: ClientId, count: u64, name: &str, at: Time) {
+        self.commands = self.commands.saturating_add(count);
+        if let Some(session) = self.get_mut(client) {
+            session.last_at = at;
+            if session.last_command != name {
+                name.clone_into(&mut session.last_command);
+            }
+        }
+    }
+
+    /// `SUBSCRIBE` and its kin.
+    pub(crate) fn change_subscriptions(
+        &mut self,
+        client: ClientId,
+        name: &str,
+        words: Words<'_>,
+    ) -> Vec<Frame> {
+        let Some(session) = self.all.get_mut(&client) else {
+            return Vec::new();
+        };
+        let names = words.0.get(1..).unwrap_or_default();
+        let replies = session.caller.subscriptions.change(name, names);
+        if session.caller.subscriptions.count() > 0 {
+            self.subscribers.insert(client);
+        } else {
+            self.subscribers.remove(&client);
+        }
+        replies
+    }
+
+    /// Has a client closed behind the answer to its present command.
+    pub(crate) fn close_after_reply(&mut self, client: ClientId) {
+        self.leaving.push(client);
+    }
+
+    /// Takes the client that has waited longest for something that `is_done`.
+    pub(crate) fn next_waiter(&mut self, is_done: impl Fn(Awaited) -> bool) -> Option<ClientId> {
+        let first = self.waiters.iter().position(|(it, _)| is_done(*it))?;
+        self.waiters.remove(first).map(|(_, client)| client)
+    }
+
+    /// Whether any client has commands that are still to be looked at.
+    pub(crate) fn has_backlog(&self) -> bool {
+        !self.behind.is_empty()
+    }
+
+    /// A client is gone.
+    pub(crate) fn leave(&mut self, client: ClientId) {
+        self.all.remove(&client);
+        self.subscribers.remove(&client);
+        self.behind.remove(&client);
     }
 }
 
@@ -85,7 +220,7 @@ const PROTECTED: &str = "DENIED Redis is running in protected mode because prote
 impl Open {
     /// A client connected, with a certificate that names these users; in protected mode strangers are turned away.
     pub(super) fn welcome(&mut self, client: ClientId, address: SocketAddr, users: &[String]) {
-        self.joined = self.joined.saturating_add(1);
+        self.sessions.joined = self.sessions.joined.saturating_add(1);
         let user = self.users.newcomer();
         let is_local = address.ip().to_canonical().is_loopback();
         if self.conf.server.protected && user.is_some() && !is_local {
@@ -94,7 +229,7 @@ impl Open {
             return self.close(client);
         }
         let session = Session::new(address, self.now, user);
-        self.sessions.insert(client, session);
+        self.sessions.all.insert(client, session);
         self.log_in_certified(client, users);
         self.trust(client);
     }
@@ -104,12 +239,12 @@ impl Open {
         if self.answer_quickly(client, &words) {
             return;
         }
-        let Some(session) = self.sessions.get_mut(&client) else {
+        let Some(session) = self.sessions.all.get_mut(&client) else {
             return;
         };
-        if session.waiting || !session.backlog.is_empty() {
+        if session.is_busy() {
             session.backlog.push_back(words);
-            self.behind.insert(client);
+            self.sessions.behind.insert(client);
             if session.backlog.len() > BACKLOG_MAX {
                 self.close(client);
             }
@@ -122,7 +257,7 @@ impl Open {
     fn answer(&mut self, client: ClientId, words: Vec<Bytes>) {
         let meant = self.meant(&words);
         let words_only = Words(&meant);
-        let looks = (super::command::only_looks(words_only) && !self.tells_too_early(words_only))
+        let looks = self.may_skip_disk(words_only)
             || (self.broken.is(Mutant::VoteEarly) && words_only.lower(0) == "sentinel");
         let before = self.sessions.get(&client).map(|session| session.replies);
         let replies = if meant.is_empty() {
@@ -136,30 +271,28 @@ impl Open {
                 Reply::Now(_) if self.is_mute(client, before) => {}
                 Reply::Now(reply) if looks => self.tell(Output::Answer { client, reply }),
                 Reply::Now(reply) => self.emit(Output::Answer { client, reply }),
-                Reply::WhenSaved(sequence) => {
-                    self.wait(client, before);
-                    self.saving.push_back((sequence, client));
-                }
-                Reply::Later => self.wait(client, before),
+                Reply::WhenSaved(sequence) => self.wait(client, before, Awaited::Saved(sequence)),
+                Reply::Later(awaited) => self.wait(client, before, awaited),
                 Reply::AskAgain => {
-                    if let Some(session) = self.sessions.get_mut(&client) {
+                    if let Some(session) = self.sessions.all.get_mut(&client) {
                         session.waiting = true;
                         session.backlog.push_front(words);
-                        self.behind.insert(client);
+                        self.sessions.behind.insert(client);
                     }
                     return;
                 }
             }
         }
-        for client in std::mem::take(&mut self.leaving) {
+        for client in std::mem::take(&mut self.sessions.leaving) {
             self.close(client);
         }
     }
 
     /// The client's next command is not looked at before this one is answered.
-    fn wait(&mut self, client: ClientId, before: Option<Replies>) {
+    fn wait(&mut self, client: ClientId, before: Option<Replies>, awaited: Awaited) {
+        self.sessions.waiters.push_back((awaited, client));
         let mute = self.is_mute(client, before);
-        if let Some(session) = self.sessions.get_mut(&client) {
+        if let Some(session) = self.sessions.all.get_mut(&client) {
             session.waiting = true;
             session.mute = mute;
         }
@@ -167,7 +300,7 @@ impl Open {
 
     /// Whether the command just obeyed is to be answered at all; `before` is what held when it came.
     fn is_mute(&mut self, client: ClientId, before: Option<Replies>) -> bool {
-        let Some(session) = self.sessions.get_mut(&client) else {
+        let Some(session) = self.sessions.all.get_mut(&client) else {
             return false;
         };
         let skipped = before == Some(Replies::NotTheNext);
@@ -178,29 +311,10 @@ impl Open {
         session.replies == Replies::None
     }
 
-    /// Whether a command asks for a master that is not on disk yet. Who is told of it writes there: if
-    /// this Duke forgot it in a crash, another might be promoted beside it.
-    fn tells_too_early(&self, words: Words<'_>) -> bool {
-        if words.lower(0) != "sentinel" {
-            return false;
-        }
-        let early = |master: &Master| {
-            !self.outbox.is_durable(master.switch_saved) && !self.broken.is(Mutant::NameEarly)
-        };
-        match words.lower(1).as_str() {
-            "masters" | "primaries" => self.masters.values().any(|master| early(master)),
-            "master" | "primary" | "get-master-addr-by-name" | "get-primary-addr-by-name" => self
-                .masters
-                .get(words.text(2))
-                .is_some_and(|master| early(master)),
-            _ => false,
-        }
-    }
-
     /// Answers a command that was to be answered later, and goes on with those behind it.
     pub(super) fn answer_later(&mut self, client: ClientId, reply: Frame) {
         self.end_wait(client, reply);
-        for client in std::mem::take(&mut self.leaving) {
+        for client in std::mem::take(&mut self.sessions.leaving) {
             self.close(client);
         }
         self.resume();
@@ -208,7 +322,7 @@ impl Open {
 
     /// Answers the command a client waits for, if it wants to be answered.
     pub(super) fn end_wait(&mut self, client: ClientId, reply: Frame) {
-        if let Some(session) = self.sessions.get_mut(&client) {
+        if let Some(session) = self.sessions.all.get_mut(&client) {
             session.waiting = false;
             if !session.mute {
                 self.tell(Output::Answer { client, reply });
@@ -218,20 +332,24 @@ impl Open {
 
     /// Goes on with clients whose commands waited for something.
     pub(super) fn resume(&mut self) {
-        let saving = self.saving.iter().map(|(_, client)| *client);
-        let later = self.loading.iter().chain(&self.storing).copied();
-        let waited_for: BTreeSet<ClientId> = saving.chain(later).collect();
-        let waiting: Vec<ClientId> = self.behind.difference(&waited_for).copied().collect();
+        let waiters = self.sessions.waiters.iter();
+        let waited_for: BTreeSet<ClientId> = waiters.map(|(_, client)| *client).collect();
+        let waiting: Vec<ClientId> = self
+            .sessions
+            .behind
+            .difference(&waited_for)
+            .copied()
+            .collect();
         for client in waiting {
-            if let Some(session) = self.sessions.get_mut(&client) {
+            if let Some(session) = self.sessions.all.get_mut(&client) {
                 session.waiting = false;
             }
-            while let Some(session) = self.sessions.get_mut(&client) {
+            while let Some(session) = self.sessions.all.get_mut(&client) {
                 if session.waiting {
                     break;
                 }
                 let Some(words) = session.backlog.pop_front() else {
-                    self.behind.remove(&client);
+                    self.sessions.behind.remove(&client);
                     break;
                 };
                 self.answer(client, words);
@@ -242,11 +360,8 @@ impl Open {
     /// A client has said nothing for as long as it may. As stock: whoever listens to events, or waits for an
     /// answer, may say nothing.
     pub(super) fn quiet(&mut self, client: ClientId) {
-        let idle = |session: &Session| {
-            session.caller.subscriptions.count() == 0
-                && !session.waiting
-                && session.backlog.is_empty()
-        };
+        let idle =
+            |session: &Session| session.caller.subscriptions.count() == 0 && !session.is_busy();
         if self.sessions.get(&client).is_some_and(idle) {
             self.close(client);
         }
@@ -254,22 +369,7 @@ impl Open {
 
     /// Ends a client's connection, after what was said to it is sent.
     pub(super) fn close(&mut self, client: ClientId) {
-        self.left(client);
+        self.sessions.leave(client);
         self.emit(Output::Close { client });
-    }
-
-    /// A client is gone.
-    pub(super) fn left(&mut self, client: ClientId) {
-        self.sessions.remove(&client);
-        self.subscribers.remove(&client);
-        self.behind.remove(&client);
-    }
-
-    /// Takes down that a client gave a command.
-    pub(super) fn note_command(&mut self, client: ClientId, name: &str) {
-        self.commands = self.commands.saturating_add(1);
-        if let Some(session) = self.sessions.get_mut(&client) {
-            session.note(name, self.now);
-        }
     }
 }

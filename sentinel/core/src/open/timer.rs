@@ -4,12 +4,17 @@
 mod period;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     time::Duration,
 };
 
+use duke_resp::Bytes;
+
 pub(crate) use self::period::Periods;
-use crate::time::{Time, millis};
+use crate::{
+    group::hello::Hello,
+    time::{Time, millis},
+};
 
 /// What is done again and again is done on a beat, this part of its period long: thousands of servers
 /// are then asked in a hundred turns a second, not each in a turn of its own. Periods that are multiples
@@ -97,6 +102,56 @@ impl Timers {
         let (_, sleeper) = self.queue.pop_first()?;
         self.times.remove(&sleeper);
         Some(sleeper)
+    }
+}
+
+/// What is to be attended to before the present input is done with.
+#[derive(Debug, Default)]
+pub(crate) struct RunQueue {
+    peers: BTreeSet<u64>,
+    hellos: VecDeque<(Hello, Bytes)>,
+    masters: BTreeSet<String>,
+}
+
+/// One thing of the [`RunQueue`].
+#[derive(Debug)]
+pub(crate) enum Task {
+    Peer(u64),
+    /// A hello, and the text from which it was read.
+    Hello(Hello, Bytes),
+    Master(String),
+}
+
+impl RunQueue {
+    /// Something happened to this master.
+    pub(crate) fn wake_master(&mut self, name: impl Into<String>) {
+        self.masters.insert(name.into());
+    }
+
+    /// Something happened to this sentinel.
+    pub(crate) fn wake_peer(&mut self, number: u64) {
+        self.peers.insert(number);
+    }
+
+    /// A hello was heard that may tell something new.
+    pub(crate) fn push_hello(&mut self, hello: Hello, text: Bytes) {
+        self.hellos.push_back((hello, text));
+    }
+
+    /// The next task. Masters come last, so that each is attended to once for all that concerns it.
+    pub(crate) fn pop(&mut self) -> Option<Task> {
+        if let Some(number) = self.peers.pop_first() {
+            Some(Task::Peer(number))
+        } else if let Some((hello, text)) = self.hellos.pop_front() {
+            Some(Task::Hello(hello, text))
+        } else {
+            self.masters.pop_first().map(Task::Master)
+        }
+    }
+
+    /// A master is watched no more.
+    pub(crate) fn cancel_master(&mut self, name: &str) {
+        self.masters.remove(name);
     }
 }
 

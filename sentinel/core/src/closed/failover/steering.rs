@@ -118,7 +118,7 @@ impl Closed {
         let old = cut.old.at;
         let spared = !cut.is_due(self.now, all_know);
         if self.nodes.get(&old).is_none_or(follows) {
-            self.tenure.take_cut(&old);
+            self.tenure.take_cut(|_| true);
         }
         spared.then_some(old)
     }
@@ -189,7 +189,7 @@ impl Closed {
         let node = self.nodes.get(&address);
         let was_master = node.is_some_and(|node| node.standing == Standing::Former);
         let second_cut = was_master.then(|| self.now.after(SECOND_CUT));
-        let cut = self.tenure.take_cut(&address);
+        let cut = self.tenure.take_cut(|old| old.at == address);
         let moves = !node.is_some_and(|node| node.info.role.follows(master));
         let besides = Besides {
             // Whoever reads from a replica that only changes its port may go on.

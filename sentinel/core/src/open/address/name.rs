@@ -1,23 +1,47 @@
 //! Hosts' names, where they may stand for addresses, and what becomes of connections when they mean another one.
 
-use std::net::IpAddr;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use crate::{
     open::Open,
     output::{Errand, Output},
 };
 
+/// What is known of hosts' names.
+#[derive(Debug, Default)]
+pub(crate) struct Resolver {
+    /// The last address of each name; none if it never had one.
+    names: BTreeMap<String, Option<IpAddr>>,
+    /// The names that are being looked up.
+    asked: BTreeSet<String>,
+}
+
+impl Resolver {
+    /// Whether a name was looked up, with or without success.
+    pub(crate) fn has_answered(&self, host: &str) -> bool {
+        self.names.contains_key(host)
+    }
+
+    /// Forgets what a name meant.
+    pub(crate) fn forget(&mut self, host: &str) {
+        self.names.remove(host);
+    }
+}
+
 impl Open {
     /// The address a host had last; none if it has none, or was never looked up.
     pub(crate) fn lookup(&self, host: &str) -> Option<IpAddr> {
-        crate::conf::ip(host).or_else(|| self.names.get(host).copied().flatten())
+        crate::conf::ip(host).or_else(|| self.resolver.names.get(host).copied().flatten())
     }
 
     /// The same, and has the name looked up again where names may stand at all.
     pub(crate) fn resolve(&mut self, host: &str) -> Option<IpAddr> {
         if crate::conf::ip(host).is_none()
             && self.conf.sentinel.resolve_hostnames
-            && self.asked_names.insert(host.to_owned())
+            && self.resolver.asked.insert(host.to_owned())
         {
             let host = host.to_owned();
             self.tell(Output::Errand(Errand::Resolve { host }));
@@ -26,27 +50,25 @@ impl Open {
     }
 
     pub(in crate::open) fn name_resolved(&mut self, host: &str, address: Option<IpAddr>) {
-        self.asked_names.remove(host);
-        if address.is_some() || !self.names.contains_key(host) {
-            self.names.insert(host.to_owned(), address);
+        self.resolver.asked.remove(host);
+        if address.is_some() || !self.resolver.names.contains_key(host) {
+            self.resolver.names.insert(host.to_owned(), address);
         }
         let mut stale = Vec::new();
         let known = self.lookup(host);
         for (name, master) in &mut self.masters {
             for server in master.servers_mut() {
-                if server.address.host == host && server.address.ip != known && known.is_some() {
-                    server.address.ip = known;
+                if known.is_some_and(|ip| server.address.resolved(host, ip)) {
                     stale.extend(server.command.id());
                     stale.extend(server.ears.id());
-                    self.touched.insert(name.clone());
+                    self.run_queue.wake_master(name);
                 }
             }
         }
-        for (number, peer) in &mut self.peers {
-            if peer.address.host == host && peer.address.ip != known && known.is_some() {
-                peer.address.ip = known;
+        for (number, peer) in self.peers.iter_mut() {
+            if known.is_some_and(|ip| peer.address.resolved(host, ip)) {
                 stale.extend(peer.link.id());
-                self.awake.insert(*number);
+                self.run_queue.wake_peer(*number);
             }
         }
         for link in stale {

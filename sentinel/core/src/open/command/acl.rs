@@ -32,7 +32,7 @@ impl Open {
             "dryrun" => self.dry_run(words),
             "genpass" => self.generate(words),
             "getuser" => {
-                let user = self.users.0.get(words.text(2));
+                let user = self.users.get(words.text(2));
                 user.map_or(Frame::Null, tell)
             }
             "help" => lines(HELP),
@@ -41,11 +41,11 @@ impl Open {
                 let line = |line: String| Frame::bulk(format!("user {line}"));
                 Frame::Array(users.into_iter().map(line).collect())
             }
-            "load" => return self.load_users(client),
-            "save" => return self.save_users(client),
+            "load" => return self.load_users(),
+            "save" => return self.save_users(),
             "log" => self.tell_log(words),
             "setuser" => self.set_user(words),
-            "users" => Frame::Array(self.users.0.keys().cloned().map(Frame::bulk).collect()),
+            "users" => Frame::Array(self.users.keys().cloned().map(Frame::bulk).collect()),
             "whoami" => {
                 let user = self
                     .sessions
@@ -60,7 +60,7 @@ impl Open {
 
     fn set_user(&mut self, words: Words<'_>) -> Frame {
         let name = words.text(2).to_owned();
-        let known = self.users.0.get(&name).cloned();
+        let known = self.users.get(&name).cloned();
         let mut user = known.unwrap_or_else(User::nobody);
         if words
             .0
@@ -87,7 +87,7 @@ impl Open {
                 ));
             }
         }
-        self.users.0.insert(name, user);
+        self.users.define(name, user);
         self.tell(Output::Distrust);
         Frame::ok()
     }
@@ -102,7 +102,7 @@ impl Open {
             .collect();
         for id in theirs {
             if Some(id) == client {
-                self.leaving.push(id);
+                self.sessions.close_after_reply(id);
             } else {
                 self.close(id);
             }
@@ -159,7 +159,7 @@ impl Open {
         }
         let mut count = 0_i64;
         for name in names {
-            if self.users.0.remove(&name).is_none() {
+            if !self.users.delete(&name) {
                 continue;
             }
             count = count.saturating_add(1);
@@ -171,7 +171,7 @@ impl Open {
 
     fn dry_run(&self, words: Words<'_>) -> Frame {
         let name = words.text(2);
-        let Some(user) = self.users.0.get(name) else {
+        let Some(user) = self.users.get(name) else {
             return Frame::error(format!("ERR User '{name}' not found"));
         };
         let command = words.lower(3);

@@ -26,7 +26,7 @@ fn prose(text: String) -> Frame {
 impl Open {
     pub(super) fn client_command(&mut self, client: ClientId, words: Words<'_>) -> Reply {
         let sub = words.lower(1);
-        let Some(session) = self.sessions.get_mut(&client) else {
+        let Some(session) = self.sessions.get_mut(client) else {
             return Reply::None;
         };
         let frame = match sub.as_str() {
@@ -72,8 +72,8 @@ impl Open {
             "skip" => Replies::NotTheNext,
             _ => return Reply::Now(Frame::error("ERR syntax error")),
         };
-        if let Some(session) = self.sessions.get_mut(&client) {
-            session.replies = replies;
+        if let Some(session) = self.sessions.get_mut(client) {
+            session.want_replies(replies);
         }
         if replies == Replies::All {
             Reply::Now(Frame::ok())
@@ -87,7 +87,7 @@ impl Open {
         let Some(session) = self.sessions.get(&client) else {
             return String::new();
         };
-        let flags = if self.subscribers.contains(&client) {
+        let flags = if self.sessions.subscribers.contains(&client) {
             "P"
         } else {
             "N"
@@ -142,7 +142,7 @@ impl Open {
     }
 
     fn is_subscriber(&self, client: ClientId) -> bool {
-        self.subscribers.contains(&client)
+        self.sessions.subscribers.contains(&client)
     }
 
     /// `CLIENT KILL addr` or `CLIENT KILL [filter value …]`.
@@ -174,7 +174,7 @@ impl Open {
             if !valid {
                 return Frame::error("ERR syntax error");
             }
-            if name == "user" && !self.users.0.contains_key(&value) {
+            if name == "user" && !self.users.contains_key(&value) {
                 return Frame::error(format!("ERR No such user '{value}'"));
             }
             if name == "skipme" {
@@ -201,7 +201,7 @@ impl Open {
             self.close(doomed);
         }
         if mine {
-            self.leaving.push(client);
+            self.sessions.close_after_reply(client);
         }
         Frame::number(count)
     }
@@ -248,15 +248,10 @@ fn set_info(session: &mut Session, words: Words<'_>) -> Frame {
             words.lower(2)
         ));
     }
-    match words.lower(2).as_str() {
-        "lib-name" => value.clone_into(&mut session.lib_name),
-        "lib-ver" => value.clone_into(&mut session.lib_ver),
-        _ => {
-            let word = words.text(2);
-            return Frame::error(format!("ERR Unrecognized option '{word}'"));
-        }
+    if session.describe_library(&words.lower(2), value) {
+        return Frame::ok();
     }
-    Frame::ok()
+    Frame::error(format!("ERR Unrecognized option '{}'", words.text(2)))
 }
 
 const HELP: &str = "\

@@ -81,24 +81,17 @@ impl Open {
     }
 
     fn config_set_one(&mut self, option: &str, value: &str) {
-        let own = &mut self.conf.sentinel;
-        let on = value.eq_ignore_ascii_case("yes");
-        match option {
-            "resolve-hostnames" => own.resolve_hostnames = on,
-            "announce-hostnames" => own.announce_hostnames = on,
-            "announce-ip" => value.clone_into(&mut own.announce_ip),
-            "announce-port" => own.announce_port = value.parse().unwrap_or(0),
-            "sentinel-user" => value.clone_into(&mut own.sentinel_user),
-            "sentinel-pass" => value.clone_into(&mut own.sentinel_pass),
-            _ => {
-                let level = LogLevel::read(value).unwrap_or_default();
-                self.conf.server.loglevel = level;
-                self.tell(Output::Control(Control::LogLevel(level)));
-            }
+        self.conf.set(option, value);
+        if option == "loglevel" {
+            self.tell(Output::Control(Control::LogLevel(
+                self.conf.server.loglevel,
+            )));
         }
         if option == "announce-hostnames" {
             // Every entry of the directory may read differently now.
-            self.touched.extend(self.masters.keys().cloned());
+            for name in self.masters.keys() {
+                self.run_queue.wake_master(name);
+            }
         }
         if option.starts_with("sentinel-") {
             // New credentials count from the next connection on: it is made now.

@@ -1,33 +1,32 @@
-//! `SENTINEL DEBUG`: the time constants.
-
-use std::time::Duration;
+//! `SENTINEL DEBUG` and `SIMULATE-FAILURE`: time constants and crashes, for tests.
 
 use duke_resp::Frame;
 
-use crate::{
-    open::{Open, timer::Periods},
-    time::millis,
-    words::Words,
-};
+use crate::{open::Open, time::millis, words::Words};
 
-impl Periods {
-    /// All constants by their names, in the order in which they are told.
-    fn all(&mut self) -> [(&'static str, &mut Duration); 13] {
-        [
-            ("INFO-PERIOD", &mut self.info),
-            ("PING-PERIOD", &mut self.ping),
-            ("ASK-PERIOD", &mut self.ask),
-            ("PUBLISH-PERIOD", &mut self.publish),
-            ("DEFAULT-DOWN-AFTER", &mut self.down_after),
-            ("DEFAULT-FAILOVER-TIMEOUT", &mut self.failover_timeout),
-            ("TILT-TRIGGER", &mut self.tilt_trigger),
-            ("TILT-PERIOD", &mut self.tilt),
-            ("SLAVE-RECONF-TIMEOUT", &mut self.slave_reconf),
-            ("MIN-LINK-RECONNECT-PERIOD", &mut self.reconnect),
-            ("ELECTION-TIMEOUT", &mut self.election),
-            ("SCRIPT-MAX-RUNTIME", &mut self.script_max),
-            ("SCRIPT-RETRY-DELAY", &mut self.script_retry),
-        ]
+/// Where this process is to crash on purpose.
+#[derive(Debug, Default)]
+pub(crate) struct Crashes {
+    pub(crate) after_election: bool,
+    pub(crate) after_promotion: bool,
+}
+
+impl Crashes {
+    /// `SENTINEL SIMULATE-FAILURE …`
+    pub(super) fn simulate(&mut self, words: Words<'_>) -> Frame {
+        *self = Self::default();
+        for index in 2..words.len() {
+            match words.lower(index).as_str() {
+                "crash-after-election" => self.after_election = true,
+                "crash-after-promotion" => self.after_promotion = true,
+                "help" => {
+                    let names = ["crash-after-election", "crash-after-promotion"];
+                    return Frame::Array(names.map(Frame::bulk).to_vec());
+                }
+                _ => return Frame::error("ERR Unknown failure simulation specified"),
+            }
+        }
+        Frame::ok()
     }
 }
 
@@ -47,7 +46,7 @@ impl Open {
                 .0
                 .get(at.saturating_add(1))
                 .map(|_| words.text(at.saturating_add(1)));
-            refusal = self.debug_set(name, value).err();
+            refusal = self.periods.set(name, value).err();
             at = at.saturating_add(2);
         }
         // Whoever waits by an old period is looked after anew.
@@ -56,35 +55,14 @@ impl Open {
         for name in names {
             self.with(&name, |open, master| {
                 for server in master.servers_mut() {
-                    server.command.hurry(now, open.periods.ping);
-                    server.next_info = server.next_info.min(now.after(open.periods.info));
-                    server.next_hello = server.next_hello.min(now.after(open.periods.publish));
+                    server.hurry(now, &open.periods);
                 }
             });
         }
-        for (number, peer) in &mut self.peers {
+        for (number, peer) in self.peers.iter_mut() {
             peer.link.hurry(now, self.periods.ping);
-            self.awake.insert(*number);
+            self.run_queue.wake_peer(*number);
         }
         refusal.map_or_else(Frame::ok, Frame::error)
-    }
-
-    fn debug_set(&mut self, name: &str, value: Option<&str>) -> Result<(), String> {
-        let all = self.periods.all();
-        let found = all
-            .into_iter()
-            .find(|(known, _)| known.eq_ignore_ascii_case(name));
-        let (Some((known, period)), Some(value)) = (found, value) else {
-            return Err(format!(
-                "ERR Unknown option or number of arguments for SENTINEL DEBUG '{name}'"
-            ));
-        };
-        let millis = value.parse::<u32>().ok().filter(|millis| *millis > 0);
-        let millis = millis.ok_or_else(|| {
-            let known = known.to_ascii_lowercase();
-            format!("ERR Invalid argument '{value}' for SENTINEL DEBUG '{known}'")
-        })?;
-        *period = Duration::from_millis(millis.into());
-        Ok(())
     }
 }

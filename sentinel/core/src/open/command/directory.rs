@@ -9,19 +9,14 @@ use duke_resp::{Bytes, Frame};
 
 use crate::{
     id::ClientId,
-    open::{Open, address::Address, master::Master, session::Replies},
+    open::{
+        Open,
+        address::Address,
+        master::{Listing, Master},
+    },
     output::Output,
     question::{self, asked_master},
-    time::Time,
 };
-
-/// A master's entry in the directory.
-#[derive(Debug)]
-pub(crate) struct Entry {
-    address: Address,
-    by_name: bool,
-    reply: Frame,
-}
 
 impl Open {
     /// The answer to the question where a master is.
@@ -36,7 +31,7 @@ impl Open {
     pub(crate) fn list(&mut self, master: &mut Master) {
         let address = &master.server.address;
         let by_name = self.conf.sentinel.announce_hostnames;
-        let durable = self.outbox.is_durable(master.switch_saved);
+        let durable = self.outbox.is_durable(master.tenure.saved());
         let is_right = match &master.listed {
             None => !durable,
             Some(it) => durable && it.by_name == by_name && it.address == *address,
@@ -44,12 +39,13 @@ impl Open {
         if is_right {
             return;
         }
-        master.listed = durable.then(|| Entry {
+        let listing = durable.then(|| Listing {
             address: address.clone(),
             by_name,
             reply: self.address_reply(address),
         });
-        let reply = master.listed.as_ref().map(|entry| entry.reply.clone());
+        let reply = listing.as_ref().map(|listing| listing.reply.clone());
+        master.relist(listing);
         let name = master.name.clone();
         self.tell(Output::Directory { name, reply });
     }
@@ -70,7 +66,8 @@ impl Open {
             return false;
         }
         let reply = entry.reply.clone();
-        self.note_command(client, "sentinel");
+        self.sessions
+            .count_commands(client, 1, "sentinel", self.now);
         self.tell(Output::Answer { client, reply });
         self.tell(Output::Trust { client });
         true
@@ -88,22 +85,13 @@ impl Open {
         let Some(session) = self.sessions.get(&client) else {
             return false;
         };
-        let busy = session.waiting || !session.backlog.is_empty() || self.outbox.is_owed(client);
         let renamed = !self.conf.server.renames.is_empty();
-        if busy || renamed || session.caller.only_listens() || session.replies != Replies::All {
+        if renamed || !session.takes_answers() || self.outbox.is_owed(client) {
             return false;
         }
         let user = session.user.as_ref();
-        let user = user.and_then(|user| self.users.0.get(user));
+        let user = user.and_then(|user| self.users.get(user));
         let may = |sub: &&str| user.is_some_and(|user| user.may("sentinel", sub));
         question::SUBCOMMANDS.iter().all(may)
-    }
-
-    /// The shell answered so many questions of a client, the last one at this time.
-    pub(crate) fn served(&mut self, client: ClientId, count: u64, at: Time) {
-        self.commands = self.commands.saturating_add(count);
-        if let Some(session) = self.sessions.get_mut(&client) {
-            session.note("sentinel", at);
-        }
     }
 }

@@ -5,7 +5,8 @@ use duke_resp::Frame;
 use super::{Reply, sentinel::no_master, set::control_character};
 use crate::{
     conf::{self, MasterConf, Place},
-    open::{Open, timer::Sleeper},
+    group::tenure::Origin,
+    open::Open,
     output::Output,
     words::Words,
 };
@@ -37,13 +38,13 @@ impl Open {
             return refused("ERR Invalid port number.");
         };
         if conf::ip(host).is_none() {
-            if !self.names.contains_key(host) {
+            if !self.resolver.has_answered(host) {
                 self.resolve(host);
                 return Reply::AskAgain;
             }
             if self.lookup(host).is_none() {
                 // Asked anew the next time.
-                self.names.remove(host);
+                self.resolver.forget(host);
                 return refused("ERR Can't resolve instance hostname.");
             }
         }
@@ -54,17 +55,19 @@ impl Open {
             host: host.to_owned(),
             port,
         };
-        let mut conf = MasterConf::new(place, u32::try_from(quorum).unwrap_or(u32::MAX));
-        conf.down_after = self.periods.down_after;
-        conf.failover_timeout = self.periods.failover_timeout;
-        // It may have been watched before, and voted about in any epoch until now.
-        conf.leader_epoch = *self.current_epoch;
+        let conf = MasterConf {
+            down_after: self.periods.down_after,
+            failover_timeout: self.periods.failover_timeout,
+            // It may have been watched before, and voted about in any epoch until now.
+            leader_epoch: *self.current_epoch,
+            ..MasterConf::new(place, u32::try_from(quorum).unwrap_or(u32::MAX))
+        };
         let name = name.to_owned();
         self.watch(&name, conf);
         let sequence = self.save();
         self.with(&name, |open, master| {
             // Nobody is sent there before a crash could make us forget it.
-            master.switch_saved = sequence;
+            master.tenure.begin(open.now, Origin::Configured, sequence);
             let payload = format!("{} quorum {quorum}", open.at_master(master));
             open.event(Some(master), "+monitor", &payload);
         });
@@ -72,7 +75,7 @@ impl Open {
     }
 
     pub(super) fn remove_command(&mut self, name: &str) -> Reply {
-        let Some(master) = self.masters.remove(name) else {
+        let Some(master) = self.unwatch(name) else {
             return Reply::Now(no_master());
         };
         self.master_event(&master, "-monitor");
@@ -82,8 +85,7 @@ impl Open {
         for witness in master.sentinels.values() {
             self.leave_peer(name, witness.peer);
         }
-        self.timers.set(Sleeper::Master(name.to_owned()), None);
-        self.touched.remove(name);
+
         let name = name.to_owned();
         self.tell(Output::Directory { name, reply: None });
         Reply::WhenSaved(self.save())

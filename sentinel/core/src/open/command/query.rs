@@ -5,7 +5,7 @@ use duke_resp::Frame;
 use super::sentinel::no_master;
 use crate::{
     group::evidence::{Finding, answer},
-    open::{Address, Master, Open, Server, script::State},
+    open::{Open, address::Address, script::State, server::Server},
     session::report::quorum_reply,
     time::millis,
     words::Words,
@@ -33,26 +33,6 @@ impl Open {
         let fault = "This one cannot write its configuration file, and takes no part in failovers";
         let fault = self.outbox.is_failing().then_some(fault);
         quorum_reply(usable, master.quorum(), master.majority(), fault)
-    }
-
-    /// The master at an address. Where it was found is remembered: of thousands that are down together each
-    /// is asked about ten times a second.
-    fn name_at(&mut self, asked: &Address) -> Option<String> {
-        let is_there = |master: &Master| master.server.address.same(asked);
-        let socket = asked.socket();
-        let known = socket.and_then(|socket| self.places.get(&socket));
-        let known = known.and_then(|name| self.masters.get(name));
-        if let Some(master) = known.filter(|master| is_there(master)) {
-            return Some(master.name.clone());
-        }
-        let meant = self.masters.values().find(|master| is_there(master));
-        let name = meant.map(|master| master.name.clone());
-        match (socket, &name) {
-            (Some(socket), Some(name)) => drop(self.places.insert(socket, name.clone())),
-            (Some(socket), None) => drop(self.places.remove(&socket)),
-            (None, _) => {}
-        }
-        name
     }
 
     /// `is-master-down-by-addr ip port epoch id`: our opinion, and our vote.
@@ -105,7 +85,7 @@ impl Open {
 
     pub(super) fn pending_scripts(&self) -> Frame {
         let text = |value: String| Frame::bulk(value);
-        let jobs = self.scripts.iter().map(|job| {
+        let jobs = self.scripts.jobs.iter().map(|job| {
             let words = job.words.iter().cloned().map(Frame::bulk).collect();
             let (flags, pid, key, millis) = match job.state {
                 State::Waiting(due) => ("scheduled", 0, "run-delay", millis(due.since(self.now))),
@@ -122,21 +102,5 @@ impl Open {
             ])
         });
         Frame::Array(jobs.collect())
-    }
-
-    pub(super) fn simulate_failure(&mut self, words: Words<'_>) -> Frame {
-        (self.crash_elected, self.crash_promoted) = (false, false);
-        for index in 2..words.len() {
-            match words.lower(index).as_str() {
-                "crash-after-election" => self.crash_elected = true,
-                "crash-after-promotion" => self.crash_promoted = true,
-                "help" => {
-                    let names = ["crash-after-election", "crash-after-promotion"];
-                    return Frame::Array(names.map(Frame::bulk).to_vec());
-                }
-                _ => return Frame::error("ERR Unknown failure simulation specified"),
-            }
-        }
-        Frame::ok()
     }
 }

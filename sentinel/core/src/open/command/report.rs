@@ -7,10 +7,11 @@ use crate::{
     group::succession::Cause,
     open::{
         Open,
-        command::Reply,
+        link::purpose::Purpose,
         master::Master,
         peer::{Peer, Witness},
-        server::{Purpose, Reconf, Server},
+        server::{Reconf, Server},
+        session::Reply,
     },
     output::{Errand, Output},
     session::{
@@ -174,20 +175,21 @@ impl Open {
              blocked_clients:0\r\ntracking_clients:0\r\npubsub_clients:{}\r\n",
             self.sessions.len(),
             self.conf.server.clients_max,
-            self.subscribers.len(),
+            self.sessions.subscribers.len(),
         )
     }
 
     fn info_stats(&self) -> String {
         format!(
             "# Stats\r\ntotal_connections_received:{}\r\ntotal_commands_processed:{}\r\n",
-            self.joined, self.commands,
+            self.sessions.joined, self.sessions.commands,
         )
     }
 
     fn info_sentinel(&self) -> String {
-        let queued = self.scripts.len();
-        let flags = u8::from(self.crash_elected) | u8::from(self.crash_promoted) << 1_u8;
+        let queued = self.scripts.jobs.len();
+        let flags =
+            u8::from(self.crashes.after_election) | u8::from(self.crashes.after_promotion) << 1_u8;
         let mut text = format!(
             "# Sentinel\r\nsentinel_masters:{}\r\nsentinel_tilt:0\r\nsentinel_tilt_since_seconds:-1\r\n\
              sentinel_running_scripts:{}\r\nsentinel_scripts_queue_length:{queued}\r\n\

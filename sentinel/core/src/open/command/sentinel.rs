@@ -65,7 +65,7 @@ impl Open {
             }
             "myid" => Frame::bulk(self.conf.sentinel.id.clone()),
             "pending-scripts" => self.pending_scripts(),
-            "simulate-failure" => self.simulate_failure(words),
+            "simulate-failure" => self.crashes.simulate(words),
             "master" | "primary" | "replicas" | "slaves" | "sentinels" => {
                 match self.masters.get(&name) {
                     None => no_master(),

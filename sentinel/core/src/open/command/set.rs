@@ -1,7 +1,5 @@
 //! `SENTINEL SET`: what can be changed of a monitored master, option by option.
 
-use std::time::Duration;
-
 use duke_resp::Frame;
 
 use super::{Reply, sentinel::no_master};
@@ -123,36 +121,25 @@ impl Open {
         if left == 0 {
             return unknown();
         }
-        let positive = || value.parse::<u32>().ok().filter(|number| *number > 0);
-        let done = match option {
-            "down-after-milliseconds" => positive().map(|millis| {
-                master.conf.down_after = Duration::from_millis(millis.into());
-            }),
-            "failover-timeout" => positive().map(|millis| {
-                master.conf.failover_timeout = Duration::from_millis(millis.into());
-            }),
-            "parallel-syncs" => positive().map(|number| master.conf.parallel_syncs = number),
-            "quorum" => positive().map(|number| master.conf.quorum = number),
+        let number = value.parse::<u32>();
+        let is_valid = match option {
+            "down-after-milliseconds" | "failover-timeout" | "parallel-syncs" | "quorum" => {
+                number.is_ok_and(|number| number > 0)
+            }
             "master-reboot-down-after-period" | "primary-reboot-down-after-period" => {
-                value.parse::<u32>().ok().map(|millis| {
-                    master.conf.reboot_down_after = Duration::from_millis(millis.into());
-                })
+                number.is_ok()
             }
             "notification-script" | "client-reconfig-script" => {
-                return self.set_script(master, option, value);
+                match self.refuse_script(option, value) {
+                    Some(refusal) => return Set::Refused(refusal),
+                    None => true,
+                }
             }
-            "auth-pass" => {
-                value.clone_into(&mut master.conf.auth_pass);
-                Some(())
-            }
-            "auth-user" => {
-                value.clone_into(&mut master.conf.auth_user);
-                Some(())
-            }
+            "auth-pass" | "auth-user" => true,
             "rename-command" if left >= 2 => return rename(master, value, second),
             _ => return unknown(),
         };
-        if done.is_none() {
+        if !is_valid || master.conf.set(option, value).is_err() {
             return Set::Refused(invalid(option, value));
         }
         if option.starts_with("auth-") {
@@ -161,47 +148,33 @@ impl Open {
         Set::Done(1)
     }
 
-    fn set_script(&mut self, master: &mut Master, option: &str, path: &str) -> Set {
+    /// Why a script cannot be set, if it cannot.
+    fn refuse_script(&self, option: &str, path: &str) -> Option<Frame> {
         if self.conf.sentinel.deny_scripts_reconfig {
-            return Set::Refused(Frame::error(
+            return Some(Frame::error(
                 "ERR Reconfiguration of scripts path is denied for security reasons. Check the \
                  deny-scripts-reconfig configuration directive in your Sentinel configuration",
             ));
         }
         let usable = path.is_empty() || self.files.get(path).copied().unwrap_or(false);
-        let notifies = option == "notification-script";
-        if !usable {
-            let what = if notifies {
-                "Notification"
-            } else {
-                "Client reconfiguration"
-            };
-            let text = format!("ERR {what} script seems non existing or non executable");
-            return Set::Refused(Frame::error(text));
-        }
-        let conf = &mut master.conf;
-        let slot = if notifies {
-            &mut conf.notification_script
-        } else {
-            &mut conf.reconfig_script
+        let what = match option {
+            "notification-script" => "Notification",
+            _ => "Client reconfiguration",
         };
-        path.clone_into(slot);
-        Set::Done(1)
+        (!usable).then(|| {
+            Frame::error(format!(
+                "ERR {what} script seems non existing or non executable"
+            ))
+        })
     }
 
     /// New credentials count from the next connection on: it is made now.
     fn reconnect(&mut self, master: &mut Master) {
-        let now = self.now;
-        let mut stale = Vec::new();
         for server in master.servers_mut() {
-            stale.extend(server.command.id());
-            stale.extend(server.ears.id());
-            server.command.ended(now);
-            server.ears.ended(now);
-            server.doubt(now);
-        }
-        for link in stale {
-            self.forget(link);
+            self.part(server);
+            server.command.ended(self.now);
+            server.ears.ended(self.now);
+            server.doubt(self.now);
         }
     }
 }
@@ -211,11 +184,6 @@ fn rename(master: &mut Master, old: &str, new: &str) -> Set {
         let option = "rename-command";
         return Set::Refused(invalid(option, if old.is_empty() { old } else { new }));
     }
-    let key = old.to_ascii_uppercase();
-    if key == new.to_ascii_uppercase() {
-        master.conf.renames.remove(&key);
-    } else {
-        master.conf.renames.insert(key, new.to_owned());
-    }
+    master.conf.rename(old, new);
     Set::Done(2)
 }

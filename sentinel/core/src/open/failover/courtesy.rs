@@ -7,40 +7,22 @@
 use duke_resp::Frame;
 
 use crate::{
-    group::succession::transaction::{Besides, Courtesy},
-    open::{Open, link::Way, master::Master, server::Purpose},
+    group::succession::transaction::Courtesy,
+    open::{Open, link::purpose::Purpose, master::Master, server::order::Given},
 };
-
-/// An order that was given and not answered yet, to be given again if need be.
-#[derive(Clone, Debug)]
-pub(crate) struct Given {
-    pub(crate) way: Way,
-    pub(crate) role: [String; 2],
-    pub(crate) besides: Besides,
-    /// Something that goes with it was refused.
-    pub(crate) refused: bool,
-}
 
 impl Open {
     /// A command that goes with an order was taken or not.
     pub(crate) fn courtesy_answered(master: &mut Master, id: u64, what: Courtesy, reply: &Frame) {
-        let Some(refusal) = reply.as_error() else {
-            return;
-        };
-        let Some(server) = master.server_of_mut(id) else {
-            return;
-        };
-        if let Some(given) = &mut server.given {
-            given.besides = given.besides.without(what);
-            given.refused = true;
+        if let Some(refusal) = reply.as_error()
+            && let Some(server) = master.server_of_mut(id)
+            && server.order_log.refuse(what)
+        {
+            let address = server.address.joined(false);
+            let refusal = String::from_utf8_lossy(refusal);
+            let command = what.words().join(" ");
+            tracing::warn!(address, command, %refusal, "a right is missing there; orders are given without this command");
         }
-        if !server.refuses.insert(what) {
-            return;
-        }
-        let address = server.address.joined(false);
-        let refusal = String::from_utf8_lossy(refusal);
-        let command = what.words().join(" ");
-        tracing::warn!(address, command, %refusal, "a right is missing there; orders are given without this command");
     }
 
     /// Gives an order again that came to nothing only because of what went with it. False if that was not why.
@@ -55,10 +37,8 @@ impl Open {
         if !refusal.is_some_and(|text| text.starts_with(b"EXECABORT")) {
             return false;
         }
-        let given = master
-            .server_of_mut(id)
-            .and_then(|server| server.given.take());
-        let Some(given) = given.filter(|given| given.refused) else {
+        let server = master.server_of_mut(id);
+        let Some(given) = server.and_then(|server| server.order_log.take_retry()) else {
             return false;
         };
         if !is_meant(master, id, purpose, &given) {

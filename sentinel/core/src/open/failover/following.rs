@@ -24,7 +24,7 @@ impl Open {
         for id in late {
             self.server_event(master, id, "-slave-reconf-sent-timeout");
             if let Some(server) = master.server_of_mut(id) {
-                server.reconf = Reconf::Done;
+                server.reconf.finish();
             }
         }
         let Master {
@@ -32,7 +32,7 @@ impl Open {
         } = master;
         for other in replicas.values_mut().filter(|it| it.is_one_with(server)) {
             // Another address of the new master: there is nobody to be told.
-            other.reconf = Reconf::Done;
+            other.reconf.finish();
         }
         let busy = |master: &Master| {
             let all = master.replicas.values();
@@ -50,7 +50,7 @@ impl Open {
             let Some(server) = master.server_of(id) else {
                 continue;
             };
-            let spared = master.cut.as_ref().is_some_and(|cut| cut.old.at == id);
+            let spared = master.tenure.cut().is_some_and(|cut| cut.old.at == id);
             // Who has not said who it is may be the new master, by another address.
             let told = server.info_at.is_some();
             let open = server.reconf == Reconf::None && !server.former && !spared && told;
@@ -64,7 +64,7 @@ impl Open {
             };
             self.point(master, id);
             if let Some(server) = master.server_of_mut(id) {
-                server.reconf = Reconf::Sent(now);
+                server.reconf.begin(now);
             }
             self.server_event(master, id, name);
         }
@@ -79,7 +79,7 @@ impl Open {
             self.master_event(master, "+failover-end");
             master.succession.end();
             for server in master.servers_mut() {
-                server.reconf = Reconf::None;
+                server.reconf.reset();
             }
         }
     }

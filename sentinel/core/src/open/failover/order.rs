@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::{Given, steering::ORDER_PERIOD};
 use crate::{
     group::succession::transaction::{self, Besides, Courtesy},
     id::RequestId,
+    link::Way,
     open::{
         Open,
-        link::Way,
+        link::purpose::Purpose,
         master::Master,
-        server::{Purpose, Reconf, Server},
+        server::{Server, order::Given},
     },
 };
 
@@ -29,11 +29,10 @@ impl Open {
         let last = all.len().saturating_sub(1);
         self.end_own_failover(way, master, id);
         if let Some(server) = master.server_of_mut(id) {
-            server.given = Some(Given {
+            server.order_log.record(Given {
                 way,
                 role: role.map(str::to_owned),
                 besides,
-                refused: false,
             });
         }
         for (index, words) in all.into_iter().enumerate() {
@@ -87,15 +86,11 @@ impl Open {
         if self.outbox.held() == 0 {
             return;
         }
-        let mut masters = std::mem::take(&mut self.masters);
-        for master in masters.values_mut() {
+        self.with_all(|open, master| {
             let target = master.succession.target();
             for server in master.servers_mut() {
-                // A replica told to follow is told again by whoever looks at it next, a former master at
-                // once.
-                if self.withdraw(server) && matches!(server.reconf, Reconf::Sent(_)) {
-                    server.reconf = Reconf::None;
-                    server.former |= !server.reports_slave;
+                if open.withdraw(server) {
+                    server.order_withdrawn();
                 }
             }
             if let Some(target) = target.filter(|id| {
@@ -103,19 +98,20 @@ impl Open {
                 server.is_some_and(|server| server.orders().is_empty())
             }) {
                 master.succession.order_unsent(target);
-                self.carry_out(master);
+                open.carry_out(master);
             }
-        }
-        self.masters = masters;
+        });
     }
 
     /// The clients of the master before are cut off once everybody in reach names the new one, and it is told to
     /// follow that one with the same words. The disk is not waited for, since their writes are held: if this Duke
     /// forgets the new master in a crash, all see that the old one is none any more.
     pub(super) fn cut_off(&mut self, master: &mut Master) {
-        let Some(cut) = &master.cut else { return };
+        let Some(cut) = master.tenure.cut() else {
+            return;
+        };
         let epoch = Some(master.term.config_epoch);
-        let all_know = self.outbox.is_durable(master.switch_saved)
+        let all_know = self.outbox.is_durable(master.tenure.saved())
             && master.sentinels.values().all(|witness| {
                 let peer = self.peers.get(&witness.peer);
                 let reached = peer.is_some_and(|peer| peer.link.up().is_some());
@@ -125,13 +121,10 @@ impl Open {
             return;
         }
         let (now, id, held) = (self.now, cut.old.at, cut.old.held);
-        master.cut = None;
+        master.tenure.take_cut(|_| true);
         self.point_by(Way::Behind, master, id, held);
         if let Some(server) = master.server_of_mut(id) {
-            server.former = false;
-            server.next_order = now.after(ORDER_PERIOD);
-            server.reconf = Reconf::Sent(now);
-            server.next_hello = now;
+            server.cut_off(now);
         }
         self.server_event(master, id, "+slave-reconf-sent");
     }

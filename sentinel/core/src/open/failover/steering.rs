@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use crate::{
     group::succession::transaction::Besides,
+    link::Way,
     mutation::Mutant,
-    open::{Open, link::Way, master::Master, server::Purpose},
+    open::{Open, link::purpose::Purpose, master::Master},
 };
 
-/// Between two orders to one server.
-pub(super) const ORDER_PERIOD: Duration = Duration::from_secs(1);
 /// How long whoever made the present master may go by that alone.
 const LEADERSHIP: Duration = Duration::from_secs(10);
 
@@ -39,7 +38,7 @@ impl Open {
                 continue;
             }
             if !server.reports_slave && left_alone {
-                server.stray = None;
+                server.mark_stray(now, false);
             } else if !server.reports_slave {
                 let waited = now.since(server.role_since) > calm && server.was_up_for(now, calm);
                 // Who was master before the present one, and comes back as such, knows less than a
@@ -48,10 +47,10 @@ impl Open {
                     orders.push((server.id, "+convert-to-slave"));
                 }
             } else if server.follows(&to) || following {
-                server.stray = None;
+                server.mark_stray(now, false);
             } else {
-                let since = *server.stray.get_or_insert(now);
-                if now.since(since) > patience && server.was_up_for(now, calm) && room > 0 {
+                let astray = server.mark_stray(now, true);
+                if astray > patience && server.was_up_for(now, calm) && room > 0 {
                     room = room.saturating_sub(1);
                     orders.push((server.id, "+fix-slave-config"));
                 }
@@ -86,10 +85,8 @@ impl Open {
             unpause: held,
         };
         self.order(way, master, id, &Purpose::Order, ([&host, &port], besides));
-        let now = self.now;
         if let Some(server) = master.server_of_mut(id) {
-            server.next_order = now.after(ORDER_PERIOD);
-            server.stray = None;
+            server.pointed(self.now);
         }
         self.inform_anew(master, id);
     }
@@ -98,9 +95,7 @@ impl Open {
     fn is_confirmed(&self, master: &Master) -> bool {
         let now = self.now;
         let life = self.periods.publish.saturating_mul(2);
-        let made = master
-            .switched
-            .is_some_and(|(at, led)| led && now.since(at) <= LEADERSHIP);
+        let made = master.tenure.is_own() && now.since(master.tenure.since()) <= LEADERSHIP;
         let agreeing = master
             .sentinels
             .values()

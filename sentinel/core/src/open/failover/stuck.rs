@@ -1,7 +1,10 @@
 //! A server in the middle of its own `FAILOVER` that nobody looks after any more: the sentinel that began it died, or
 //! was outvoted. Its clients' writes wait, and it takes no other role.
 
-use crate::open::{Open, link::Way, master::Master, server::Purpose};
+use crate::{
+    link::Way,
+    open::{Open, link::purpose::Purpose, master::Master},
+};
 
 impl Open {
     /// Ends it before the server is given a role.
@@ -14,22 +17,16 @@ impl Open {
 
     /// Ends it if it takes longer than any sentinel would let it.
     pub(crate) fn free_stuck(&mut self, master: &mut Master, id: u64) {
-        let (now, most) = (self.now, master.conf.failover_timeout);
-        let idle = !master.succession.is_on();
+        let patience = Some(master.conf.failover_timeout).filter(|_| !master.succession.is_on());
         let Some(server) = master.server_of_mut(id) else {
             return;
         };
-        if !server.info.fails_over {
-            server.fails_over = None;
-            return;
-        }
-        let since = *server.fails_over.get_or_insert(now);
-        if idle && now.since(since) > most {
+        if server.is_stuck(self.now, patience) {
             tracing::warn!(
                 name = server.name,
                 "is stuck in its own failover, which is ended"
             );
-            server.fails_over = None;
+
             self.end_own_failover(Way::Behind, master, id);
         }
     }

@@ -4,19 +4,8 @@ use duke_resp::{Bytes, Frame};
 
 use crate::{
     group::hello::{CHANNEL, Hello},
-    open::{Open, address::Address, master::Master},
+    open::{Open, master::Master},
 };
-
-/// A hello that told nothing new when it was last heard, and what it was heard against.
-#[derive(Debug)]
-pub(crate) struct Heard {
-    text: Bytes,
-    /// Where its sentinel was.
-    at: Address,
-    /// Where the master was, and in which epoch it was made.
-    master: Address,
-    config_epoch: u64,
-}
 
 impl Open {
     /// Remembers a hello after which everything is as it says.
@@ -31,13 +20,8 @@ impl Open {
         let Some(peer) = self.peers.get(&witness.peer) else {
             return;
         };
-        let agrees = witness.believes == Some(master.term.config_epoch);
-        witness.heard = agrees.then(|| Heard {
-            text: Bytes::copy_from_slice(text),
-            at: peer.address.clone(),
-            master: master.server.address.clone(),
-            config_epoch: master.term.config_epoch,
-        });
+        let epoch = master.term.config_epoch;
+        witness.cache_hello(text, &peer.address, &master.server.address, epoch);
     }
 
     /// Takes a hello that says nothing new, or is our own; false if it must be read.
@@ -58,19 +42,15 @@ impl Open {
         let Some(witness) = master.sentinels.get_mut(id) else {
             return false;
         };
-        let Some(heard) = &witness.heard else {
-            return false;
-        };
+
         let peer = self.peers.get(&witness.peer);
-        let same = heard.text == text
-            && heard.config_epoch == master.term.config_epoch
-            && heard.master == master.server.address
-            && peer.is_some_and(|peer| peer.address == heard.at);
-        // After a longer silence its word is news: what a majority is needed for may go on.
+        let (at, epoch) = (&master.server.address, master.term.config_epoch);
+        let same = peer.is_some_and(|peer| witness.is_cached(text, &peer.address, at, epoch));
+        // After a longer silence the same hello is news: it may complete a majority.
         let life = self.periods.publish.saturating_mul(2);
         let recent = self.now.since(witness.last_hello) <= life;
         if same && recent {
-            witness.last_hello = self.now;
+            witness.repeated(self.now);
         }
         same && recent
     }

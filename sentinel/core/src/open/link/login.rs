@@ -10,14 +10,19 @@ use crate::{
     id::LinkId,
     info,
     link::{Link, Way, client_name, refusal},
-    open::{Open, link::Owner, master::Master, peer::Peer, server::Purpose},
+    open::{
+        Open,
+        link::{Owner, purpose::Purpose},
+        master::Master,
+        peer::Peers,
+    },
     output::Output,
 };
 
 /// The connection of this owner.
 pub(super) fn link_of<'a>(
     masters: &'a mut BTreeMap<String, Box<Master>>,
-    peers: &'a mut BTreeMap<u64, Peer>,
+    peers: &'a mut Peers,
     owner: &Owner,
 ) -> Option<&'a mut Link<Purpose>> {
     match owner {
@@ -29,7 +34,7 @@ pub(super) fn link_of<'a>(
             let server = masters.get_mut(name)?.server_of_mut(*id);
             server.map(|server| &mut server.ears)
         }
-        Owner::Peer(number) => peers.get_mut(number).map(|peer| &mut peer.link),
+        Owner::Peer(number) => peers.get_mut(*number).map(|peer| &mut peer.link),
     }
 }
 
@@ -157,10 +162,10 @@ impl Open {
     pub(super) fn wake(&mut self, owner: &Owner) {
         match owner {
             Owner::Command(name, _) | Owner::Ears(name, _) => {
-                self.touched.insert(name.clone());
+                self.run_queue.wake_master(name);
             }
             Owner::Peer(number) => {
-                self.awake.insert(*number);
+                self.run_queue.wake_peer(*number);
             }
         }
     }
@@ -182,7 +187,7 @@ impl Open {
                     let client = master.renamed("CLIENT");
                     open.say(link, &[client, "SETNAME", &own]);
                     if let Some(server) = master.server_of_mut(*id) {
-                        server.next_hello = now;
+                        server.hello_at(now);
                         server.doubt(now);
                     }
                 });
@@ -194,7 +199,7 @@ impl Open {
                     open.say(link, &[master.renamed("SUBSCRIBE"), CHANNEL]);
                     open.outbox.free(Output::Listen { link });
                     if let Some(server) = master.server_of_mut(*id) {
-                        server.heard = now;
+                        server.channel_heard(now);
                         server.ears.clear_refusal(owner);
                     }
                 });
@@ -202,7 +207,7 @@ impl Open {
             Owner::Peer(number) => {
                 self.say(link, &["CLIENT", "SETNAME", &own]);
                 self.greet_soon(*number);
-                self.awake.insert(*number);
+                self.run_queue.wake_peer(*number);
             }
         }
     }
@@ -221,7 +226,7 @@ impl Open {
             self.with(&name, |_, master| {
                 for witness in master.sentinels.values_mut() {
                     if witness.peer == number {
-                        witness.next_hello = now;
+                        witness.hello_at(now);
                         witness.opinion.ask_at(now);
                     }
                 }

@@ -8,9 +8,8 @@ use crate::{
     open::{
         Open,
         hello::repeat::payload,
-        link::{Owner, login::link_of},
+        link::{Owner, login::link_of, purpose::Purpose},
         master::Master,
-        server::Purpose,
     },
 };
 
@@ -21,7 +20,7 @@ impl Open {
         };
         let master = self.masters.get_mut(name);
         if let Some(server) = master.and_then(|master| master.server_of_mut(*id)) {
-            server.heard = self.now;
+            server.channel_heard(self.now);
         }
         if let Some(text) = payload(message) {
             self.take_hello(text);
@@ -40,7 +39,7 @@ impl Open {
                 server.map(|server| &mut server.command)
             }
             Some(Owner::Peer(number)) => {
-                let peer = self.peers.get_mut(number).filter(|peer| peer.is_calm(now));
+                let peer = self.peers.get_mut(*number).filter(|peer| peer.is_calm(now));
                 peer.map(|peer| &mut peer.link)
             }
             Some(Owner::Ears(..)) | None => None,
@@ -80,17 +79,19 @@ impl Open {
 
     fn peer_ponged(&mut self, number: u64, reply: &Frame) {
         let now = self.now;
-        let Some(peer) = self.peers.get_mut(&number) else {
+        let Some(peer) = self.peers.get_mut(number) else {
             return;
         };
 
         let was_silent = peer.link.silent_since();
         peer.link.ponged(now, reply);
         heed(&mut peer.link, &peer.id, reply);
-        self.awake.insert(number);
+        self.run_queue.wake_peer(number);
         // Who was silent for long may have been found down.
         if was_silent.is_some_and(|since| now.since(since) > peer.patience) {
-            self.touched.extend(peer.masters.iter().cloned());
+            for name in &peer.masters {
+                self.run_queue.wake_master(name);
+            }
         }
     }
 
@@ -108,14 +109,9 @@ impl Open {
                     return;
                 };
 
-                server.command.ponged(now, reply);
+                let kills = server.record_pong(now, reply);
                 heed(&mut server.command, &server.name, reply);
-                if is_pong(reply) {
-                    server.rebooted = None;
-                }
-                let busy = matches!(reply, Frame::Error(text) if text.starts_with(b"BUSY"));
-                if busy && server.down.is_some() && !server.script_kill_sent {
-                    server.script_kill_sent = true;
+                if kills {
                     self.ask(master, id, Purpose::Nothing, &["SCRIPT", "KILL"]);
                 }
             }

@@ -2,28 +2,8 @@
 
 use crate::{
     link::Way,
-    open::{Open, master::Master, server::Purpose},
+    open::{Open, link::purpose::Purpose, master::Master},
 };
-
-impl Purpose {
-    /// How the question or order gets past the disk.
-    fn way(&self) -> Way {
-        match self {
-            // A hello may tell of a master the disk does not know of yet.
-            Self::Hello => Way::Apart,
-            Self::Nothing | Self::Order | Self::Courtesy(_) => Way::Hold,
-            // What a server says of itself must be asked behind the orders that change it. A pause ends by
-            // itself, and is the shorter the longer it waits.
-            Self::Info | Self::Role(_) | Self::Hold(_) => Way::Behind,
-            Self::Identity(_) | Self::Login | Self::Opinion(..) | Self::Ping => Way::Ahead,
-        }
-    }
-
-    /// Whether it is about who we are: the answer counts before we were let in.
-    pub(super) fn introduces(&self) -> bool {
-        matches!(self, Self::Identity(_) | Self::Login)
-    }
-}
 
 impl Open {
     /// Sends a command to a server, by the name it has there, if its connection stands.
@@ -52,7 +32,7 @@ impl Open {
 
     /// Sends a command to another sentinel, if its connection stands.
     pub(crate) fn ask_peer(&mut self, number: u64, purpose: Purpose, words: &[&str]) {
-        if let Some(peer) = self.peers.get_mut(&number) {
+        if let Some(peer) = self.peers.get_mut(number) {
             let way = purpose.way();
             self.links
                 .ask(&mut self.outbox, &mut peer.link, (purpose, way), words);

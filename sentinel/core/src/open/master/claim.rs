@@ -24,8 +24,9 @@ impl Master {
         let leads = other.is_none_or(|server| !server.reports_slave);
         // What it said before it was made master tells nothing of what it is now.
         let is_new = self
-            .switched
-            .is_none_or(|(at, _)| own.info_at.is_some_and(|told| told > at));
+            .tenure
+            .switched()
+            .is_none_or(|at| own.info_at.is_some_and(|told| told > at));
         (!self.was_made || is_new && own.in_touch() && leads).then_some((host, *port))
     }
 }

@@ -20,6 +20,47 @@ pub(crate) struct Periods {
     pub(crate) script_retry: Duration,
 }
 
+impl Periods {
+    /// All constants by their names, in the order in which they are told.
+    pub(crate) fn all(&mut self) -> [(&'static str, &mut Duration); 13] {
+        [
+            ("INFO-PERIOD", &mut self.info),
+            ("PING-PERIOD", &mut self.ping),
+            ("ASK-PERIOD", &mut self.ask),
+            ("PUBLISH-PERIOD", &mut self.publish),
+            ("DEFAULT-DOWN-AFTER", &mut self.down_after),
+            ("DEFAULT-FAILOVER-TIMEOUT", &mut self.failover_timeout),
+            ("TILT-TRIGGER", &mut self.tilt_trigger),
+            ("TILT-PERIOD", &mut self.tilt),
+            ("SLAVE-RECONF-TIMEOUT", &mut self.slave_reconf),
+            ("MIN-LINK-RECONNECT-PERIOD", &mut self.reconnect),
+            ("ELECTION-TIMEOUT", &mut self.election),
+            ("SCRIPT-MAX-RUNTIME", &mut self.script_max),
+            ("SCRIPT-RETRY-DELAY", &mut self.script_retry),
+        ]
+    }
+
+    /// `SENTINEL DEBUG name value`; the error is the reply.
+    pub(crate) fn set(&mut self, name: &str, value: Option<&str>) -> Result<(), String> {
+        let all = self.all();
+        let found = all
+            .into_iter()
+            .find(|(known, _)| known.eq_ignore_ascii_case(name));
+        let (Some((known, period)), Some(value)) = (found, value) else {
+            return Err(format!(
+                "ERR Unknown option or number of arguments for SENTINEL DEBUG '{name}'"
+            ));
+        };
+        let millis = value.parse::<u32>().ok().filter(|millis| *millis > 0);
+        let millis = millis.ok_or_else(|| {
+            let known = known.to_ascii_lowercase();
+            format!("ERR Invalid argument '{value}' for SENTINEL DEBUG '{known}'")
+        })?;
+        *period = Duration::from_millis(millis.into());
+        Ok(())
+    }
+}
+
 impl Default for Periods {
     fn default() -> Self {
         let seconds = Duration::from_secs;

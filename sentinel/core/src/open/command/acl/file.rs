@@ -4,9 +4,12 @@
 use duke_resp::Frame;
 
 use crate::{
-    conf::{Conf, ConfError},
+    conf::{Conf, ConfError, ServerConf},
     id::ClientId,
-    open::{Open, acl::Users, command::Reply},
+    open::{
+        Open,
+        session::{Awaited, Reply},
+    },
     output::{Errand, Output},
 };
 
@@ -16,29 +19,27 @@ const NO_FILE: &str = "ERR This Redis instance is not configured to use an ACL f
 const NOT_SAVED: &str = "ERR There was an error trying to save the ACLs. Please check the server logs for more information";
 
 impl Open {
-    pub(super) fn load_users(&mut self, client: ClientId) -> Reply {
+    pub(super) fn load_users(&mut self) -> Reply {
         let Some(path) = self.conf.server.aclfile.clone() else {
             return Reply::Now(Frame::error(NO_FILE));
         };
-        self.loading.push_back(client);
         self.tell(Output::Errand(Errand::Read { path }));
-        Reply::Later
+        Reply::Later(Awaited::UsersRead)
     }
 
-    pub(super) fn save_users(&mut self, client: ClientId) -> Reply {
+    pub(super) fn save_users(&mut self) -> Reply {
         let Some(path) = self.conf.server.aclfile.clone() else {
             return Reply::Now(Frame::error(NO_FILE));
         };
         let line = |line: String| format!("user {line}\n");
         let text = self.users.printed().into_iter().map(line).collect();
-        self.storing.push_back(client);
         self.tell(Output::Errand(Errand::Write { path, text }));
-        Reply::Later
+        Reply::Later(Awaited::UsersWritten)
     }
 
     /// The file of users was read, for a client or because this process was told to read its files again.
     pub(crate) fn users_read(&mut self, path: &str, text: Result<String, String>) {
-        let client = self.loading.pop_front();
+        let client = self.sessions.next_waiter(|it| it == Awaited::UsersRead);
         let reply = match text {
             Ok(text) => self.take_users(client, path, &text),
             Err(error) => Frame::error(format!(
@@ -56,7 +57,7 @@ impl Open {
 
     /// The file of users was written, or why it was not.
     pub(crate) fn users_written(&mut self, error: Option<String>) {
-        let Some(client) = self.storing.pop_front() else {
+        let Some(client) = self.sessions.next_waiter(|it| it == Awaited::UsersWritten) else {
             return;
         };
         let reply = match error {
@@ -71,25 +72,22 @@ impl Open {
 
     /// Takes all users of the text, or none.
     fn take_users(&mut self, client: Option<ClientId>, path: &str, text: &str) -> Frame {
-        let mut conf = Conf::default();
-        self.conf
-            .server
-            .requirepass
-            .clone_into(&mut conf.server.requirepass);
+        let server = ServerConf {
+            requirepass: self.conf.server.requirepass.clone(),
+            ..ServerConf::default()
+        };
+        let mut conf = Conf {
+            server,
+            ..Conf::default()
+        };
         if let Err(ConfError { line, reason, .. }) = conf.read_users(text) {
             return Frame::error(format!(
                 "ERR {path}:{line}: {reason}. WARNING: ACL errors detected, no change to the previously \
                  active ACL rules was performed"
             ));
         }
-        let old = std::mem::replace(&mut self.users, Users::new(&conf.server));
+        let changed = self.users.reload(&conf.server);
         self.tell(Output::Distrust);
-        let changed: Vec<String> = old
-            .0
-            .iter()
-            .filter(|(name, user)| *name != "default" && self.users.0.get(*name) != Some(user))
-            .map(|(name, _)| name.clone())
-            .collect();
         self.part_from(client, |user| changed.iter().any(|name| name == user));
         Frame::ok()
     }

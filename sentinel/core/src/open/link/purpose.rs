@@ -1,0 +1,49 @@
+//! What a request of an open group is for, and what follows from that for its way past the disk.
+
+use crate::{group::succession::transaction::Courtesy, link::Way};
+
+/// What a request to a server or another sentinel was for.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) enum Purpose {
+    /// AUTH, the first thing said on a connection.
+    Login,
+    /// Which process refused it, in these words.
+    Identity(String),
+    /// Its answer tells nothing.
+    #[default]
+    Nothing,
+    Ping,
+    Info,
+    /// A hello.
+    Hello,
+    /// Part of an order, whose answer tells nothing; or its EXEC.
+    Order,
+    /// What goes with an order, and need not be done.
+    Courtesy(Courtesy),
+    /// That the master holds its clients' writes, for a switchover in this epoch.
+    Hold(u64),
+    /// The EXEC that gives a server another role, by whoever leads in this epoch.
+    Role(u64),
+    /// Whether the peer finds this master down, and its vote, asked for in this epoch or not at all.
+    Opinion(String, Option<u64>),
+}
+
+impl Purpose {
+    /// How the question or order gets past the disk.
+    pub(super) fn way(&self) -> Way {
+        match self {
+            // A hello may tell of a master the disk does not know of yet.
+            Self::Hello => Way::Apart,
+            Self::Nothing | Self::Order | Self::Courtesy(_) => Way::Hold,
+            // What a server says of itself must be asked behind the orders that change it. A pause ends by
+            // itself, and is the shorter the longer it waits.
+            Self::Info | Self::Role(_) | Self::Hold(_) => Way::Behind,
+            Self::Identity(_) | Self::Login | Self::Opinion(..) | Self::Ping => Way::Ahead,
+        }
+    }
+
+    /// Whether it is about who we are: the answer counts before we were let in.
+    pub(super) fn introduces(&self) -> bool {
+        matches!(self, Self::Identity(_) | Self::Login)
+    }
+}
