@@ -55,9 +55,10 @@ mod mutation;
 mod open;
 mod outbox;
 mod session;
+mod words;
 
 use boundary::{id, input, output, secret, time};
-use session::{pattern, question, subscription, words};
+use session::{pattern, question, subscription};
 
 pub use closed::{
     config,

@@ -6,17 +6,16 @@ pub(crate) mod pattern;
 pub(crate) mod question;
 pub(crate) mod report;
 pub(crate) mod subscription;
-pub(crate) mod words;
 
 use std::net::SocketAddr;
 
 use duke_resp::{Bytes, Frame, Protocol};
 
-use self::{
-    subscription::Subscriptions,
+use self::subscription::Subscriptions;
+use crate::{
+    id::ClientId,
     words::{Words, shortened},
 };
-use crate::id::ClientId;
 
 /// The version of Sentinel whose behaviour is matched; clients switch features by it.
 pub(crate) const VERSION: &str = "7.2.0";

@@ -8,7 +8,7 @@ mod order;
 mod report;
 mod sentinel;
 
-pub(crate) use self::{duke::introduces, sentinel::address_reply};
+pub(crate) use self::sentinel::address_reply;
 
 use std::fmt::Write as _;
 
@@ -25,7 +25,7 @@ use crate::{
     output::{Control, Output},
     session::{Introduction, NO_PASSWORD, VERSION, read_hello},
     subscription,
-    words::{Words, no_permission, ping, unknown, unknown_sub, wrong_arity},
+    words::{Words, introduces, no_permission, ping, unknown, unknown_sub, wrong_arity},
 };
 
 /// What clients are told who have yet to log in.

@@ -24,7 +24,7 @@ use crate::{
     id::ClientId,
     input::{ClientInput, Input},
     time::Time,
-    words::Words,
+    words::{Words, introduces},
 };
 
 /// Requests of one client that are handed on at once.
@@ -391,6 +391,5 @@ pub(super) struct Refused;
 
 /// Whether a request may prove who sent it: the operator logs in, Dukes and agents answer a challenge.
 fn logs_in(words: Words<'_>) -> bool {
-    let proves = words.is(0, "duke") && words.is_among(1, &["challenge", "prove"]);
-    proves || words.is_among(0, &["auth", "hello"])
+    introduces(words) || words.is_among(0, &["auth", "hello"])
 }

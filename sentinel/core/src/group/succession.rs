@@ -110,6 +110,13 @@ struct Selection<N> {
     until: Time,
 }
 
+impl<N> Selection<N> {
+    /// Waits for the nodes' answers until then.
+    fn extend(&mut self, until: Time) {
+        self.until = until;
+    }
+}
+
 /// The master lives, and is moved to the target as somebody ordered.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct HandOver<N> {
@@ -129,6 +136,25 @@ struct Promotion<N> {
     until: Time,
     /// The old master that made way, and gets its role back if this comes to nothing.
     old: Option<Old<N>>,
+}
+
+impl<N> Promotion<N> {
+    /// The target answered that it has become master.
+    fn obeyed(&mut self) {
+        self.answer = Answer::Obeyed;
+    }
+
+    /// The connection to the target was lost, with any answer that was still to come.
+    fn link_lost(&mut self) {
+        if self.answer == Answer::Awaited {
+            self.answer = Answer::Lost;
+        }
+    }
+
+    /// The old master was told to follow the target, and is given time to do so.
+    fn await_proof(&mut self, now: Time) {
+        (self.answer, self.until) = (Answer::Proving, now.after(PROOF_PATIENCE));
+    }
 }
 
 /// A succession as this Duke takes part in it.
@@ -337,6 +363,13 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         }
     }
 
+    /// A node said how much it has, or will not.
+    pub(crate) fn heard(&mut self, node: N) {
+        if let State::Selecting(it) = &mut self.state {
+            it.asked.remove(&node);
+        }
+    }
+
     /// Goes on until then with telling the replicas whom to follow.
     pub(crate) fn follow(&mut self, until: Time) {
         self.state = State::Following(until);
@@ -418,6 +451,21 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             }
             State::Idle | State::Candidate(_) | State::Selecting(_) | State::Following(_) => {}
         }
+    }
+
+    /// Ends with nothing to undo, and asks for another attempt.
+    fn retry(&mut self, soon: bool) {
+        self.end();
+        self.request([Step::Retry { soon }]);
+    }
+
+    fn enter(&mut self, state: State<N>) {
+        self.state = state;
+    }
+
+    /// Has the owner carry out these steps, in order.
+    fn request(&mut self, steps: impl IntoIterator<Item = Step<N>>) {
+        self.steps.extend(steps);
     }
 
     fn publish(&mut self, event: &'static str, node: Option<N>) {

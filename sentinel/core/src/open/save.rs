@@ -14,6 +14,7 @@ use crate::{
     group::ledger::Unsaved,
     output::LogLevel,
     time::millis,
+    words::yes_no,
 };
 
 /// Room for one line, most of the time.
@@ -64,10 +65,6 @@ impl Kind {
         let _ok = line.write_fmt(words);
         self.lines.push(line);
     }
-}
-
-fn yes(value: bool) -> &'static str {
-    if value { "yes" } else { "no" }
 }
 
 impl Open {
@@ -140,7 +137,7 @@ impl Open {
             ("sentinel announce-hostnames", own.announce_hostnames, false),
         ] {
             let told = value != usual || stands(key);
-            lines.one(key, told.then(|| yes(value)));
+            lines.one(key, told.then(|| yes_no(value)));
         }
     }
 

@@ -20,16 +20,11 @@ use crate::{
     info::Role,
     output::{Control, Output},
     session::report::{Fields, row},
-    words::{Words, no_permission, shortened, wrong_arity},
+    words::{Words, no_permission, shortened, wrong_arity, yes_no},
 };
 
 /// Dukes and data nodes a group may have.
 const GROUP_MAX: usize = 256;
-
-/// Whether a Duke or an agent proves by it who it is.
-pub(crate) fn introduces(words: Words<'_>) -> bool {
-    words.is(0, "duke") && words.is_among(1, &["challenge", "prove"])
-}
 
 impl Closed {
     pub(super) fn duke_command(&mut self, client: ClientId, words: Words<'_>) -> Frame {
@@ -406,10 +401,6 @@ fn read_members(words: Words<'_>, first: usize) -> Result<(u32, Members), String
         members.insert(id.to_owned(), address);
     }
     Ok((quorum, members))
-}
-
-fn yes_no(value: bool) -> &'static str {
-    if value { "yes" } else { "no" }
 }
 
 fn address_words(address: Option<SocketAddr>) -> (String, String) {

@@ -15,7 +15,7 @@ use crate::{
     id::ClientId,
     mutation::Mutant,
     session::report::quorum_reply,
-    words::{Words, no_permission, shortened, unknown_sub, wrong_arity},
+    words::{Words, no_master, no_permission, shortened, unknown_sub, wrong_arity},
 };
 
 /// What anybody may ask.
@@ -119,14 +119,10 @@ impl Closed {
                 .named(words)
                 .unwrap_or_else(|| Frame::Array(self.report_sentinels())),
             ("ckquorum", 3) => self.named(words).unwrap_or_else(|| self.check_quorum()),
-            ("failover", 3 | 4) => match self.named(words) {
-                Some(error) => error,
-                None => self.order_failover(words),
-            },
-            ("set", 5..) => match self.named(words) {
-                Some(error) => error,
-                None => self.set(words),
-            },
+            ("failover", 3 | 4) => self
+                .named(words)
+                .unwrap_or_else(|| self.order_failover(words)),
+            ("set", 5..) => self.named(words).unwrap_or_else(|| self.set(words)),
             (_, _) => wrong_arity(&format!("sentinel|{sub}")),
         }
     }
@@ -134,7 +130,7 @@ impl Closed {
     /// The error to answer if the command names no master of ours.
     fn named(&self, words: Words<'_>) -> Option<Frame> {
         let known = words.text(2) == self.settings.group && self.durable.master.is_some();
-        (!known).then(|| Frame::error("ERR No such master with that name"))
+        (!known).then(no_master)
     }
 
     /// The master's address, or null while there is none that clients could use.

@@ -10,7 +10,7 @@ use duke_resp::Frame;
 use super::links;
 use crate::{
     closed::{
-        Closed, command,
+        Closed,
         config::Encryption,
         session::{Right, Transport},
     },
@@ -18,7 +18,7 @@ use crate::{
     info::{Info, Role},
     input::LinkError,
     output::{Control, Output},
-    words::Words,
+    words::{Words, introduces},
 };
 
 impl Closed {
@@ -91,7 +91,7 @@ impl Closed {
     /// What somebody is answered who must speak TLS and does not. Whoever belongs to the group may prove it, since that
     /// tells nobody a password.
     pub(crate) fn refuse_plain(&self, client: ClientId, words: Words<'_>) -> Option<Frame> {
-        let is_served = self.is_served(client) || command::introduces(words) || words.is(0, "quit");
+        let is_served = self.is_served(client) || introduces(words) || words.is(0, "quit");
         (!is_served).then(|| {
             Frame::error(
                 "NOPERM this Duke serves clients by TLS only: connect with TLS to the same port",

@@ -5,8 +5,7 @@ use std::fmt::Debug;
 use duke_resp::Frame;
 
 use super::{
-    Answer, Candidacy, Cause, HANDOVER_PATIENCE, HandOver, PROOF_PATIENCE, Promotion, State, Step,
-    Succession,
+    Answer, Candidacy, Cause, HANDOVER_PATIENCE, HandOver, Promotion, State, Step, Succession,
     cut::Old,
     switchover::{self, Next, Switchover, Why},
     transaction::{Besides, NO_ONE, NOWHERE, ended_a_reign, is_carried_out, refusal},
@@ -29,7 +28,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     pub(crate) fn advance(&mut self, now: Time, sight: &Sight<'_, N>) {
         if self.is_needless(now, sight) {
             self.publish("-failover-abort-master-is-back", None);
-            self.state = State::Idle;
+            self.end();
         }
         match &self.state {
             State::Idle | State::Following(_) => {}
@@ -67,8 +66,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             Outcome::Elected => self.lead(now, self.cause, epoch, own),
             Outcome::Lost => {
                 self.publish("-failover-abort-not-elected", None);
-                self.state = State::Idle;
-                self.steps.push_back(Step::Retry { soon: false });
+                self.retry(false);
             }
         }
     }
@@ -87,7 +85,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         if now.since(it.until) > LAPSE || (timed_out && !durable && sight.disk_fails) {
             self.give_up(Why::Lapse);
         } else if timed_out && waits {
-            it.until = now.after(self.selection);
+            it.extend(now.after(self.selection));
         } else if durable && all_said {
             self.choose(now, sight, (epoch, own, round));
         } else if timed_out {
@@ -113,8 +111,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         };
         let Some(target) = chosen else {
             self.publish(NOBODY_FIT, None);
-            self.state = State::Idle;
-            return self.steps.push_back(Step::Retry { soon: false });
+            return self.retry(false);
         };
         if is_early {
             return self.ask_all(now, epoch, own, round.saturating_add(1));
@@ -126,14 +123,14 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 let terms = sight.terms;
                 let both = [old.info, new.info];
                 let plan = Switchover::begin(now, self.cause, terms, both);
-                self.state = State::HandingOver(HandOver {
+                self.enter(State::HandingOver(HandOver {
                     epoch,
                     master: sight.master,
                     target,
                     plan,
-                });
+                }));
                 let ask = [Step::AskAnew(sight.master), Step::Ask(target)];
-                self.steps.extend(ask);
+                self.request(ask);
             }
             _ if lost || insists => self.promote(now, sight, epoch, target, None),
             _ => self.give_up(Why::Master),
@@ -157,19 +154,18 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         let old = it.plan.made_way(master);
         match next {
             Next::Wait => {}
-            Next::AskMaster => self.steps.push_back(Step::AskAnew(master)),
+            Next::AskMaster => self.request([Step::AskAnew(master)]),
             Next::Hold(span) => {
                 let hold = Step::Hold {
                     master,
                     span,
                     epoch,
                 };
-                self.steps
-                    .extend([hold, Step::AskAnew(master), Step::Ask(target)]);
+                self.request([hold, Step::AskAnew(master), Step::Ask(target)]);
             }
             Next::Release => {
                 let node = master;
-                self.steps.push_back(Step::Release { node, epoch });
+                self.request([Step::Release { node, epoch }]);
             }
             Next::Demote { .. } if sight.broken.is(Mutant::PromoteFirst) => {
                 self.promote(now, sight, epoch, target, None);
@@ -184,11 +180,11 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 if held {
                     // Its clients go on waiting until they are sent to the new master: a replica refuses their writes.
                     let span = sight.terms.hold;
-                    self.steps.push_back(Step::Hold {
+                    self.request([Step::Hold {
                         master,
                         span,
                         epoch,
-                    });
+                    }]);
                 }
             }
             Next::Promote => self.promote(now, sight, epoch, target, old),
@@ -205,7 +201,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             besides,
             epoch,
         };
-        self.steps.extend([order, Step::AskAnew(node)]);
+        self.request([order, Step::AskAnew(node)]);
     }
 
     /// Tells a node to become master; `old` made way for it.
@@ -239,14 +235,14 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             None => sight.terms.promotion,
         };
         let said = sight.nodes.get(&target);
-        self.state = State::Promoting(Promotion {
+        self.enter(State::Promoting(Promotion {
             epoch,
             target,
             process: said.map_or_else(String::new, |said| said.info.run_id.clone()),
             answer: Answer::Awaited,
             until: now.after(patience),
             old,
-        });
+        }));
     }
 
     /// Goes by what the node says that was told to become master.
@@ -303,12 +299,12 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     /// Has the old master follow the new one before anybody hears of that.
     fn prove(&mut self, now: Time, old: N, target: N) {
         if let State::Promoting(it) = &mut self.state {
-            (it.answer, it.until) = (Answer::Proving, now.after(PROOF_PATIENCE));
+            it.await_proof(now);
             let follow = Step::Follow {
                 node: old,
                 master: target,
             };
-            self.steps.extend([follow, Step::AskAnew(old)]);
+            self.request([follow, Step::AskAnew(old)]);
         }
     }
 
@@ -316,8 +312,8 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     fn conclude(&mut self, epoch: u64, by: N, old: Option<Old<N>>) {
         self.publish("+promoted-slave", Some(by));
         self.publish("+failover-state-reconf-slaves", None);
-        self.state = State::Idle;
-        self.steps.push_back(Step::Replace { by, epoch, old });
+        self.end();
+        self.request([Step::Replace { by, epoch, old }]);
     }
 
     fn abort_promotion(&mut self, now: Time, sight: &Sight<'_, N>) {
@@ -332,7 +328,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             master: old.at,
         });
         self.undo(now, sight, epoch, target, old);
-        self.steps.push_back(last);
+        self.request([last]);
     }
 
     /// The target does not become master: the old one, if it made way, gets its role back.
@@ -345,7 +341,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         old: Option<Old<N>>,
     ) {
         self.publish("-failover-abort-slave-timeout", None);
-        self.steps.push_back(Step::Spare(target));
+        self.request([Step::Spare(target)]);
         // Who slept cannot know whether another leader has promoted somebody for whom the old master made way.
         let is_late = self
             .deadline()
@@ -359,8 +355,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         };
         let keeps = sight.broken.is(Mutant::KeepRole);
         let Some(old) = old.filter(|old| same(old) && !keeps && !is_late) else {
-            self.state = State::Idle;
-            return self.steps.push_back(Step::Retry { soon: true });
+            return self.retry(true);
         };
         tracing::warn!(node = ?old.at, "gave the old master its role back");
         let besides = Besides {
@@ -371,13 +366,6 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     }
 
     // --- what nodes answer ---
-
-    /// A node said how much it has, or will not.
-    pub(crate) fn heard(&mut self, node: N) {
-        if let State::Selecting(it) = &mut self.state {
-            it.asked.remove(&node);
-        }
-    }
 
     /// The master answered, asked in this epoch, whether it holds its clients' writes.
     pub(crate) fn hold_answered(
@@ -428,7 +416,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             return;
         }
         if is_carried_out(reply) {
-            it.answer = Answer::Obeyed;
+            it.obeyed();
             self.publish("+failover-state-wait-promotion", Some(node));
         } else {
             tracing::warn!(?node, ?reply, "a node refused to become master");
@@ -451,9 +439,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         match &mut self.state {
             State::Promoting(it) if it.target == node && stood => {
                 // It may have obeyed and died, obeyed and closed, or never have heard: it is asked.
-                if it.answer == Answer::Awaited {
-                    it.answer = Answer::Lost;
-                }
+                it.link_lost();
             }
             State::Promoting(it) if it.target == node => self.abort_promotion(now, sight),
             State::HandingOver(it) if it.target == node => {

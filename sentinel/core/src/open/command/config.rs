@@ -9,7 +9,7 @@ use crate::{
     open::Open,
     output::{Control, LogLevel, Output},
     pattern::matches,
-    words::Words,
+    words::{Words, yes_no},
 };
 
 /// The options, in the order in which they are told.
@@ -22,10 +22,6 @@ const OPTIONS: &[&str] = &[
     "sentinel-pass",
     "loglevel",
 ];
-
-fn yes(value: bool) -> String {
-    (if value { "yes" } else { "no" }).to_owned()
-}
 
 impl Open {
     pub(super) fn config_command(&mut self, words: Words<'_>) -> Reply {
@@ -56,8 +52,8 @@ impl Open {
     fn config_value(&self, option: &str) -> String {
         let own = &self.conf.sentinel;
         match option {
-            "resolve-hostnames" => yes(own.resolve_hostnames),
-            "announce-hostnames" => yes(own.announce_hostnames),
+            "resolve-hostnames" => yes_no(own.resolve_hostnames).to_owned(),
+            "announce-hostnames" => yes_no(own.announce_hostnames).to_owned(),
             "announce-ip" => own.announce_ip.clone(),
             "announce-port" => own.announce_port.to_string(),
             "sentinel-user" => own.sentinel_user.clone(),

@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use duke_resp::Frame;
 
-use super::sentinel::no_master;
 use crate::{
     group::succession::Cause,
     open::{Open, master::Master},
     pattern::matches,
-    words::Words,
+    words::{Words, no_master},
 };
 
 /// How long a coordinated failover lets clients write on behind the answer to its order. Stock needs a tick of 100 ms or

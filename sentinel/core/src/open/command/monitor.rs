@@ -2,13 +2,13 @@
 
 use duke_resp::Frame;
 
-use super::{Reply, sentinel::no_master, set::control_character};
+use super::{Reply, set::control_character};
 use crate::{
     conf::{self, MasterConf, Place},
     group::tenure::Origin,
     open::Open,
     output::Output,
-    words::Words,
+    words::{Words, no_master},
 };
 
 fn refused(text: &'static str) -> Reply {

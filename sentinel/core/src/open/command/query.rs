@@ -2,13 +2,12 @@
 
 use duke_resp::Frame;
 
-use super::sentinel::no_master;
 use crate::{
     group::evidence::{Finding, answer},
     open::{Open, address::Address, script::State, server::Server},
     session::report::quorum_reply,
     time::millis,
-    words::Words,
+    words::{Words, no_master},
 };
 
 impl Open {

@@ -6,7 +6,7 @@ use super::{Reply, help};
 use crate::{
     id::ClientId,
     open::Open,
-    words::{Words, unknown_sub},
+    words::{Words, no_master, unknown_sub},
 };
 
 /// Whether a subcommand changes nothing that must be remembered.
@@ -32,11 +32,6 @@ pub(super) fn only_looks(words: Words<'_>) -> bool {
         "config" => words.lower(2) == "get",
         _ => false,
     }
-}
-
-/// The error to answer if there is no such master.
-pub(super) fn no_master() -> Frame {
-    Frame::error("ERR No such master with that name")
 }
 
 impl Open {

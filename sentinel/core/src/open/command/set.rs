@@ -2,11 +2,11 @@
 
 use duke_resp::Frame;
 
-use super::{Reply, sentinel::no_master};
+use super::Reply;
 use crate::{
     open::{Open, master::Master},
     output::{Errand, Output},
-    words::Words,
+    words::{Words, no_master},
 };
 
 /// Valkey: characters that could begin a new line of the file are refused.

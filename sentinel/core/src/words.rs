@@ -116,3 +116,18 @@ pub(crate) fn wrong_sub_arity(words: Words<'_>) -> Frame {
 pub(crate) fn lines(text: &'static str) -> Frame {
     Frame::Array(text.lines().map(Frame::simple).collect())
 }
+
+/// Whether this is a command by which a Duke or an agent proves who it is.
+pub(crate) fn introduces(words: Words<'_>) -> bool {
+    words.is(0, "duke") && words.is_among(1, &["challenge", "prove"])
+}
+
+/// A switch as Redis writes it.
+pub(crate) fn yes_no(value: bool) -> &'static str {
+    if value { "yes" } else { "no" }
+}
+
+/// `-ERR No such master with that name`
+pub(crate) fn no_master() -> Frame {
+    Frame::error("ERR No such master with that name")
+}
