@@ -9,6 +9,7 @@ use std::{
 };
 
 mod documentation;
+mod ownership;
 
 /// The longest a source file may be, tests included.
 const LINES_MAX: usize = 500;
