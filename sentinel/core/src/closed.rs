@@ -37,7 +37,7 @@ use self::{
 use crate::{
     group::{
         ballot::Ballot,
-        choice::Sight,
+        choice::GroupView,
         evidence::Agreement,
         history::History,
         ledger::{Ledger, Unsaved},
@@ -155,7 +155,7 @@ impl Closed {
         if let Some(unsaved) = named {
             engine.persist(unsaved);
         }
-        engine.meet();
+        engine.sync_roster();
         engine.emit(Output::Control(Control::Ready(engine.durable.memory)));
         engine.advance();
         engine
@@ -308,9 +308,9 @@ impl Closed {
         self.cut_again();
         // Behind everything that asks nodes for reasons of its own: of two questions at one moment only the
         // second one's answer would count.
-        self.look();
-        self.greet();
-        self.list();
+        self.refresh_info();
+        self.send_hellos();
+        self.publish_directory();
         self.due = self.next_due();
     }
 
@@ -320,11 +320,11 @@ impl Closed {
     /// nothing to do.
     fn decide(
         &mut self,
-        act: impl FnOnce(&mut Succession<SocketAddr>, Time, &Sight<'_, SocketAddr>),
+        act: impl FnOnce(&mut Succession<SocketAddr>, Time, &GroupView<'_, SocketAddr>),
     ) -> bool {
         let mut succession = std::mem::take(&mut self.succession);
         if let Some(master) = self.durable.master {
-            act(&mut succession, self.now, &self.sight(master));
+            act(&mut succession, self.now, &self.group_view(master));
         }
         self.succession = succession;
         self.carry_out()

@@ -9,8 +9,8 @@
 //! counts and no order is sent. A peer that refuses the login counts as silent, and its reason is kept for people.
 
 mod login;
+mod order;
 mod registry;
-mod way;
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -22,8 +22,8 @@ use duke_resp::Frame;
 
 pub(crate) use self::{
     login::{client_name, refusal},
+    order::SendOrder,
     registry::Links,
-    way::Way,
 };
 use crate::{
     id::{LinkId, RequestId},
@@ -33,7 +33,7 @@ use crate::{
 
 /// Between two connection attempts to somebody who cannot be reached.
 pub(crate) const RECONNECT: Duration = Duration::from_millis(100);
-/// The same for somebody who has not been reached for long, where that many are watched that it matters.
+/// Between two attempts to a peer that has been silent for long, in open groups, which may watch thousands.
 pub(crate) const RECONNECT_SLOW: Duration = Duration::from_secs(1);
 const LONG_SILENCE: Duration = Duration::from_secs(10);
 /// Between two logins at somebody who refuses us: soon enough that one refusal alone is nobody's death, seldom
@@ -48,7 +48,7 @@ const RENEWAL: Duration = Duration::from_secs(2);
 /// How late this Duke may be before it doubts its own clock rather than others' silence. Sentinel:
 /// TILT, which stands still for half a minute instead.
 pub(crate) const STALL: Duration = Duration::from_millis(100);
-/// So many times in a row a peer is forgiven all the time since we last ran, and not only what we were late.
+/// For how many stalls in a row all the time since our last run is taken off a peer's silence, and not only our delay.
 const PARDONS_MAX: u32 = 4;
 /// The refusal that is shown when a TLS handshake fails.
 const UNTRUSTED: &str =
@@ -85,7 +85,7 @@ enum State {
     Waiting(LinkId),
     /// It stands, and our login was said on it: questions may follow at once, but no answer counts before that is
     /// accepted.
-    Greeting(LinkId),
+    LoggingIn(LinkId),
     /// It stands, and we were let in.
     Up(LinkId),
 }
@@ -136,7 +136,7 @@ impl<P> Link<P> {
             State::Idle(_) => None,
             State::Connecting(link)
             | State::Waiting(link)
-            | State::Greeting(link)
+            | State::LoggingIn(link)
             | State::Up(link) => Some(link),
         }
     }
@@ -144,7 +144,7 @@ impl<P> Link<P> {
     pub(crate) fn up(&self) -> Option<LinkId> {
         match self.state {
             State::Up(link) => Some(link),
-            State::Idle(_) | State::Connecting(_) | State::Waiting(_) | State::Greeting(_) => None,
+            State::Idle(_) | State::Connecting(_) | State::Waiting(_) | State::LoggingIn(_) => None,
         }
     }
 
@@ -161,21 +161,21 @@ impl<P> Link<P> {
     /// The connection on which questions may be asked: their answers come behind that to the login.
     pub(crate) fn reached(&self) -> Option<LinkId> {
         match self.state {
-            State::Greeting(link) | State::Up(link) => Some(link),
+            State::LoggingIn(link) | State::Up(link) => Some(link),
             State::Idle(_) | State::Connecting(_) | State::Waiting(_) => None,
         }
     }
 
-    /// It stands; nothing may be asked before whoever is there answered what is said first.
-    pub(crate) fn waits(&mut self, now: Time, id: LinkId) {
+    /// The connection stands. No request may follow until the peer has answered the first one.
+    pub(crate) fn begin_handshake(&mut self, now: Time, id: LinkId) {
         self.stands(now, id);
         self.state = State::Waiting(id);
     }
 
-    /// It stands; we have yet to be let in, and may ask meanwhile.
-    pub(crate) fn greets(&mut self, now: Time, id: LinkId) {
+    /// The connection stands and the login is sent. Requests may follow, but their answers count only once it is accepted.
+    pub(crate) fn begin_login(&mut self, now: Time, id: LinkId) {
         self.stands(now, id);
-        self.state = State::Greeting(id);
+        self.state = State::LoggingIn(id);
     }
 
     fn stands(&mut self, now: Time, id: LinkId) {
@@ -218,20 +218,21 @@ impl<P> Link<P> {
         self.lost(now, error, slowest)
     }
 
-    /// Until when whoever is there may take to let us in or not.
-    fn greeting_ends(&self) -> Time {
+    /// When the peer must have answered the login.
+    fn login_deadline(&self) -> Time {
         self.stood.after(RENEWAL)
     }
 
-    /// Whether whoever is there took too long for that.
+    /// Whether the peer has left the login unanswered for too long.
     pub(crate) fn is_ignored(&self, now: Time) -> bool {
-        let greets = matches!(self.state, State::Waiting(_) | State::Greeting(_));
-        greets && now >= self.greeting_ends()
+        let logs_in = matches!(self.state, State::Waiting(_) | State::LoggingIn(_));
+        logs_in && now >= self.login_deadline()
     }
 
-    /// The connection was lost, or never stood; says which. If it stood the next attempt is due at once, since its
-    /// peer may only have dropped it, but not twice within [`RECONNECT`]; else after a pause, `slowest` at most. Whoever
-    /// takes the next one and ends it, too, may be dying, which shows within milliseconds.
+    /// The connection was lost, or never stood; returns whether it stood.
+    ///
+    /// One that stood is made anew at once, but not twice within [`RECONNECT`]. If the peer accepts and closes the new one,
+    /// too, it may be dying: attempts follow within milliseconds. Otherwise the next one follows a pause of `slowest` at most.
     fn lost(&mut self, now: Time, error: LinkError, slowest: Duration) -> bool {
         let stood = self.up().is_some();
         if matches!(self.state, State::Connecting(_)) && error == LinkError::Refused {
@@ -271,9 +272,10 @@ impl<P> Link<P> {
         self.is_ignored(now) || (is_old && self.is_silent(now, patience))
     }
 
-    /// Time in which this process did not run is nobody's silence but its own. When it stopped it cannot tell, so
-    /// that is all the time since it last ran. But who is late each time would never find anybody silent: after a
-    /// few times without an answer only what it was late is forgiven.
+    /// Takes a stall of this process off the peer's silence.
+    ///
+    /// The stall may have begun at any time since our last run, so all that time is taken off. After [`PARDONS_MAX`] stalls
+    /// without an answer only the delay is: a process that is always late must still find a peer silent.
     pub(crate) fn forgive(&mut self, now: Time, lapse: Lapse) {
         self.lapses = self.lapses.saturating_add(1);
         let lost = if self.lapses > PARDONS_MAX {
@@ -396,8 +398,8 @@ impl<P> Link<P> {
         match self.state {
             State::Idle(due) => Some(due),
             State::Connecting(_) => None,
-            State::Waiting(_) => Some(self.greeting_ends()),
-            State::Greeting(_) => ping.into_iter().chain([self.greeting_ends()]).min(),
+            State::Waiting(_) => Some(self.login_deadline()),
+            State::LoggingIn(_) => ping.into_iter().chain([self.login_deadline()]).min(),
             State::Up(_) => ping,
         }
     }

@@ -2,7 +2,7 @@
 //! nobody notices is not tested.
 //!
 //! Without the feature `mutation` no fault can be chosen and every hook is the constant false; with
-//! it, hooks are inert until [`Engine::mutate`](crate::Engine::mutate) names one. A rule that only one kind
+//! it, hooks are inert until `Engine::mutate` names one. A rule that only one kind
 //! of group has is broken there only.
 
 /// A rule that is broken on purpose.

@@ -240,9 +240,9 @@ impl Open {
         match input {
             ClientInput::Asked(words) => self.asked(client, words),
             ClientInput::Joined(address) | ClientInput::JoinedSecurely(address) => {
-                self.welcome(client, address, &[]);
+                self.join(client, address, &[]);
             }
-            ClientInput::JoinedAs(address, users) => self.welcome(client, address, &users),
+            ClientInput::JoinedAs(address, users) => self.join(client, address, &users),
             ClientInput::Left => self.sessions.leave(client),
             ClientInput::Quiet => self.quiet(client),
             ClientInput::Served { count, at } => {
@@ -333,7 +333,7 @@ impl Open {
         }
     }
 
-    /// Looks after everybody something happened to or whose time has come, until nothing is left.
+    /// Wakes whoever is due, and works the run queue off.
     fn settle(&mut self) {
         while let Some(sleeper) = self.timers.due(self.now) {
             match sleeper {
@@ -348,7 +348,7 @@ impl Open {
                 Task::Hello(hello, text) => {
                     self.with(&hello.name, |open, master| open.hear(master, &hello, &text));
                 }
-                Task::Master(name) => self.look_after(&name),
+                Task::Master(name) => self.advance(&name),
             }
         }
         if self.timers.next().is_some_and(|time| time <= self.now) {
@@ -357,7 +357,7 @@ impl Open {
         }
     }
 
-    fn look_after(&mut self, name: &str) {
+    fn advance(&mut self, name: &str) {
         let Some((key, mut master)) = self.masters.remove_entry(name) else {
             return;
         };
@@ -367,8 +367,8 @@ impl Open {
         self.elect(&mut master);
         self.fail_over(&mut master);
         self.steer(&mut master);
-        self.greet(&mut master);
-        self.list(&mut master);
+        self.send_hellos(&mut master);
+        self.publish_directory(&mut master);
         let due = self.master_deadline(&master);
         // What is due at once was done; a rule that finds more to do wakes the master again.
         let due = due.map(|due| due.max(self.now.after(Duration::from_millis(1))));

@@ -28,9 +28,9 @@ pub(crate) const NO_PASSWORD: &str = "ERR AUTH <password> called without any pas
 /// The longest name a client may give itself, in bytes.
 const NAME_BYTES_MAX: usize = 256;
 
-/// A client, as far as it says so itself.
+/// What a client says of itself: its name, its protocol, its subscriptions.
 #[derive(Debug)]
-pub(crate) struct Caller {
+pub(crate) struct ClientInfo {
     pub(crate) address: SocketAddr,
     pub(crate) name: String,
     /// It speaks RESP3.
@@ -38,7 +38,7 @@ pub(crate) struct Caller {
     pub(crate) subscriptions: Subscriptions,
 }
 
-impl Caller {
+impl ClientInfo {
     pub(crate) fn new(address: SocketAddr) -> Self {
         Self {
             address,

@@ -80,7 +80,7 @@ impl Closed {
             return true;
         }
         let words = Words(words);
-        // Whose disk fails is asked what is the matter, and names no master meanwhile.
+        // With a failing disk `DUKE STATUS` must not wait for it; the reply then leaves out a master that is not on disk.
         let reports = self.outbox.is_failing() && is_report(words);
         let looks = only_looks(words) && (reports || !self.tells_too_early(words));
         let promises = !looks && self.promises(words);
@@ -98,17 +98,18 @@ impl Closed {
         looks && !tells_opinion(words)
     }
 
-    /// Whether the answer to a command that changes something may promise what must not be forgotten. That to a
-    /// hello does not, nor that to whoever asks for a vote which is refused because the disk fails: what waits for
-    /// the disk keeps back all that is said on the same connection, and others would take that for silence.
+    /// Whether the answer to a command that changes something must wait for the disk.
+    ///
+    /// The answer to a hello need not, nor a vote that is refused because the disk fails. An answer that waits holds back all
+    /// later ones on its connection, and the other Duke would take that for silence.
     fn promises(&self, words: Words<'_>) -> bool {
         let votes = tells_opinion(words) && self.is_writing();
         let is_hello = words.is(0, "publish");
         votes || !(tells_opinion(words) || is_hello)
     }
 
-    /// Whether a command asks for a master that is not on disk yet. Who is told of it writes there: if
-    /// this Duke forgot it in a crash, nobody would know that it was master.
+    /// Whether a command asks for a master that is not on disk yet. A client would write there, and if this Duke then forgot
+    /// it in a crash, nobody would know that it was master.
     fn tells_too_early(&self, words: Words<'_>) -> bool {
         names_master(words) && !self.is_durable(self.tenure.saved())
     }
@@ -121,7 +122,7 @@ impl Closed {
         }
         let name = words.lower(0);
         let session = self.session(client);
-        if let Some(refusal) = session.caller.refuse_listener(&name) {
+        if let Some(refusal) = session.info.refuse_listener(&name) {
             return vec![refusal];
         }
         if subscription::is_command(&name) {
@@ -129,7 +130,7 @@ impl Closed {
             if names.is_empty() && !name.contains("un") {
                 return vec![wrong_arity(&name)];
             }
-            return session.caller.subscriptions.change(&name, names);
+            return session.info.subscriptions.change(&name, names);
         }
         if name == "quit" {
             self.emit(Output::Answer {
@@ -152,7 +153,7 @@ impl Closed {
 
     fn answer(&mut self, client: ClientId, name: &str, words: Words<'_>) -> Frame {
         match (name, words.len()) {
-            ("ping", 1 | 2) => ping(words, self.session(client).caller.only_listens()),
+            ("ping", 1 | 2) => ping(words, self.session(client).info.only_listens()),
             ("auth", 2) if self.passwords.are_asked_of_clients() => {
                 self.authenticate(client, "default", words.bytes(1))
             }
@@ -191,19 +192,19 @@ impl Closed {
     fn client_command(&mut self, client: ClientId, words: Words<'_>) -> Frame {
         let sub = words.lower(1);
         let session = self.session(client);
-        let caller = &mut session.caller;
+        let info = &mut session.info;
         match (sub.as_str(), words.len()) {
             ("id", 2) => Frame::number(client.0),
-            ("getname", 2) => caller.tell_name(),
-            ("setname", 3) => caller.set_name(words.text(2)).unwrap_or_else(Frame::ok),
+            ("getname", 2) => info.tell_name(),
+            ("setname", 3) => info.set_name(words.text(2)).unwrap_or_else(Frame::ok),
             ("setinfo", 4) => Frame::ok(),
             ("info", 2) => Frame::bulk(format!(
                 "id={} addr={} name={} user={} resp={}\n",
                 client.0,
-                caller.address,
-                caller.name,
+                info.address,
+                info.name,
                 session.user,
-                caller.dialect(),
+                info.dialect(),
             )),
             ("id" | "getname" | "setname" | "setinfo" | "info", _) => {
                 wrong_arity(&format!("client|{sub}"))
@@ -218,7 +219,7 @@ impl Closed {
                 let reply = self.authenticate(client, user, password);
                 Some(reply).filter(|reply| reply.as_error().is_some())
             }
-            Introduction::Name(name) => self.session(client).caller.set_name(name),
+            Introduction::Name(name) => self.session(client).info.set_name(name),
         });
         let protocol = match read {
             Ok(protocol) => protocol,
@@ -228,10 +229,10 @@ impl Closed {
             return Frame::error(NOT_LOGGED_IN);
         }
         if let Some(protocol) = protocol {
-            self.session(client).caller.speak(protocol);
+            self.session(client).info.speak(protocol);
             self.emit(Output::Protocol { client, protocol });
         }
-        self.session(client).caller.greeting(client)
+        self.session(client).info.greeting(client)
     }
 
     fn publish_command(&mut self, client: ClientId, words: Words<'_>) -> Frame {
@@ -286,7 +287,7 @@ impl Closed {
             names.len(),
         );
         if let Some(master) = self.durable.master {
-            let master = self.told(transport, master);
+            let master = self.announced(transport, master);
             let status = match (self.agreement.is_reached(), self.master_down()) {
                 (true, _) => "odown",
                 (false, Some(_)) => "sdown",

@@ -58,7 +58,7 @@ impl Closed {
     }
 
     /// Brings the one entry up to date.
-    pub(crate) fn list(&mut self) {
+    pub(crate) fn publish_directory(&mut self) {
         let entry = if self.is_durable(self.tenure.saved()) {
             Directory::Master(self.usable_master())
         } else {
@@ -74,7 +74,7 @@ impl Closed {
         let Some(session) = self.sessions.get(&client) else {
             return;
         };
-        let may_ask = !session.caller.only_listens() && self.may_use_directory(client);
+        let may_ask = !session.info.only_listens() && self.may_use_directory(client);
         if may_ask && !self.outbox.is_owed(client) {
             self.tell(Output::Trust { client });
         }

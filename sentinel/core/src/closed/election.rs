@@ -65,7 +65,7 @@ impl Closed {
         let Some(master) = self.durable.master else {
             return;
         };
-        let Some(obstacle) = self.sight(master).obstacle() else {
+        let Some(obstacle) = self.group_view(master).obstacle() else {
             if !self.is_durable(self.ballot.own_vote()) {
                 // Its disk has yet to take its vote of the last election, if it ever does. The others are not asked for theirs
                 // again: they would wait for this Duke instead of standing themselves.
@@ -92,13 +92,13 @@ impl Closed {
         self.durable.roster.may_stand(id, generation) || self.broken.is(Mutant::IgnoreRosters)
     }
 
-    /// Whether too few nodes can be left to know every write that clients were told is confirmed, whoever else is in reach of
-    /// somebody else. A Duke that was started anew cannot tell, and must not lead.
+    /// Whether this Duke knows that too few nodes are left that hold every confirmed write. It then refuses its vote, because
+    /// a candidate that has restarted cannot know that.
     fn lacks_witnesses(&self) -> bool {
         let master = self.durable.master;
         let may_know = |node: &&Node| {
             if master == Some(node.address) {
-                // One that made way is found down for that after a while, and answers all the same.
+                // A master that made way is marked down after a while, although it answers and has all its data.
                 node.down.is_none() || self.reign.made_way().is_some()
             } else {
                 node.lacks.is_none() || node.down.is_some()

@@ -32,7 +32,7 @@ impl Closed {
         let event = Event::new(name, payload);
         let sessions = self.sessions.values();
         let sessions = sessions.filter(|session| transports.contains(&session.transport));
-        let all = sessions.map(|session| (session.id, &session.caller.subscriptions));
+        let all = sessions.map(|session| (session.id, &session.info.subscriptions));
         let all: Vec<_> = all.collect();
         for output in published(&event, &all) {
             self.emit(output);
@@ -42,7 +42,10 @@ impl Closed {
     /// Publishes that `to` is master in place of `from`: `<name> <ip> <port> <ip> <port>`.
     pub(crate) fn publish_switch(&mut self, from: SocketAddr, to: SocketAddr) {
         self.publish_places("+switch-master", |duke, transport| {
-            let (from, to) = (duke.told(transport, from), duke.told(transport, to));
+            let (from, to) = (
+                duke.announced(transport, from),
+                duke.announced(transport, to),
+            );
             format!(
                 "{} {} {} {} {}",
                 duke.settings.group,
@@ -61,7 +64,7 @@ impl Closed {
         };
         let space = if more.is_empty() { "" } else { " " };
         self.publish_places(name, |duke, transport| {
-            let (group, master) = (&duke.settings.group, duke.told(transport, master));
+            let (group, master) = (&duke.settings.group, duke.announced(transport, master));
             let (ip, port) = (master.ip(), master.port());
             format!("master {group} {ip} {port}{space}{more}")
         });
@@ -73,7 +76,7 @@ impl Closed {
             return self.publish_master(name, "");
         }
         self.publish_places(name, |duke, transport| {
-            let (node, at) = (duke.told(transport, node), duke.at(transport));
+            let (node, at) = (duke.announced(transport, node), duke.at(transport));
             format!("slave {node} {} {}{at}", node.ip(), node.port())
         });
     }
@@ -114,7 +117,7 @@ impl Closed {
         let group = &self.settings.group;
         let master = self.durable.master;
         master
-            .map(|master| self.told(transport, master))
+            .map(|master| self.announced(transport, master))
             .map(|master| format!(" @ {group} {} {}", master.ip(), master.port()))
             .unwrap_or_default()
     }

@@ -16,7 +16,7 @@ use crate::{
     },
     group::{
         ballot::NOBODY_FIT,
-        choice::{Order, Said, Sight, Terms},
+        choice::{GroupView, NodeView, Order, Terms},
         history::{Data, Kept, MasterData},
         ledger::Unsaved,
         standing::{Reign, Standing},
@@ -45,16 +45,16 @@ impl Closed {
         while self.succession.is_on() && self.decide(Succession::advance) {}
     }
 
-    pub(crate) fn sight(&self, master: SocketAddr) -> Sight<'_, SocketAddr> {
+    pub(crate) fn group_view(&self, master: SocketAddr) -> GroupView<'_, SocketAddr> {
         // A Duke that was not told the data nodes of record cannot know who else may have more.
         let is_told = !self.durable.roster.nodes().is_empty();
         let nodes = self.nodes.values().filter(|_| is_told);
         let needed_witnesses = self.master_settings().witnesses;
         let needed_witnesses = usize::try_from(needed_witnesses).unwrap_or(usize::MAX);
-        Sight {
+        GroupView {
             master,
             nodes: nodes
-                .map(|node| (node.address, self.said(node, master)))
+                .map(|node| (node.address, self.node_view(node, master)))
                 .collect(),
             electorate: self.electorate(),
             agreed_down: self.agreement.is_reached(),
@@ -91,14 +91,14 @@ impl Closed {
     }
 
     /// What is known of a node of which `master` is the master.
-    pub(crate) fn said<'a>(&self, node: &'a Node, master: SocketAddr) -> Said<'a> {
+    pub(crate) fn node_view<'a>(&self, node: &'a Node, master: SocketAddr) -> NodeView<'a> {
         let (info, down) = (&node.info, self.master_down());
         let is_master = node.address == master;
         let whole = if is_master {
             let part = self.history.part(info, false);
             part.map_or(Data::Doubtful(0), Data::Sure)
         } else {
-            // Whoever was set aside followed whom it had followed until then.
+            // A node that was set aside counts as following the master that it followed before.
             let followed = self.is_aside(info) && node.arrival != Arrival::Elsewhere;
             let follows = info.role.follows(master) || followed;
             let history = &self.history;
@@ -113,7 +113,7 @@ impl Closed {
             Some(_) if is_outdated => whole.outdated(self.master_data(master)),
             None | Some(_) => whole,
         };
-        let said = Said {
+        let said = NodeView {
             info,
             is_fresh: node.is_known() && !self.has_displaced_master(node),
             is_down: node.down.is_some(),
@@ -199,7 +199,7 @@ impl Closed {
             Step::SetAside(epoch) => self.set_aside(epoch),
             Step::Ask(node) => self.ask_now(node),
             Step::AskAnew(node) => {
-                self.doubt(node);
+                self.invalidate_info(node);
                 self.ask_now(node);
             }
             Step::Hold {
@@ -251,8 +251,7 @@ impl Closed {
         }
     }
 
-    /// Every node is asked how much it has. Whoever is down is not waited for, but if it comes back meanwhile, it is not
-    /// chosen by what it had before.
+    /// Asks every node for its offset. A node that is down is not waited for; if it comes back, its old INFO does not count.
     fn ask_all(&mut self) {
         // Where a living master is to be moved it is waited for, too: its connection may just have been cut, with
         // those of all clients.
@@ -266,21 +265,20 @@ impl Closed {
         });
         let asked: BTreeSet<SocketAddr> = answers.map(|node| node.address).chain(moved).collect();
         for address in self.nodes.select(|_| true) {
-            self.doubt(address);
+            self.invalidate_info(address);
             self.ask_now(address);
         }
         self.succession.asked(asked);
     }
 
-    /// Whoever has the group's data follows nothing from now on, a master that is in reach as well. All other clients are cut
-    /// off there with it: an order of another Duke that has not heard of this election, and is still on its way, never
-    /// arrives.
+    /// Detaches every node that has the group's data, a master in reach included, and cuts its other clients off. That also
+    /// drops any order still on its way from a Duke that has not heard of this election.
     fn set_aside(&mut self, epoch: u64) {
         let Some(master) = self.durable.master else {
             return;
         };
-        let sight = self.sight(master);
-        let nodes: BTreeSet<SocketAddr> = sight.witnesses().map(|(node, _)| node).collect();
+        let group = self.group_view(master);
+        let nodes: BTreeSet<SocketAddr> = group.witnesses().map(|(node, _)| node).collect();
         let [host, port] = Mark::of(epoch).address();
         let besides = Besides {
             cut: true,
@@ -300,7 +298,7 @@ impl Closed {
         } else {
             SELECTION_PATIENCE
         };
-        self.inform(node, self.now.after(next));
+        self.request_info(node, self.now.after(next));
     }
 
     /// Gives a node another role, in one transaction; what it said before counts no more.
@@ -321,7 +319,7 @@ impl Closed {
             self.ask_node(address, part, &words);
         }
         self.ask_node(address, purpose, &["EXEC"]);
-        self.doubt(address);
+        self.invalidate_info(address);
     }
 
     /// An order that is still waiting for the disk must not leave once it is no longer meant: its
@@ -357,7 +355,7 @@ impl Closed {
     /// Somebody else made `address` master, in an epoch and generation that are `unsaved`.
     pub(crate) fn adopt(&mut self, address: SocketAddr, unsaved: Unsaved) {
         // What it said before may be of an earlier time in which it was master, and of another history.
-        self.doubt(address);
+        self.invalidate_info(address);
         self.switch(address, "", Origin::Adopted, unsaved);
         // A process that restarted since cannot pass for the master: it follows nothing.
         if let Some(node) = self.nodes.get_mut(&address) {
@@ -368,15 +366,15 @@ impl Closed {
     /// `address` is the master from now on, by what the state already says of epochs and generation;
     /// `process` is its run id, if it was this Duke that saw it become master.
     fn switch(&mut self, address: SocketAddr, process: &str, origin: Origin, unsaved: Unsaved) {
-        // Somebody else may have made the same one master before this Duke does. Whoever was set aside for that follows it
-        // only when this is done, too.
+        // Another Duke may have promoted the very node that this one is promoting. This succession then goes on: the nodes
+        // that it set aside follow the master only once it has finished.
         let goes_on = self.succession.promotes(address, self.durable.config_epoch);
         if !goes_on {
             self.succession.superseded(Some(address));
             self.carry_out();
         }
         if self.durable.master != Some(address) {
-            // They were told to follow the one before, perhaps.
+            // These orders name the former master.
             self.withdraw_pointing();
         }
         let old = self.durable.master;
@@ -386,7 +384,7 @@ impl Closed {
         let changed = self
             .durable
             .change(|state| state.record_master(address, process, file));
-        self.meet();
+        self.sync_roster();
         self.nodes
             .switch(self.now, old, address, self.reign.is_lost());
         self.history.begin_reign();

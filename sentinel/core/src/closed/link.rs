@@ -41,7 +41,7 @@ pub(super) fn links<'a>(
 
 impl Closed {
     /// Brings peers and nodes in line with the roster, and closes the connections to those that left it.
-    pub(crate) fn meet(&mut self) {
+    pub(crate) fn sync_roster(&mut self) {
         let mut wanted = self.durable.roster.nodes().clone();
         // The operator may not know yet that a node became master, or that its pod is gone.
         wanted.extend(self.durable.master);
@@ -96,7 +96,7 @@ impl Closed {
         };
         // Whoever has yet to let us in is given no orders.
         if node.link.up().is_some() || matches!(purpose, Purpose::Info) {
-            let asked = (purpose, purpose.way());
+            let asked = (purpose, purpose.send_order());
             self.links
                 .ask(&mut self.outbox, &mut node.link, asked, words);
         }
@@ -105,7 +105,7 @@ impl Closed {
     /// Sends a command to another Duke, if its connection stands.
     pub(crate) fn ask_peer(&mut self, id: &str, purpose: Purpose, words: &[&str]) {
         if let Some(peer) = self.peers.get_mut(id) {
-            let asked = (purpose, purpose.way());
+            let asked = (purpose, purpose.send_order());
             self.links
                 .ask(&mut self.outbox, &mut peer.link, asked, words);
         }
@@ -136,8 +136,8 @@ impl Closed {
                     self.accounts.master_hung_up(now);
                     self.nodes.call_witnesses(address);
                 }
-                self.decide(|succession, now, sight| {
-                    succession.link_lost(now, sight, address, stood);
+                self.decide(|succession, now, group| {
+                    succession.link_lost(now, group, address, stood);
                 });
             }
             Owner::Peer(id) => {
@@ -184,17 +184,17 @@ impl Closed {
                     tracing::warn!(?owner, %text, "a peer refused a command");
                 }
             }
-            (Owner::Node(address), Purpose::Info) => self.informed(*address, reply),
+            (Owner::Node(address), Purpose::Info) => self.info_answered(*address, reply),
             (Owner::Node(_), Purpose::Login) => self.logged_in(owner, id, reply),
             (Owner::Node(_), Purpose::Hold(epoch)) => {
-                self.decide(|succession, now, sight| {
-                    succession.hold_answered(now, sight, epoch, reply);
+                self.decide(|succession, now, group| {
+                    succession.hold_answered(now, group, epoch, reply);
                 });
             }
             (Owner::Node(address), Purpose::Role(epoch)) => {
                 let order = (*address, epoch);
-                self.decide(|succession, now, sight| {
-                    succession.role_answered(now, sight, order, reply);
+                self.decide(|succession, now, group| {
+                    succession.role_answered(now, group, order, reply);
                 });
             }
             (Owner::Node(address), Purpose::Pointing) => self.pointed(*address, reply),

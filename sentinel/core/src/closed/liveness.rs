@@ -131,8 +131,8 @@ impl Closed {
         master.contact.asked()
     }
 
-    /// Whether the master's replicas say that it is gone, too: whoever was in touch with it until then. One that cannot be
-    /// asked may have more than the others, and is waited for until it is found down itself.
+    /// Whether all replicas that were in touch with the master have lost touch with it. One that does not answer may have more
+    /// data than the others, and is waited for until it is found down itself.
     fn is_death_confirmed(&self) -> bool {
         let Some(master) = self.durable.master else {
             return false;
@@ -189,7 +189,7 @@ impl Closed {
     /// How many Dukes find the master down, by the kind of evidence that decides.
     pub(crate) fn decisive_count(&self) -> Count {
         let quorum = usize::try_from(self.durable.roster.quorum().max(1)).unwrap_or(usize::MAX);
-        // However few must find it silent: what looks like a refusal to one Duke may be its own firewall.
+        // A refusal needs a majority, however low the quorum is: one Duke may be refused by its own firewall.
         let several = if self.broken.is(Mutant::BelieveOneRefusal) {
             1
         } else {

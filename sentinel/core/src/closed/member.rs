@@ -278,7 +278,7 @@ impl Closed {
 
     fn follow_roster(&mut self, epoch: u64, unsaved: Unsaved) {
         let unsaved = unsaved.and(self.durable.change(|state| state.raise_epoch(epoch)));
-        self.meet();
+        self.sync_roster();
         let saved = self.persist(unsaved);
         self.peers.spread_roster(self.now, saved);
     }

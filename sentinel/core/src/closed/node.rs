@@ -139,7 +139,7 @@ impl Node {
 
     /// Whether it is down and has not answered INFO long after that. A master that cannot save its data is down, too, but
     /// obeys orders. It gets none until it has tried to save again: as a replica it would exit before that.
-    pub(crate) fn is_deaf(&self) -> bool {
+    pub(crate) fn is_unresponsive(&self) -> bool {
         let has_spoken = |since| {
             self.informed
                 .is_some_and(|at: Time| at.since(since) >= SAVES_AGAIN)

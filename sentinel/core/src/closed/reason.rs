@@ -61,8 +61,8 @@ impl Closed {
         if durable.roster.nodes().is_empty() {
             return "this Duke was not told the data nodes of its group".to_owned();
         }
-        let sight = durable.master.map(|master| self.sight(master));
-        match sight.and_then(|sight| sight.obstacle()) {
+        let group = durable.master.map(|master| self.group_view(master));
+        match group.and_then(|group| group.obstacle()) {
             None => String::new(),
             Some(NOBODY_FIT) => self.nobody_fit(),
             Some(_) => {
@@ -82,7 +82,7 @@ impl Closed {
             let why = if !is_master && node.link.refusal.is_some() {
                 "does not let this Duke in"
             } else if !is_master {
-                self.said(node, master)
+                self.node_view(node, master)
                     .data
                     .obstacle()
                     .unwrap_or("would be fit")
@@ -101,9 +101,9 @@ impl Closed {
             };
             told.push(format!("{address} {why}"));
         }
-        let sight = self.sight(master);
-        if sight.needs_witnesses() && sight.best().is_some() {
-            let (count, needed) = (sight.witnesses().count(), sight.needed_witnesses);
+        let group = self.group_view(master);
+        if group.needs_witnesses() && group.best().is_some() {
+            let (count, needed) = (group.witnesses().count(), group.needed_witnesses);
             told.insert(0, if count < needed {
                 format!(
                     "too few data nodes are left with all that they have confirmed ({count} of {needed}): a write may \

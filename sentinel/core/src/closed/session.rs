@@ -14,7 +14,7 @@ use duke_resp::Frame;
 use crate::{
     closed::Closed,
     id::ClientId,
-    session::{Caller, WRONG_PASSWORD},
+    session::{ClientInfo, WRONG_PASSWORD},
 };
 
 /// What a client has proved to be.
@@ -48,7 +48,7 @@ impl Transport {
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) id: ClientId,
-    pub(crate) caller: Caller,
+    pub(crate) info: ClientInfo,
     pub(crate) transport: Transport,
     right: Right,
     pub(crate) user: &'static str,
@@ -69,7 +69,7 @@ impl Session {
     ) -> Self {
         Self {
             id,
-            caller: Caller::new(address),
+            info: ClientInfo::new(address),
             transport,
             right: Right::Discover,
             user: "default",
@@ -137,7 +137,7 @@ impl Closed {
 
     /// The answer to a login that failed.
     pub(crate) fn refuse_login(&mut self, client: ClientId, why: &'static str) -> Frame {
-        let from = self.session(client).caller.address;
+        let from = self.session(client).info.address;
         self.strangers.fail_to_log_in(self.now, from, why);
         Frame::error(why)
     }

@@ -151,10 +151,10 @@ fn the_directory_names_a_master_that_is_on_disk() {
     // While another one may still be chosen its address is named.
     duke.agreement.conclude(Time::default(), true, 0, 1);
     duke.now = Time::from_millis(999);
-    duke.list();
+    duke.publish_directory();
     assert_eq!(entries(&mut duke), []);
     duke.now = Time::from_millis(1000);
-    duke.list();
+    duke.publish_directory();
     assert_eq!(entries(&mut duke), [Some(Frame::NullArray)]);
 }
 
@@ -165,7 +165,7 @@ fn a_duke_that_has_just_come_is_listed_as_one_to_ask_until_it_is_silent() {
     let nodes: Vec<SocketAddr> = duke.nodes.keys().copied().collect();
     let both = roster(&[("d", address(1)), ("e", address(2))], &nodes);
     duke.durable.change(|state| state.roster = both).settle();
-    duke.meet();
+    duke.sync_roster();
     let client = ClientId(7);
     duke.handle(
         Time::default(),
@@ -198,7 +198,7 @@ fn clients_hear_of_a_new_duke_when_every_duke_lists_it() {
     duke.durable
         .change(|state| state.roster = roster(&all, &nodes))
         .settle();
-    duke.meet();
+    duke.sync_roster();
     let version = duke.durable.roster.version();
     let mut announced = |letter: &str, holds: Version| {
         let word = format!(
@@ -265,10 +265,10 @@ fn a_replica_may_lose_touch_with_a_dead_master_before_this_duke_is_refused() {
         let text = "run_id:b\r\nrole:slave\r\nmaster_host:10.0.0.1\r\nmaster_port:1\r\n";
         Frame::bulk(format!("{text}master_link_status:{link}\r\n"))
     };
-    duke.informed(replica, &said("up"));
+    duke.info_answered(replica, &said("up"));
     let link = duke.nodes[&master].link.id().unwrap();
     duke.link_down(link, LinkError::Closed);
-    duke.informed(replica, &said("down"));
+    duke.info_answered(replica, &said("down"));
     // The next connection was not tried at once.
     duke.now = Time::from_millis(100);
     duke.tend_links();
@@ -277,7 +277,7 @@ fn a_replica_may_lose_touch_with_a_dead_master_before_this_duke_is_refused() {
     duke.judge();
     let finds_it_dead = |duke: &Closed| duke.decisive_count().own;
     assert!(!finds_it_dead(&duke), "it was not asked since");
-    duke.informed(replica, &said("down"));
+    duke.info_answered(replica, &said("down"));
     assert!(finds_it_dead(&duke));
 }
 
@@ -325,7 +325,7 @@ fn a_replica_that_never_gets_in_touch_takes_no_place_for_ever() {
     let patience = duke.master_settings().failover_timeout;
     for (after, places) in [(Duration::ZERO, 0), (patience, 0), (patience * 2, 1)] {
         duke.now = Time::default().after(after);
-        duke.informed(replica, &Frame::bulk(text));
+        duke.info_answered(replica, &Frame::bulk(text));
         assert_eq!(duke.places(master), places, "{after:?}");
     }
 }

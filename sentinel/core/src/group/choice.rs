@@ -3,12 +3,12 @@
 //! Closed groups know the history of their data and go by it; open ones go by what stock Sentinel goes by. A node that is
 //! empty, half synced or of another history is never promoted while a better one may come back.
 
-mod sight;
+mod view;
 pub(crate) mod witness;
 
 use std::cmp::Reverse;
 
-pub(crate) use self::sight::{Said, Sight, Terms};
+pub(crate) use self::view::{GroupView, NodeView, Terms};
 use super::{
     history::{Data, holds_all_of},
     standing::Reign,
@@ -50,7 +50,7 @@ struct Claim<'s> {
     name: Reverse<(bool, &'s str)>,
 }
 
-impl Said<'_> {
+impl NodeView<'_> {
     /// The same of a node that may take the master's place. If it cannot just now, its data is withheld: it may have more
     /// than it shows, as long as it is awaited.
     pub(crate) fn weighed(self, is_reached: bool, is_awaited: bool) -> Self {
@@ -87,7 +87,7 @@ impl Said<'_> {
     }
 }
 
-impl<N: Copy + Ord> Sight<'_, N> {
+impl<N: Copy + Ord> GroupView<'_, N> {
     /// The node to promote, if there is one.
     pub(crate) fn best(&self) -> Option<N> {
         let nodes = self.nodes.iter();
@@ -105,7 +105,7 @@ impl<N: Copy + Ord> Sight<'_, N> {
         *node != self.master && said.is_some_and(|said| said.obstacle_of_heir().is_none())
     }
 
-    fn claim<'s>(&self, node: N, said: &Said<'s>) -> Option<Claim<'s>> {
+    fn claim<'s>(&self, node: N, said: &NodeView<'s>) -> Option<Claim<'s>> {
         let (info, is_itself) = (said.info, node == self.master);
         let (by_data, mut amount) = match said.data {
             Data::Useless(_) | Data::Withheld(_) => (None, info.offset),
@@ -126,7 +126,8 @@ impl<N: Copy + Ord> Sight<'_, N> {
                 title.or_else(|| (careless && said.is_able()).then_some(Title::Stranger))?
             }
             Order::Stock(leader) => by_data.and_then(|by_data| {
-                let is_replica = |said: &Said<'_>| matches!(said.info.role, Role::Replica { .. });
+                let is_replica =
+                    |said: &NodeView<'_>| matches!(said.info.role, Role::Replica { .. });
                 let own = self.nodes.get(&self.master);
                 let is_lost = own.is_none_or(|own| own.is_down || is_replica(own));
                 match (is_replica(said), is_itself) {
@@ -156,7 +157,7 @@ impl<N: Copy + Ord> Sight<'_, N> {
 
     /// The master itself, if it is back from a restart with a part of the present history. Another one that has as much
     /// and could be promoted goes first; one that may never be (`replica-priority 0`) is not waited for if it has no more.
-    fn rejoined(&self, by_data: Option<Title>, said: &Said<'_>) -> Option<Title> {
+    fn rejoined(&self, by_data: Option<Title>, said: &NodeView<'_>) -> Option<Title> {
         let is_lost = matches!(self.order, Order::History(Reign::Lost));
         let has_part = by_data == Some(Title::Replica) && said.info.keys > 0;
         let others = || self.nodes.iter().filter(|(node, _)| **node != self.master);
@@ -174,7 +175,7 @@ impl<N: Copy + Ord> Sight<'_, N> {
     /// read more of the same history from its disk. If it is back without a single key, somebody who has some takes
     /// its place, but only once everybody was heard, and if that one has all that the others have: between histories
     /// that went apart people choose.
-    fn last_resort(&self, node: N, said: &Said<'_>) -> Option<Title> {
+    fn last_resort(&self, node: N, said: &NodeView<'_>) -> Option<Title> {
         let master = self.returned()?;
         let mut others = self
             .nodes
@@ -198,9 +199,9 @@ impl<N: Copy + Ord> Sight<'_, N> {
     }
 
     /// The master itself, if it is back from a restart and nobody else may hold as much of its history.
-    fn returned(&self) -> Option<&Said<'_>> {
+    fn returned(&self) -> Option<&NodeView<'_>> {
         let is_lost = matches!(self.order, Order::History(Reign::Lost));
-        let is_outdone = |(node, said): (&N, &Said<'_>)| {
+        let is_outdone = |(node, said): (&N, &NodeView<'_>)| {
             *node == self.master || matches!(said.data, Data::Useless(_))
         };
         let master = self.nodes.get(&self.master);
@@ -211,7 +212,7 @@ impl<N: Copy + Ord> Sight<'_, N> {
     /// master, and what it took since would be lost. A master has all of its own history, whatever a replica of it said
     /// a moment later.
     fn heir(&self, chosen: N) -> N {
-        let takes_over = |node: &N, said: &Said<'_>| {
+        let takes_over = |node: &N, said: &NodeView<'_>| {
             let (own, data) = (&said.info.lineage, self.nodes.get(&chosen)?.info);
             let is_its_own = own.is_known() && own.now == data.lineage.now;
             let has_all = is_its_own || holds_all_of(said.info, data);
@@ -243,8 +244,8 @@ mod tests {
         info
     }
 
-    fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, Said<'_>) {
-        let said = Said {
+    fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
+        let said = NodeView {
             info,
             is_fresh: true,
             is_down: false,
@@ -260,14 +261,14 @@ mod tests {
     }
 
     /// A master and others, none of which has data that is gone by.
-    fn all_useless<'a>(infos: &[&'a Info]) -> Vec<(u64, Said<'a>)> {
+    fn all_useless<'a>(infos: &[&'a Info]) -> Vec<(u64, NodeView<'a>)> {
         let nodes = (0..).zip(infos);
         nodes.map(|(at, info)| node(at, info, useless)).collect()
     }
 
     /// Whom a group chooses whose master is number 0.
-    fn choose(order: Order<u64>, nodes: &[(u64, Said<'_>)]) -> Option<u64> {
-        let sight = Sight {
+    fn choose(order: Order<u64>, nodes: &[(u64, NodeView<'_>)]) -> Option<u64> {
+        let group = GroupView {
             master: 0,
             nodes: nodes.iter().copied().collect(),
             electorate: Electorate {
@@ -290,7 +291,7 @@ mod tests {
             order,
             broken: Broken::default(),
         };
-        sight.best()
+        group.best()
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::{
 
 use duke_resp::Bytes;
 
-use super::{Link, RECONNECT_SLOW, State, Way};
+use super::{Link, RECONNECT_SLOW, SendOrder, State};
 use crate::{
     id::{LinkId, RequestId},
     outbox::Outbox,
@@ -94,7 +94,7 @@ impl<O> Links<O> {
         next: Time,
     ) {
         if link.wants_ping(now) {
-            self.ask(outbox, link, (purpose, Way::Ahead), &[name]);
+            self.ask(outbox, link, (purpose, SendOrder::Ahead), &[name]);
             link.pinged(now, next);
         }
     }
@@ -104,11 +104,11 @@ impl<O> Links<O> {
         &mut self,
         outbox: &mut Outbox,
         link: &mut Link<P>,
-        (purpose, way): (P, Way),
+        (purpose, send_order): (P, SendOrder),
         words: &[&str],
     ) {
         if let Some(id) = link.reached() {
-            let request = self.say(outbox, id, way, words);
+            let request = self.say(outbox, id, send_order, words);
             link.sent(request, purpose);
         }
     }
@@ -122,7 +122,7 @@ impl<O> Links<O> {
         words: &[&str],
     ) {
         if let Some(id) = link.id() {
-            let request = self.say(outbox, id, Way::Ahead, words);
+            let request = self.say(outbox, id, SendOrder::Ahead, words);
             link.sent(request, purpose);
         }
     }
@@ -132,7 +132,7 @@ impl<O> Links<O> {
         &mut self,
         outbox: &mut Outbox,
         link: LinkId,
-        way: Way,
+        send_order: SendOrder,
         words: &[&str],
     ) -> RequestId {
         let request = RequestId(self.number());
@@ -143,7 +143,7 @@ impl<O> Links<O> {
             request,
             words: words.collect(),
         };
-        way.put(outbox, output);
+        send_order.put(outbox, output);
         request
     }
 

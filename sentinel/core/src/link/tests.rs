@@ -48,7 +48,7 @@ fn whoever_ends_the_next_connection_too_is_tried_again_within_milliseconds() {
             break;
         }
         now = next;
-        link.greets(now, LinkId(number));
+        link.begin_login(now, LinkId(number));
     }
     assert_eq!(tried, [0, 1, 2, 4, 8, 16, 32, 64, 128, 228]);
 }
@@ -89,7 +89,7 @@ fn whoever_does_not_let_us_in_is_silent_and_given_up_in_the_end() {
     let second = Duration::from_secs(1);
     let mut link = Link::<()>::new(at(0));
     link.connecting(at(10), LinkId(1));
-    link.greets(at(20), LinkId(1));
+    link.begin_login(at(20), LinkId(1));
     assert_eq!((link.up(), link.id()), (None, Some(LinkId(1))));
     assert!(
         link.wants_ping(at(20)),

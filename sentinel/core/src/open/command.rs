@@ -113,7 +113,7 @@ impl Open {
         let Some(session) = self.sessions.get(&client) else {
             return Vec::new();
         };
-        let subscribed = session.caller.only_listens();
+        let subscribed = session.info.only_listens();
         if let Some(refusal) = self.refusal(client, &name, words) {
             return vec![Reply::Now(self.refuse(client, refusal))];
         }
@@ -170,7 +170,7 @@ impl Open {
             let object = shortened(&String::from_utf8_lossy(channel));
             return denied(Reason::Channel, object);
         }
-        session.caller.refuse_listener(name).map(Refusal::Plain)
+        session.info.refuse_listener(name).map(Refusal::Plain)
     }
 
     /// Says no, and notes it if it was for want of permission.
@@ -282,7 +282,7 @@ impl Open {
             }
             Introduction::Name(name) => {
                 let session = self.sessions.get_mut(client);
-                session.and_then(|session| session.caller.set_name(name))
+                session.and_then(|session| session.info.set_name(name))
             }
         });
         let protocol = match read {
@@ -300,9 +300,9 @@ impl Open {
             );
         }
         if let Some(protocol) = protocol {
-            session.caller.speak(protocol);
+            session.info.speak(protocol);
         }
-        let greeting = session.caller.greeting(client);
+        let greeting = session.info.greeting(client);
         if let Some(protocol) = protocol {
             // How answers are written promises nothing: it waits for no disk, nor does what follows it.
             self.tell(Output::Protocol { client, protocol });

@@ -50,7 +50,7 @@ impl Open {
             // Perhaps it can be written again.
             self.save();
         }
-        let Some(obstacle) = self.sight(master, Cause::Outage).obstacle() else {
+        let Some(obstacle) = self.group_view(master, Cause::Outage).obstacle() else {
             return self.stand(master, Cause::Outage);
         };
         if master.ballot.is_hindered(self.now, obstacle) {
@@ -95,7 +95,7 @@ impl Open {
         {
             self.ask_opinion(master, peer, Some(epoch));
         }
-        let own = self.keep(unsaved);
+        let own = self.persist(unsaved);
         let patience = match cause {
             Cause::Outage | Cause::Unfinished => master.ballot.stand(ELECTION_PATIENCE),
             // Nobody is without a master meanwhile, and there is one election only.
@@ -143,7 +143,7 @@ impl Open {
         }
         if epoch > current {
             let unsaved = self.current_epoch.change(|current| *current = epoch);
-            self.keep(unsaved);
+            self.persist(unsaved);
             self.event(None, "+new-epoch", &epoch.to_string());
         }
         true
@@ -172,7 +172,7 @@ impl Open {
             || (self.broken.is(Mutant::VoteTwice) && epoch == master.term.leader_epoch);
         if free && fresh && epoch > master.term.config_epoch {
             let unsaved = master.term.change(|term| term.vote(epoch, candidate));
-            self.keep(unsaved);
+            self.persist(unsaved);
             let payload = format!("{candidate} {epoch}");
             self.event(Some(master), "+vote-for-leader", &payload);
             if candidate != self.conf.sentinel.id {

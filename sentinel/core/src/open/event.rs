@@ -35,7 +35,7 @@ impl Open {
         let event = Event::new(name, payload);
         let subscribers = self.sessions.subscribers.iter().filter_map(|client| {
             let session = self.sessions.get(client)?;
-            Some((*client, &session.caller.subscriptions))
+            Some((*client, &session.info.subscriptions))
         });
         let subscribers: Vec<_> = subscribers.collect();
         for output in published(&event, &subscribers) {

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     group::{
-        choice::{Order, Said, Sight, Terms},
+        choice::{GroupView, NodeView, Order, Terms},
         history::Data,
         succession::{
             Cause, ORDER_PATIENCE, Step, Succession,
@@ -32,7 +32,7 @@ use crate::{
         },
         tenure::Origin,
     },
-    link::Way,
+    link::SendOrder,
     output::{Control, Output},
     time::{Time, millis},
 };
@@ -72,28 +72,28 @@ impl Open {
     pub(crate) fn decide(
         &mut self,
         master: &mut Master,
-        act: impl FnOnce(&mut Succession<u64>, Time, &Sight<'_, u64>),
+        act: impl FnOnce(&mut Succession<u64>, Time, &GroupView<'_, u64>),
     ) -> bool {
         master.with_succession(|succession, master| {
             if succession.is_on() {
-                let sight = self.sight(master, succession.cause());
-                act(succession, self.now, &sight);
+                let group = self.group_view(master, succession.cause());
+                act(succession, self.now, &group);
             }
         });
         self.carry_out(master)
     }
 
-    pub(super) fn sight<'a>(&'a self, master: &'a Master, cause: Cause) -> Sight<'a, u64> {
+    pub(super) fn group_view<'a>(&'a self, master: &'a Master, cause: Cause) -> GroupView<'a, u64> {
         let own = &master.server;
         let mut replicas = master.replicas.values();
         let leader = replicas.find(|server| server.leads(own));
         let leader = leader.map(|server| server.id);
         let is_mistaken = master.meant_instead().is_some();
         let said = |server: &'a Server| {
-            let said = self.said(master, server);
+            let said = self.node_view(master, server);
             if is_mistaken && leader != Some(server.id) {
                 let data = Data::Useless("does not follow the group's master");
-                return (server.id, Said { data, ..said });
+                return (server.id, NodeView { data, ..said });
             }
             (server.id, said)
         };
@@ -107,7 +107,7 @@ impl Open {
             }
             Cause::Coordination => (timeout, timeout),
         };
-        Sight {
+        GroupView {
             master: master.server.id,
             nodes: master.servers().map(said).collect(),
             electorate: self.electorate(master),
@@ -129,7 +129,7 @@ impl Open {
     }
 
     /// What is known of a server that may be promoted.
-    fn said<'a>(&self, master: &Master, server: &'a Server) -> Said<'a> {
+    fn node_view<'a>(&self, master: &Master, server: &'a Server) -> NodeView<'a> {
         let (now, own, info) = (self.now, &master.server, &server.info);
         let is_up = server.command.up().is_some() && (server.down.is_none() || server.id == own.id);
         let is_alive = now.since(server.command.answered) <= self.periods.ping.saturating_mul(5);
@@ -145,7 +145,7 @@ impl Open {
         } else {
             Data::Sure
         };
-        let said = Said {
+        let said = NodeView {
             info,
             is_fresh: server.is_known(),
             is_down: server.down.is_some(),
@@ -158,7 +158,7 @@ impl Open {
 
     /// The server to promote, if there is one.
     pub(crate) fn candidate(&self, master: &Master) -> Option<u64> {
-        self.sight(master, master.succession.cause()).best()
+        self.group_view(master, master.succession.cause()).best()
     }
 
     /// Carries out what was decided; false if that was nothing.
@@ -181,8 +181,8 @@ impl Open {
             }
             // Nobody is set aside here.
             Step::AskAll | Step::SetAside(_) => self.ask_all(master),
-            Step::Ask(id) => self.inform(master, id),
-            Step::AskAnew(id) => self.inform_anew(master, id),
+            Step::Ask(id) => self.request_info(master, id),
+            Step::AskAnew(id) => self.request_info_anew(master, id),
             Step::Hold {
                 master: id,
                 span,
@@ -206,7 +206,7 @@ impl Open {
                 // The vote or the epoch it goes by is on disk, and of other masters' news this order says nothing:
                 // when many fail at once there is always something to write, and at a hand-over writes stand still.
                 self.order(
-                    Way::Behind,
+                    SendOrder::Behind,
                     master,
                     node,
                     &Purpose::Role(epoch),
@@ -239,7 +239,7 @@ impl Open {
         });
         let asked: BTreeSet<u64> = servers.map(|server| server.id).collect();
         for id in &asked {
-            self.inform_anew(master, *id);
+            self.request_info_anew(master, *id);
         }
         master.succession.asked(asked);
     }
@@ -262,8 +262,8 @@ impl Open {
         if reply.as_error().is_some() {
             master.server.hello_at(self.now);
         }
-        self.decide(master, |succession, now, sight| {
-            succession.hold_answered(now, sight, epoch, reply);
+        self.decide(master, |succession, now, group| {
+            succession.hold_answered(now, group, epoch, reply);
         });
     }
 
@@ -275,13 +275,13 @@ impl Open {
         let by_name = self.conf.sentinel.announce_hostnames;
         let (host, port) = (to.shown(by_name), to.port.to_string());
         let role = ([host.as_str(), port.as_str()], Besides::default());
-        self.order(Way::Behind, master, node, &Purpose::Order, role);
+        self.order(SendOrder::Behind, master, node, &Purpose::Order, role);
     }
 
     /// Clients' writes go on, whatever the disk does.
     fn unpause(&mut self, master: &mut Master, id: u64) {
         let words = ["CLIENT", "UNPAUSE"];
-        self.ask_by(Way::Behind, master, id, Purpose::Nothing, &words);
+        self.ask_by(SendOrder::Behind, master, id, Purpose::Nothing, &words);
         if let Some(server) = master.server_of_mut(id) {
             server.hello_at(self.now);
         }

@@ -35,7 +35,7 @@ fn is_id(text: &str) -> bool {
 
 impl Open {
     /// Says hello on all channels whose turn it is, and to all sentinels.
-    pub(crate) fn greet(&mut self, master: &mut Master) {
+    pub(crate) fn send_hellos(&mut self, master: &mut Master) {
         let now = self.now;
         let next = again(now, self.periods.publish);
         if self.outbox.held() > HELD_MAX {
@@ -160,7 +160,7 @@ impl Open {
         }
         let ip = self.resolve(&hello.host);
         let address = Address::new(&hello.host, hello.port, ip);
-        self.meet(master, &hello.id, &address);
+        self.discover_sentinel(master, &hello.id, &address);
         if !self.hear_epoch(hello.current_epoch) {
             return;
         }
@@ -174,13 +174,13 @@ impl Open {
             if to.same(&master.server.address) {
                 let made = |term: &mut Term| term.renew(hello.config_epoch);
                 let unsaved = master.term.change(made);
-                self.keep(unsaved);
+                self.persist(unsaved);
                 self.outdone(master);
                 // It was made master anew: what it said before is old.
-                master.server.doubt(now);
+                master.server.invalidate_info(now);
             } else {
                 self.event(Some(master), "+config-update-from", &witness);
-                self.go_over(master, &to, hello.config_epoch);
+                self.adopt(master, &to, hello.config_epoch);
             }
         }
         let told_less = hello.config_epoch < master.term.config_epoch;
@@ -202,10 +202,10 @@ impl Open {
         self.join_majority(master);
     }
 
-    /// Two orders of `SENTINEL FAILOVER` at a time, or one beside an election, may make two masters in one
-    /// epoch, and no hello says which is the newer. Whoever finds its own one down goes by the majority, or by
-    /// those who are one together with it, or by anybody who names the one that its own one follows: it would
-    /// name the wrong one for ever, and stand for elections that nobody else sees a reason for.
+    /// Resolves two masters of one epoch, which two orders of `SENTINEL FAILOVER` can make, or one beside an election.
+    ///
+    /// No hello says which is the newer. A Duke whose own master is down adopts the other one if a majority names it, itself
+    /// counted in, or if its own master follows it. Otherwise it would stand for elections that nobody else sees a reason for.
     fn join_majority(&mut self, master: &mut Master) {
         let succession = &master.succession;
         let idle = succession.leads().is_none() && succession.following().is_none();
@@ -243,12 +243,12 @@ impl Open {
             let ip = self.resolve(&to.host);
             let to = Address::new(&to.host, to.port, ip);
             let epoch = master.term.config_epoch;
-            self.go_over(master, &to, epoch);
+            self.adopt(master, &to, epoch);
         }
     }
 
     /// Makes sure that the sentinel `id` at `address` is known, and that nobody else is there.
-    pub(crate) fn meet(&mut self, master: &mut Master, id: &str, address: &Address) {
+    pub(crate) fn discover_sentinel(&mut self, master: &mut Master, id: &str, address: &Address) {
         let known = master.sentinels.get(id).map(|witness| witness.peer);
         let at = known.and_then(|peer| self.peers.get(&peer));
         if at.is_some_and(|peer| peer.address.same(address)) {

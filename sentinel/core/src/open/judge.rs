@@ -131,7 +131,7 @@ impl Open {
     }
 
     /// A server answered INFO.
-    pub(super) fn informed(&mut self, master: &mut Master, id: u64, reply: &Frame) {
+    pub(super) fn info_answered(&mut self, master: &mut Master, id: u64, reply: &Frame) {
         let Some(text) = reply.as_text() else { return };
         let Some(update) = master.record_info(self.now, id, text) else {
             return;
@@ -163,8 +163,8 @@ impl Open {
         }
         master.succession.heard(id);
         self.reconf_seen(master, id);
-        self.free_stuck(master, id);
-        self.unite(master, id);
+        self.abort_stuck_failover(master, id);
+        self.merge_aliases(master, id);
     }
 
     /// Takes up the replicas the master names.

@@ -29,7 +29,7 @@ pub(crate) enum Owner {
     /// For commands to a server of this master.
     Command(String, u64),
     /// For the channel of a server of this master.
-    Ears(String, u64),
+    PubSub(String, u64),
     /// To another sentinel.
     Peer(u64),
 }
@@ -45,10 +45,10 @@ impl Open {
         let ids: Vec<u64> = master.servers().map(|server| server.id).collect();
         for id in ids {
             self.tend_command(master, id);
-            self.tend_ears(master, id);
+            self.tend_pubsub(master, id);
             let is_due = |it: &Server| it.command.up().is_some() && it.next_info <= self.now;
             if master.server_of(id).is_some_and(is_due) {
-                self.inform(master, id);
+                self.request_info(master, id);
             }
         }
     }
@@ -73,7 +73,7 @@ impl Open {
         let (links, outbox) = (&mut self.links, &mut self.outbox);
         if server.command.is_stale(now, renewal(down_after)) {
             links.renew(outbox, now, &mut server.command);
-            server.doubt(now);
+            server.invalidate_info(now);
         }
         let owner = || Owner::Command(name.to_owned(), id);
         let to = (owner, server.address.socket());
@@ -86,7 +86,7 @@ impl Open {
         }
     }
 
-    fn tend_ears(&mut self, master: &mut Master, id: u64) {
+    fn tend_pubsub(&mut self, master: &mut Master, id: u64) {
         let now = self.now;
         let silence = self.periods.publish.saturating_mul(3);
         let age = self.periods.reconnect;
@@ -95,28 +95,28 @@ impl Open {
         };
         let (links, outbox) = (&mut self.links, &mut self.outbox);
         // Our own hellos come back on it: a link that lives is never silent.
-        let silent = now.since(server.heard) > silence && server.ears.stood_for(now) > age;
-        if server.ears.is_ignored(now) || (silent && server.ears.up().is_some()) {
-            links.renew(outbox, now, &mut server.ears);
+        let silent = now.since(server.heard) > silence && server.pubsub.stood_for(now) > age;
+        if server.pubsub.is_ignored(now) || (silent && server.pubsub.up().is_some()) {
+            links.renew(outbox, now, &mut server.pubsub);
         }
         // Whoever takes no commands has no channel either.
         if server.command.up().is_some() {
-            let owner = || Owner::Ears(name.to_owned(), id);
+            let owner = || Owner::PubSub(name.to_owned(), id);
             let to = (owner, server.address.socket());
-            links.connect(outbox, now, &mut server.ears, to);
+            links.connect(outbox, now, &mut server.pubsub, to);
         }
     }
 
     /// Asks a server for INFO now, and only what it says from now on counts.
-    pub(super) fn inform_anew(&mut self, master: &mut Master, id: u64) {
+    pub(super) fn request_info_anew(&mut self, master: &mut Master, id: u64) {
         if let Some(server) = master.server_of_mut(id) {
-            server.doubt(self.now);
+            server.invalidate_info(self.now);
         }
-        self.inform(master, id);
+        self.request_info(master, id);
     }
 
     /// Asks a server for INFO now.
-    pub(super) fn inform(&mut self, master: &mut Master, id: u64) {
+    pub(super) fn request_info(&mut self, master: &mut Master, id: u64) {
         self.ask(master, id, Purpose::Info, &["INFO"]);
         let next = again(self.now, self.info_period(master, id));
         if let Some(server) = master.server_of_mut(id) {
@@ -190,15 +190,15 @@ impl Open {
     }
 
     /// Ends the connections to a server that is no longer watched.
-    pub(super) fn part(&mut self, server: &Server) {
-        let both = [server.command.id(), server.ears.id()];
+    pub(super) fn close_links(&mut self, server: &Server) {
+        let both = [server.command.id(), server.pubsub.id()];
         for link in both.into_iter().flatten() {
-            self.forget(link);
+            self.close_link(link);
         }
     }
 
     /// Closes a connection whose owner knows already.
-    pub(super) fn forget(&mut self, link: LinkId) {
+    pub(super) fn close_link(&mut self, link: LinkId) {
         self.links.close(&mut self.outbox, link);
     }
 
@@ -214,10 +214,10 @@ impl Open {
         if let Owner::Command(name, id) = owner {
             self.with(&name, |open, master| {
                 if let Some(server) = master.server_of_mut(id) {
-                    server.doubt(now);
+                    server.invalidate_info(now);
                 }
-                open.decide(master, |succession, now, sight| {
-                    succession.link_lost(now, sight, id, stood);
+                open.decide(master, |succession, now, group| {
+                    succession.link_lost(now, group, id, stood);
                 });
             });
         }
@@ -235,9 +235,9 @@ impl Open {
             [
                 server.command.deadline(),
                 server
-                    .ears
+                    .pubsub
                     .deadline()
-                    .filter(|_| up && server.ears.up().is_none()),
+                    .filter(|_| up && server.pubsub.up().is_none()),
                 expiry(&server.command, server.down),
                 up.then_some(server.next_info),
                 up.then_some(server.next_hello),

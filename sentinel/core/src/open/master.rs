@@ -246,7 +246,7 @@ impl Master {
         }
         if origin != Origin::Promoted {
             // An INFO that is on its way may be of the time before.
-            self.server.doubt(now);
+            self.server.invalidate_info(now);
         }
         for witness in self.sentinels.values_mut() {
             witness.switch();

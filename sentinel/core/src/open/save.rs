@@ -74,7 +74,7 @@ impl Open {
     }
 
     /// The same of something that was changed.
-    pub(super) fn keep(&mut self, unsaved: Unsaved) -> u64 {
+    pub(super) fn persist(&mut self, unsaved: Unsaved) -> u64 {
         unsaved.settle();
         self.save()
     }

@@ -38,7 +38,7 @@ pub(crate) struct Server {
     /// The name it had when it was found, for replicas.
     pub(crate) name: String,
     pub(crate) command: Link<Purpose>,
-    pub(crate) ears: Link<Purpose>,
+    pub(crate) pubsub: Link<Purpose>,
     /// When anything was last heard of its channel.
     pub(crate) heard: Time,
 
@@ -104,7 +104,7 @@ impl Server {
             address,
             aliases: Vec::new(),
             command,
-            ears: Link::new(now),
+            pubsub: Link::new(now),
             heard: now,
 
             info: Info::default(),
@@ -133,7 +133,7 @@ impl Server {
 
     /// Whether one of its connections is missing, or of no use because we may do nothing on it.
     pub(crate) fn is_disconnected(&self) -> bool {
-        self.command.refusal.is_some() || self.command.up().is_none() || self.ears.up().is_none()
+        self.command.refusal.is_some() || self.command.up().is_none() || self.pubsub.up().is_none()
     }
 
     /// Whether it follows the server at `master`.
@@ -179,7 +179,7 @@ impl Server {
     }
 
     /// What it said is not what it is any more.
-    pub(crate) fn doubt(&mut self, now: Time) {
+    pub(crate) fn invalidate_info(&mut self, now: Time) {
         self.informed = None;
         self.next_info = now;
         self.command.ignore_pending(&Purpose::Info);
@@ -375,7 +375,7 @@ impl Server {
     pub(crate) fn depose(&mut self, now: Time, by_name: bool) {
         self.former = true;
         self.name = self.address.joined(by_name);
-        self.doubt(now);
+        self.invalidate_info(now);
     }
 
     /// Another master's tenure begins, which has `moved` to another server or not. Forgets what was about the last one.

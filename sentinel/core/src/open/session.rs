@@ -13,7 +13,7 @@ use crate::{
     id::ClientId,
     mutation::Mutant,
     output::Output,
-    session::Caller,
+    session::ClientInfo,
     time::Time,
     words::{Words, unknown},
 };
@@ -61,7 +61,7 @@ pub(crate) enum Awaited {
 /// One client.
 #[derive(Debug)]
 pub(crate) struct Session {
-    pub(crate) caller: Caller,
+    pub(crate) info: ClientInfo,
     pub(crate) joined: Time,
     /// Whom it logged in as, if it may do anything at all.
     pub(crate) user: Option<String>,
@@ -81,7 +81,7 @@ pub(crate) struct Session {
 impl Session {
     fn new(address: SocketAddr, now: Time, user: Option<String>) -> Self {
         Self {
-            caller: Caller::new(address),
+            info: ClientInfo::new(address),
             joined: now,
             user,
             lib_name: String::new(),
@@ -122,7 +122,7 @@ impl Session {
 
     /// Whether its next command would be answered at once, in the usual way.
     pub(crate) fn takes_answers(&self) -> bool {
-        !self.is_busy() && !self.caller.only_listens() && self.replies == Replies::All
+        !self.is_busy() && !self.info.only_listens() && self.replies == Replies::All
     }
 }
 
@@ -179,8 +179,8 @@ impl Sessions {
             return Vec::new();
         };
         let names = words.0.get(1..).unwrap_or_default();
-        let replies = session.caller.subscriptions.change(name, names);
-        if session.caller.subscriptions.count() > 0 {
+        let replies = session.info.subscriptions.change(name, names);
+        if session.info.subscriptions.count() > 0 {
             self.subscribers.insert(client);
         } else {
             self.subscribers.remove(&client);
@@ -219,7 +219,7 @@ const PROTECTED: &str = "DENIED Redis is running in protected mode because prote
 
 impl Open {
     /// A client connected, with a certificate that names these users; in protected mode strangers are turned away.
-    pub(super) fn welcome(&mut self, client: ClientId, address: SocketAddr, users: &[String]) {
+    pub(super) fn join(&mut self, client: ClientId, address: SocketAddr, users: &[String]) {
         self.sessions.joined = self.sessions.joined.saturating_add(1);
         let user = self.users.newcomer();
         let is_local = address.ip().to_canonical().is_loopback();
@@ -361,7 +361,7 @@ impl Open {
     /// answer, may say nothing.
     pub(super) fn quiet(&mut self, client: ClientId) {
         let idle =
-            |session: &Session| session.caller.subscriptions.count() == 0 && !session.is_busy();
+            |session: &Session| session.info.subscriptions.count() == 0 && !session.is_busy();
         if self.sessions.get(&client).is_some_and(idle) {
             self.close(client);
         }

@@ -129,7 +129,7 @@ impl Closed {
         match taken {
             Ok(false) => unsaved.settle(),
             Ok(true) => {
-                self.meet();
+                self.sync_roster();
                 self.persist(unsaved);
                 self.announce_nodes(&known);
             }

@@ -73,7 +73,7 @@ impl Closed {
         match self.nodes.get(&to) {
             None => Some("is no data node of this group"),
             Some(_) if to == master => Some("is the master"),
-            Some(node) => self.said(node, master).obstacle_of_heir(),
+            Some(node) => self.node_view(node, master).obstacle_of_heir(),
         }
     }
 

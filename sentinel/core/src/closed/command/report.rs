@@ -68,7 +68,7 @@ impl Closed {
             Role::Replica { address, .. } => address,
             Role::Unknown | Role::Master => None,
         };
-        let port = master.map(|master| self.told(transport, master).port());
+        let port = master.map(|master| self.announced(transport, master).port());
         fields.add_replication(&node.info, port);
         fields.add("slave-priority", node.info.priority);
         fields.add("slave-repl-offset", node.info.offset);
@@ -83,7 +83,7 @@ impl Closed {
         node: &'a Node,
         flags: String,
     ) -> Instance<'a, Purpose> {
-        let address = self.told(transport, node.address);
+        let address = self.announced(transport, node.address);
         Instance {
             name: address.to_string(),
             host: address.ip().to_string(),

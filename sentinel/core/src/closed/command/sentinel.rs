@@ -137,7 +137,7 @@ impl Closed {
     fn master_address(&self, transport: Transport, words: Words<'_>) -> Frame {
         let ours = words.text(2) == self.settings.group;
         let master = self.usable_master().filter(|_| ours);
-        address_reply(master.map(|master| self.told(transport, master)))
+        address_reply(master.map(|master| self.announced(transport, master)))
     }
 
     /// `is-master-down-by-addr ip port epoch id [generation roster]`: our opinion, and our vote.

@@ -44,7 +44,7 @@ impl Closed {
             self.encrypts_links(),
         );
         let listens = |node: &Node| {
-            let busy = node.pointing || node.is_deaf() || node.info.loading;
+            let busy = node.pointing || node.is_unresponsive() || node.info.loading;
             let waits = busy || spared == Some(node.address);
             node.address != master && node.is_known() && !waits
         };

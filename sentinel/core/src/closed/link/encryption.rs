@@ -51,7 +51,7 @@ impl Closed {
     }
 
     /// Where a client finds a data server by the transport with which it asks.
-    pub(crate) fn told(&self, transport: Transport, node: SocketAddr) -> SocketAddr {
+    pub(crate) fn announced(&self, transport: Transport, node: SocketAddr) -> SocketAddr {
         self.at_port_for(transport, node)
     }
 

@@ -22,7 +22,7 @@ use crate::{
     },
     id::LinkId,
     input::LinkError,
-    link::{Way, client_name, refusal},
+    link::{SendOrder, client_name, refusal},
     mutation::Mutant,
 };
 
@@ -42,7 +42,7 @@ impl Closed {
         let Some(node) = self.nodes.get_mut(&address) else {
             return;
         };
-        node.link.greets(now, id);
+        node.link.begin_login(now, id);
         let (links, outbox) = (&mut self.links, &mut self.outbox);
         // Whichever of them the server takes: one that does not know a changed password is not lost for that.
         for password in self.passwords.data.all() {
@@ -54,9 +54,9 @@ impl Closed {
             node.link.admitted();
         }
         let name = client_name(&self.durable.id, "cmd");
-        links.say(outbox, id, Way::Behind, &["CLIENT", "SETNAME", &name]);
+        links.say(outbox, id, SendOrder::Behind, &["CLIENT", "SETNAME", &name]);
         // It may be another process than the one that answered before.
-        self.doubt(address);
+        self.invalidate_info(address);
     }
 
     /// A data node answered our login.

@@ -1,8 +1,8 @@
-//! What a request of a closed group is for, and what follows from that for its way past the disk.
+//! What a request of a closed group is for, and whether it has to wait for the disk.
 
 use duke_proof::Nonce;
 
-use crate::link::Way;
+use crate::link::SendOrder;
 
 /// What a request was for.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -37,19 +37,21 @@ pub(crate) enum Purpose {
 }
 
 impl Purpose {
-    /// How the question or order gets past the disk.
-    pub(crate) fn way(self) -> Way {
+    /// When a request of this purpose may leave.
+    pub(crate) fn send_order(self) -> SendOrder {
         match self {
-            Self::Nothing | Self::Pointing => Way::Hold,
+            Self::Nothing | Self::Pointing => SendOrder::Hold,
             // What a node says of itself must be asked behind the orders that change it.
             // Whoever leads a succession goes by a vote that is durable, and there is no master meanwhile.
-            Self::Info | Self::News | Self::Part | Self::Hold(_) | Self::Role(_) => Way::Behind,
+            Self::Info | Self::News | Self::Part | Self::Hold(_) | Self::Role(_) => {
+                SendOrder::Behind
+            }
             Self::Challenge(_)
             | Self::Login
             | Self::Opinion(_)
             | Self::Ping
             | Self::Proof(_)
-            | Self::Recovery => Way::Ahead,
+            | Self::Recovery => SendOrder::Ahead,
         }
     }
 

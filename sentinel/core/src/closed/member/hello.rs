@@ -59,7 +59,7 @@ impl Hello {
 
 impl Closed {
     /// Says hello to everybody whose turn it is.
-    pub(crate) fn greet(&mut self) {
+    pub(crate) fn send_hellos(&mut self) {
         let address = self.durable.roster.address_of(&self.durable.id);
         let (Some(address), Some(master)) = (address, self.durable.master) else {
             return self

@@ -23,7 +23,7 @@ const INFO_QUICK: Duration = Duration::from_millis(100);
 
 impl Closed {
     /// Asks the nodes for INFO whose turn has come.
-    pub(crate) fn look(&mut self) {
+    pub(crate) fn refresh_info(&mut self) {
         let is_due = |node: &Node| node.link.reached().is_some() && node.next_info <= self.now;
         for address in self.nodes.select(is_due) {
             let is_settled = self
@@ -37,7 +37,7 @@ impl Closed {
             } else {
                 self.now.after(INFO_QUICK)
             };
-            self.inform(address, next);
+            self.request_info(address, next);
         }
     }
 
@@ -51,7 +51,7 @@ impl Closed {
     }
 
     /// Asks a node for INFO now, and again at `next`.
-    pub(crate) fn inform(&mut self, address: SocketAddr, next: Time) {
+    pub(crate) fn request_info(&mut self, address: SocketAddr, next: Time) {
         self.ask_node(address, Purpose::Info, &["INFO"]);
         if let Some(node) = self.nodes.get_mut(&address) {
             node.refresh_at(next);
@@ -59,7 +59,7 @@ impl Closed {
     }
 
     /// Forgets what a node said of itself, because it was said before something changed.
-    pub(crate) fn doubt(&mut self, address: SocketAddr) {
+    pub(crate) fn invalidate_info(&mut self, address: SocketAddr) {
         if let Some(node) = self.nodes.get_mut(&address) {
             node.invalidate(self.now);
         }
@@ -73,7 +73,7 @@ impl Closed {
     }
 
     /// A node answered INFO.
-    pub(crate) fn informed(&mut self, address: SocketAddr, reply: &Frame) {
+    pub(crate) fn info_answered(&mut self, address: SocketAddr, reply: &Frame) {
         let Some(text) = reply.as_text() else { return };
         let mut read = info::read(text);
         let by_tls = self.name_master(&mut read);

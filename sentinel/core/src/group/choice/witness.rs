@@ -8,26 +8,26 @@
 use std::cmp::Reverse;
 
 use crate::{
-    group::choice::{Order, Said, Sight},
+    group::choice::{GroupView, NodeView, Order},
     info::aside::Mark,
     mutation::Mutant,
 };
 
-impl Said<'_> {
+impl NodeView<'_> {
     /// Whether it was set aside in this epoch.
     fn is_aside(&self, epoch: u64) -> bool {
         self.info.role.mark() == Some(Mark::of(epoch))
     }
 }
 
-impl<N: Copy + Ord> Sight<'_, N> {
+impl<N: Copy + Ord> GroupView<'_, N> {
     /// Whether clients rely on writes that replicas confirmed.
     pub(crate) fn needs_witnesses(&self) -> bool {
         self.needed_witnesses > 0 && !self.broken.is(Mutant::PromoteUnconfirmed)
     }
 
     /// Everybody in reach who has kept what it confirmed, or had confirmed as master.
-    pub(crate) fn witnesses(&self) -> impl Iterator<Item = (N, &Said<'_>)> {
+    pub(crate) fn witnesses(&self) -> impl Iterator<Item = (N, &NodeView<'_>)> {
         let nodes = self.nodes.iter().map(|(node, said)| (*node, said));
         nodes.filter(|(node, said)| {
             said.kept.is_some() && said.is_ready() && self.is_there(node, said)
@@ -35,7 +35,7 @@ impl<N: Copy + Ord> Sight<'_, N> {
     }
 
     /// A master that made way is found down for that after a while, and answers all the same.
-    fn is_there(&self, node: &N, said: &Said<'_>) -> bool {
+    fn is_there(&self, node: &N, said: &NodeView<'_>) -> bool {
         let made_way = matches!(self.order, Order::History(reign) if reign.made_way().is_some());
         !said.is_down || (*node == self.master && made_way)
     }
@@ -56,9 +56,9 @@ impl<N: Copy + Ord> Sight<'_, N> {
         if !self.needs_witnesses() {
             return self.best();
         }
-        let counts = |said: &Said<'_>| aside.is_none_or(|epoch| said.is_aside(epoch));
+        let counts = |said: &NodeView<'_>| aside.is_none_or(|epoch| said.is_aside(epoch));
         let witnesses = self.witnesses().filter(|(_, said)| counts(said));
-        let witnesses: Vec<(N, &Said<'_>)> = witnesses.collect();
+        let witnesses: Vec<(N, &NodeView<'_>)> = witnesses.collect();
         let spared = usize::from(self.broken.is(Mutant::TrustFewerWitnesses));
         let needed = self.needed_witnesses.saturating_sub(spared);
         let able = witnesses.iter().filter(|(node, said)| {
@@ -67,7 +67,7 @@ impl<N: Copy + Ord> Sight<'_, N> {
             is_able && is_wanted && said.kept.is_some_and(|kept| kept.is_fit)
         });
         let claims = able.filter_map(|(node, said)| {
-            let includes = |(_, other): &&(N, &Said<'_>)| {
+            let includes = |(_, other): &&(N, &NodeView<'_>)| {
                 let both = said.kept.zip(other.kept);
                 both.is_some_and(|(kept, theirs)| kept.includes(said.info, theirs, other.info))
             };

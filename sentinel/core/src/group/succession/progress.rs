@@ -13,7 +13,7 @@ use super::{
 use crate::{
     group::{
         ballot::{LAPSE, NOBODY_FIT, Outcome},
-        choice::Sight,
+        choice::GroupView,
     },
     info::Role,
     mutation::Mutant,
@@ -25,43 +25,43 @@ const ROUNDS: u32 = 3;
 
 impl<N: Copy + Debug + Ord> Succession<N> {
     /// Goes on as far as it can go now.
-    pub(crate) fn advance(&mut self, now: Time, sight: &Sight<'_, N>) {
-        if self.is_needless(now, sight) {
+    pub(crate) fn advance(&mut self, now: Time, group: &GroupView<'_, N>) {
+        if self.is_needless(now, group) {
             self.publish("-failover-abort-master-is-back", None);
             self.end();
         }
         match &self.state {
             State::Idle | State::Following(_) => {}
-            State::Candidate(_) => self.wait_elected(now, sight),
-            State::Selecting(_) => self.wait_selected(now, sight),
-            State::HandingOver(_) => self.hand_over(now, sight),
-            State::Promoting(_) => self.wait_promoted(now, sight),
+            State::Candidate(_) => self.wait_elected(now, group),
+            State::Selecting(_) => self.wait_selected(now, group),
+            State::HandingOver(_) => self.hand_over(now, group),
+            State::Promoting(_) => self.wait_promoted(now, group),
         }
     }
 
     /// Whether the reason for an election is gone: the master is back, or others find it well. Once somebody was told
     /// to become master, or to follow it no more, it is too late for that, and who slept gives up for that reason.
-    fn is_needless(&self, now: Time, sight: &Sight<'_, N>) -> bool {
+    fn is_needless(&self, now: Time, group: &GroupView<'_, N>) -> bool {
         let until = match &self.state {
             State::Candidate(it) => Some(it.until),
             State::Selecting(it) => Some(it.until).filter(|_| it.round == 0),
             State::Idle | State::HandingOver(_) | State::Promoting(_) | State::Following(_) => None,
         };
-        let gone = self.cause == Cause::Outage && !sight.agreed_down;
+        let gone = self.cause == Cause::Outage && !group.agreed_down;
         let in_time = until.is_some_and(|until| now.since(until) <= LAPSE);
-        gone && in_time && !sight.broken.is(Mutant::GoOnWithoutReason)
+        gone && in_time && !group.broken.is(Mutant::GoOnWithoutReason)
     }
 
-    fn wait_elected(&mut self, now: Time, sight: &Sight<'_, N>) {
+    fn wait_elected(&mut self, now: Time, group: &GroupView<'_, N>) {
         let State::Candidate(stands) = &mut self.state else {
             return;
         };
-        let own_vote = sight.durable >= stands.own || sight.broken.is(Mutant::LeadBeforeOwnVote);
+        let own_vote = group.durable >= stands.own || group.broken.is(Mutant::LeadBeforeOwnVote);
         if own_vote && stands.notice.lasts(now) {
             return;
         }
         let Candidacy { epoch, own, .. } = *stands;
-        match sight.electorate.count(now, epoch, own_vote, stands.until) {
+        match group.electorate.count(now, epoch, own_vote, stands.until) {
             Outcome::Open => {}
             Outcome::Elected => self.lead(now, self.cause, epoch, own),
             Outcome::Lost => {
@@ -71,43 +71,48 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         }
     }
 
-    fn wait_selected(&mut self, now: Time, sight: &Sight<'_, N>) {
+    fn wait_selected(&mut self, now: Time, group: &GroupView<'_, N>) {
         let State::Selecting(it) = &mut self.state else {
             return;
         };
         let (epoch, own, round, timed_out) = (it.epoch, it.own, it.round, now >= it.until);
-        let durable = sight.durable >= own;
+        let durable = group.durable >= own;
         // Who was set aside had just said how much it has: it may have more than the others, and is waited for until it is
         // found down.
-        let is_there = |node: &N| sight.nodes.get(node).is_some_and(|said| !said.is_down);
+        let is_there = |node: &N| group.nodes.get(node).is_some_and(|said| !said.is_down);
         let waits = round > 0 && it.asked.iter().any(is_there);
         let all_said = it.asked.is_empty() || (timed_out && !waits);
-        if now.since(it.until) > LAPSE || (timed_out && !durable && sight.disk_fails) {
+        if now.since(it.until) > LAPSE || (timed_out && !durable && group.disk_fails) {
             self.give_up(Why::Lapse);
         } else if timed_out && waits {
             it.extend(now.after(self.selection));
         } else if durable && all_said {
-            self.choose(now, sight, (epoch, own, round));
+            self.choose(now, group, (epoch, own, round));
         } else if timed_out {
             self.ask_all(now, epoch, own, round);
         }
     }
 
     /// Promotes whoever has the best claim. A living master is asked to make way.
-    fn choose(&mut self, now: Time, sight: &Sight<'_, N>, (epoch, own, round): (u64, u64, u32)) {
+    fn choose(
+        &mut self,
+        now: Time,
+        group: &GroupView<'_, N>,
+        (epoch, own, round): (u64, u64, u32),
+    ) {
         let lost = matches!(self.cause, Cause::Outage | Cause::Unfinished)
-            || (self.cause == Cause::Order && sight.agreed_down)
-            || sight.broken.is(Mutant::PromoteAtOnce);
-        let alive = !lost && sight.has_living_master();
+            || (self.cause == Cause::Order && group.agreed_down)
+            || group.broken.is(Mutant::PromoteAtOnce);
+        let alive = !lost && group.has_living_master();
         // Whoever is back or was found meanwhile is set aside, too.
-        let may_confirm = lost && sight.needs_witnesses() && sight.may_confirm(epoch);
+        let may_confirm = lost && group.needs_witnesses() && group.may_confirm(epoch);
         let is_early = may_confirm && round < ROUNDS;
         let chosen = match self.aim.filter(|_| alive) {
             // It may have been replaced long ago, by a leader whom this Duke has not heard of.
-            _ if alive && !sight.has_witnesses() => None,
-            Some(aim) => Some(aim).filter(|aim| sight.may_inherit(aim)),
-            None if alive => sight.best(),
-            None => sight.successor(Some(epoch).filter(|_| !is_early)),
+            _ if alive && !group.has_witnesses() => None,
+            Some(aim) => Some(aim).filter(|aim| group.may_inherit(aim)),
+            None if alive => group.best(),
+            None => group.successor(Some(epoch).filter(|_| !is_early)),
         };
         let Some(target) = chosen else {
             self.publish(NOBODY_FIT, None);
@@ -117,36 +122,36 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             return self.ask_all(now, epoch, own, round.saturating_add(1));
         }
         self.publish("+selected-slave", Some(target));
-        let insists = self.cause == Cause::Order && sight.terms.insists;
-        match (sight.nodes.get(&sight.master), sight.nodes.get(&target)) {
+        let insists = self.cause == Cause::Order && group.terms.insists;
+        match (group.nodes.get(&group.master), group.nodes.get(&target)) {
             (Some(old), Some(new)) if alive => {
-                let terms = sight.terms;
+                let terms = group.terms;
                 let both = [old.info, new.info];
                 let plan = Switchover::begin(now, self.cause, terms, both);
                 self.enter(State::HandingOver(HandOver {
                     epoch,
-                    master: sight.master,
+                    master: group.master,
                     target,
                     plan,
                 }));
-                let ask = [Step::AskAnew(sight.master), Step::Ask(target)];
+                let ask = [Step::AskAnew(group.master), Step::Ask(target)];
                 self.request(ask);
             }
-            _ if lost || insists => self.promote(now, sight, epoch, target, None),
+            _ if lost || insists => self.promote(now, group, epoch, target, None),
             _ => self.give_up(Why::Master),
         }
     }
 
     /// Takes the next step of moving a living master, if it may be taken now.
-    fn hand_over(&mut self, now: Time, sight: &Sight<'_, N>) {
+    fn hand_over(&mut self, now: Time, group: &GroupView<'_, N>) {
         if let State::HandingOver(it) = &mut self.state {
-            let both = switchover::Sight::of(sight, &it.master, &it.target);
+            let both = switchover::Pair::of(group, &it.master, &it.target);
             let next = it.plan.advance(now, both);
-            self.take(now, sight, next);
+            self.take(now, group, next);
         }
     }
 
-    fn take(&mut self, now: Time, sight: &Sight<'_, N>, next: Next) {
+    fn take(&mut self, now: Time, group: &GroupView<'_, N>, next: Next) {
         let State::HandingOver(it) = &self.state else {
             return;
         };
@@ -167,8 +172,8 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 let node = master;
                 self.request([Step::Release { node, epoch }]);
             }
-            Next::Demote { .. } if sight.broken.is(Mutant::PromoteFirst) => {
-                self.promote(now, sight, epoch, target, None);
+            Next::Demote { .. } if group.broken.is(Mutant::PromoteFirst) => {
+                self.promote(now, group, epoch, target, None);
             }
             Next::Demote { held, unpause } => {
                 let besides = Besides {
@@ -179,7 +184,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 self.order(epoch, master, NOWHERE, besides);
                 if held {
                     // Its clients go on waiting until they are sent to the new master: a replica refuses their writes.
-                    let span = sight.terms.hold;
+                    let span = group.terms.hold;
                     self.request([Step::Hold {
                         master,
                         span,
@@ -187,8 +192,8 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                     }]);
                 }
             }
-            Next::Promote => self.promote(now, sight, epoch, target, old),
-            Next::GiveBack => self.undo(now, sight, epoch, target, old),
+            Next::Promote => self.promote(now, group, epoch, target, old),
+            Next::GiveBack => self.undo(now, group, epoch, target, old),
             Next::Abandon(why) => self.give_up(why),
         }
     }
@@ -208,7 +213,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     fn promote(
         &mut self,
         now: Time,
-        sight: &Sight<'_, N>,
+        group: &GroupView<'_, N>,
         epoch: u64,
         target: N,
         old: Option<Old<N>>,
@@ -218,23 +223,23 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             cut: true,
             ..Besides::default()
         };
-        self.begin_promotion(now, sight, epoch, (target, besides), old);
+        self.begin_promotion(now, group, epoch, (target, besides), old);
     }
 
     fn begin_promotion(
         &mut self,
         now: Time,
-        sight: &Sight<'_, N>,
+        group: &GroupView<'_, N>,
         epoch: u64,
         (target, besides): (N, Besides),
         old: Option<Old<N>>,
     ) {
         self.order(epoch, target, NO_ONE, besides);
         let patience = match &old {
-            Some(_) => HANDOVER_PATIENCE.min(sight.terms.promotion),
-            None => sight.terms.promotion,
+            Some(_) => HANDOVER_PATIENCE.min(group.terms.promotion),
+            None => group.terms.promotion,
         };
-        let said = sight.nodes.get(&target);
+        let said = group.nodes.get(&target);
         self.enter(State::Promoting(Promotion {
             epoch,
             target,
@@ -246,13 +251,13 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     }
 
     /// Goes by what the node says that was told to become master.
-    fn wait_promoted(&mut self, now: Time, sight: &Sight<'_, N>) {
+    fn wait_promoted(&mut self, now: Time, group: &GroupView<'_, N>) {
         let State::Promoting(it) = &self.state else {
             return;
         };
         let (epoch, target, is_late) = (it.epoch, it.target, now >= it.until);
         if let (Answer::Proving, Some(old)) = (it.answer, &it.old) {
-            let said = sight.fresh(&old.at);
+            let said = group.fresh(&old.at);
             // It followed nowhere until it was told to follow the new master. Once it loads that one's data it has none
             // of its own to go back to.
             let follows = said.is_some_and(|said| said.loading || said.role.is_in_touch());
@@ -262,35 +267,35 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 let old = old.clone();
                 self.conclude(epoch, target, Some(old));
             } else if is_refused || is_late {
-                self.abort_promotion(now, sight);
+                self.abort_promotion(now, group);
             }
             return;
         }
-        let Some(info) = sight.fresh(&target) else {
+        let Some(info) = group.fresh(&target) else {
             if is_late {
-                self.abort_promotion(now, sight);
+                self.abort_promotion(now, group);
             }
             return;
         };
         let is_other = !it.process.is_empty() && info.run_id != it.process;
         match (it.answer, info.role == Role::Master) {
             // It restarted meanwhile: what it holds now, if anything, is not what it was chosen for.
-            _ if is_other => self.abort_promotion(now, sight),
+            _ if is_other => self.abort_promotion(now, group),
             (Answer::Obeyed | Answer::Lost, true) => {
                 let old = it.old.clone();
-                let proves = self.cause == Cause::Coordination && sight.terms.proves;
+                let proves = self.cause == Cause::Coordination && group.terms.proves;
                 match old.as_ref().filter(|_| proves) {
                     Some(old) => self.prove(now, old.at, target),
                     None => self.conclude(epoch, target, old),
                 }
             }
-            _ if is_late || sight.is_taken(&target, epoch) => {
-                self.abort_promotion(now, sight);
+            _ if is_late || group.is_taken(&target, epoch) => {
+                self.abort_promotion(now, group);
             }
             // The order was lost with the connection.
             (Answer::Lost, false) => {
                 let old = it.old.clone();
-                self.promote(now, sight, epoch, target, old);
+                self.promote(now, group, epoch, target, old);
             }
             (Answer::Awaited | Answer::Proving, _) | (Answer::Obeyed, false) => {}
         }
@@ -316,7 +321,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         self.request([Step::Replace { by, epoch, old }]);
     }
 
-    fn abort_promotion(&mut self, now: Time, sight: &Sight<'_, N>) {
+    fn abort_promotion(&mut self, now: Time, group: &GroupView<'_, N>) {
         let State::Promoting(it) = &self.state else {
             return;
         };
@@ -327,7 +332,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             node: target,
             master: old.at,
         });
-        self.undo(now, sight, epoch, target, old);
+        self.undo(now, group, epoch, target, old);
         self.request([last]);
     }
 
@@ -335,7 +340,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     fn undo(
         &mut self,
         now: Time,
-        sight: &Sight<'_, N>,
+        group: &GroupView<'_, N>,
         epoch: u64,
         target: N,
         old: Option<Old<N>>,
@@ -349,11 +354,11 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         // Only the process that made way is sure to have all that it had: if that one cannot be reached, or another leader
         // has set it aside, the group has no master, and a new election finds one.
         let same = |old: &Old<N>| {
-            let said = sight.fresh(&old.at);
+            let said = group.fresh(&old.at);
             let same = said.is_some_and(|said| said.run_id == old.process);
-            same && !sight.is_taken(&old.at, epoch)
+            same && !group.is_taken(&old.at, epoch)
         };
-        let keeps = sight.broken.is(Mutant::KeepRole);
+        let keeps = group.broken.is(Mutant::KeepRole);
         let Some(old) = old.filter(|old| same(old) && !keeps && !is_late) else {
             return self.retry(true);
         };
@@ -362,7 +367,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             unpause: old.held,
             ..Besides::default()
         };
-        self.begin_promotion(now, sight, epoch, (old.at, besides), None);
+        self.begin_promotion(now, group, epoch, (old.at, besides), None);
     }
 
     // --- what nodes answer ---
@@ -371,7 +376,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     pub(crate) fn hold_answered(
         &mut self,
         now: Time,
-        sight: &Sight<'_, N>,
+        group: &GroupView<'_, N>,
         in_epoch: u64,
         reply: &Frame,
     ) {
@@ -383,8 +388,8 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 ?reply,
                 "the master does not hold its clients' writes: grant +client|pause +client|unpause"
             );
-            let next = it.plan.refused_to_hold(now, sight.fresh(&it.target));
-            self.take(now, sight, next);
+            let next = it.plan.refused_to_hold(now, group.fresh(&it.target));
+            self.take(now, group, next);
         }
     }
 
@@ -392,7 +397,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     pub(crate) fn role_answered(
         &mut self,
         now: Time,
-        sight: &Sight<'_, N>,
+        group: &GroupView<'_, N>,
         (node, in_epoch): (N, u64),
         reply: &Frame,
     ) {
@@ -420,7 +425,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             self.publish("+failover-state-wait-promotion", Some(node));
         } else {
             tracing::warn!(?node, ?reply, "a node refused to become master");
-            self.abort_promotion(now, sight);
+            self.abort_promotion(now, group);
         }
     }
 
@@ -434,17 +439,17 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     }
 
     /// The connection to a node was lost; `stood` if there was one.
-    pub(crate) fn link_lost(&mut self, now: Time, sight: &Sight<'_, N>, node: N, stood: bool) {
+    pub(crate) fn link_lost(&mut self, now: Time, group: &GroupView<'_, N>, node: N, stood: bool) {
         self.heard(node);
         match &mut self.state {
             State::Promoting(it) if it.target == node && stood => {
                 // It may have obeyed and died, obeyed and closed, or never have heard: it is asked.
                 it.link_lost();
             }
-            State::Promoting(it) if it.target == node => self.abort_promotion(now, sight),
+            State::Promoting(it) if it.target == node => self.abort_promotion(now, group),
             State::HandingOver(it) if it.target == node => {
                 let next = it.plan.target_lost();
-                self.take(now, sight, next);
+                self.take(now, group, next);
             }
             State::Idle
             | State::Candidate(_)

@@ -7,10 +7,10 @@ use super::{cut::Old, transaction::Besides};
 /// What is to be done next.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Step<N> {
-    /// Ask whoever may be promoted how much it has, and say by [`Succession::asked`] who that is.
+    /// Ask whoever may be promoted how much it has, and say by [`asked`](super::Succession::asked) who that is.
     AskAll,
     /// Have whoever holds the group's data follow nothing from this epoch on, ask them behind that how much they have, and
-    /// say by [`Succession::asked`] who they are.
+    /// say by [`asked`](super::Succession::asked) who they are.
     SetAside(u64),
     /// Ask this node what it is.
     Ask(N),

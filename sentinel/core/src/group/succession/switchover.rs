@@ -32,7 +32,7 @@ use super::{Cause, cut::Old};
 use crate::{
     group::{
         ballot::LAPSE,
-        choice::{self, Terms},
+        choice::{GroupView, Terms},
     },
     info::{Info, Role},
     mutation::Mutant,
@@ -90,7 +90,7 @@ pub(super) enum Why {
 
 /// What the two servers say of themselves, as far as they said it since they were last asked anew.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sight<'a> {
+pub(super) struct Pair<'a> {
     pub(super) master: Option<&'a Info>,
     /// Whether it is found down.
     pub(super) master_down: bool,
@@ -99,8 +99,8 @@ pub(super) struct Sight<'a> {
     pub(super) careless: bool,
 }
 
-impl<'a> Sight<'a> {
-    pub(super) fn of<N: Ord>(group: &choice::Sight<'a, N>, master: &N, target: &N) -> Self {
+impl<'a> Pair<'a> {
+    pub(super) fn of<N: Ord>(group: &GroupView<'a, N>, master: &N, target: &N) -> Self {
         Self {
             master: group.fresh(master),
             master_down: group.nodes.get(master).is_none_or(|said| said.is_down),
@@ -218,14 +218,14 @@ impl Switchover {
     }
 
     /// Goes on as far as it can go now, and says what is to be done for it; to be called again after that.
-    pub(super) fn advance(&mut self, now: Time, sight: Sight<'_>) -> Next {
-        if now.since(self.deadline()) > LAPSE && !sight.careless {
+    pub(super) fn advance(&mut self, now: Time, pair: Pair<'_>) -> Next {
+        if now.since(self.deadline()) > LAPSE && !pair.careless {
             return Next::Abandon(Why::Lapse);
         }
         match self.step {
-            Step::CatchingUp { since, mark } => self.catch_up(now, sight, since, mark),
-            Step::Holding { sent, end } => self.wait_held(now, sight, sent, end),
-            Step::Resting { .. } if sight.master_down => self.without_master(),
+            Step::CatchingUp { since, mark } => self.catch_up(now, pair, since, mark),
+            Step::Holding { sent, end } => self.wait_held(now, pair, sent, end),
+            Step::Resting { .. } if pair.master_down => self.without_master(),
             Step::Resting { until } if now >= until => {
                 self.step = Step::CatchingUp {
                     since: now,
@@ -234,23 +234,21 @@ impl Switchover {
                 Next::AskMaster
             }
             Step::Resting { .. } => Next::Wait,
-            Step::Demoting { end, held, until } => {
-                self.wait_demoted(now, sight, (end, held, until))
-            }
-            Step::Draining { end, held, until } => self.drain(now, sight, (end, held, until)),
+            Step::Demoting { end, held, until } => self.wait_demoted(now, pair, (end, held, until)),
+            Step::Draining { end, held, until } => self.drain(now, pair, (end, held, until)),
         }
     }
 
-    fn catch_up(&mut self, now: Time, sight: Sight<'_>, since: Time, mark: Option<u64>) -> Next {
-        if sight.master_down {
+    fn catch_up(&mut self, now: Time, pair: Pair<'_>, since: Time, mark: Option<u64>) -> Next {
+        if pair.master_down {
             return self.without_master();
         }
         if now >= self.limit {
-            let silent = mark.is_none() && sight.master.is_none();
+            let silent = mark.is_none() && pair.master.is_none();
             let why = if silent { Why::Master } else { Why::Target };
             return self.exhausted(now, why);
         }
-        let mark = match (mark, sight.master) {
+        let mark = match (mark, pair.master) {
             (Some(mark), _) => mark,
             (None, Some(master)) if !self.is_master(master) => return Next::Abandon(Why::Master),
             (None, Some(master)) => {
@@ -258,11 +256,11 @@ impl Switchover {
                     since: now,
                     mark: Some(master.offset),
                 };
-                return self.catch_up(now, sight, now, Some(master.offset));
+                return self.catch_up(now, pair, now, Some(master.offset));
             }
             (None, None) => return Next::Wait,
         };
-        if !self.keeps_up(sight, mark) {
+        if !self.keeps_up(pair, mark) {
             return Next::Wait;
         }
         match self.hold {
@@ -285,21 +283,21 @@ impl Switchover {
         }
     }
 
-    fn wait_held(&mut self, now: Time, sight: Sight<'_>, sent: Time, end: Option<u64>) -> Next {
-        if sight.master_down {
+    fn wait_held(&mut self, now: Time, pair: Pair<'_>, sent: Time, end: Option<u64>) -> Next {
+        if pair.master_down {
             return self.without_master();
         }
-        if sight.master.is_some_and(|master| !self.is_master(master)) {
+        if pair.master.is_some_and(|master| !self.is_master(master)) {
             return Next::Abandon(Why::Master);
         }
-        let end = end.or_else(|| sight.master.map(|master| master.offset));
+        let end = end.or_else(|| pair.master.map(|master| master.offset));
         self.step = Step::Holding { sent, end };
-        let in_time = now <= sent.after(self.half()) || sight.careless;
+        let in_time = now <= sent.after(self.half()) || pair.careless;
         let all_wait = !self.strict || now >= sent.after(STANDSTILL);
-        if let Some(end) = end.filter(|end| in_time && all_wait && self.keeps_up(sight, *end)) {
+        if let Some(end) = end.filter(|end| in_time && all_wait && self.keeps_up(pair, *end)) {
             return self.demote(now, end, true);
         }
-        if now < self.deadline() || sight.careless {
+        if now < self.deadline() || pair.careless {
             return Next::Wait;
         }
         if end.is_none() || now.after(REST) >= self.limit {
@@ -319,36 +317,31 @@ impl Switchover {
     fn wait_demoted(
         &mut self,
         now: Time,
-        sight: Sight<'_>,
+        pair: Pair<'_>,
         (end, held, until): (u64, bool, Time),
     ) -> Next {
-        match sight.master {
+        match pair.master {
             // Asked behind the order: what it says now is what came of it.
             Some(master) if master.role.is_blank() && master.run_id == self.processes[0] => {
-                let end = if sight.careless { end } else { master.offset };
+                let end = if pair.careless { end } else { master.offset };
                 let until = now.after(DRAIN_PATIENCE);
                 self.step = Step::Draining { end, held, until };
-                self.drain(now, sight, (end, held, until))
+                self.drain(now, pair, (end, held, until))
             }
-            None if sight.master_down && self.insists => Next::Promote,
+            None if pair.master_down && self.insists => Next::Promote,
             None if now < until => Next::Wait,
             None if self.insists => Next::Promote,
             Some(_) | None => Next::Abandon(Why::Master),
         }
     }
 
-    fn drain(
-        &mut self,
-        now: Time,
-        sight: Sight<'_>,
-        (end, held, until): (u64, bool, Time),
-    ) -> Next {
-        let target = sight.target;
+    fn drain(&mut self, now: Time, pair: Pair<'_>, (end, held, until): (u64, bool, Time)) -> Next {
+        let target = pair.target;
         let same = target.is_none_or(|target| target.run_id == self.processes[1]);
         if !same {
             return Next::GiveBack;
         }
-        if target.is_some_and(|target| has(target, sight.master, end)) {
+        if target.is_some_and(|target| has(target, pair.master, end)) {
             return Next::Promote;
         }
         // Whose connection ended has read everything there was.
@@ -436,10 +429,10 @@ impl Switchover {
     }
 
     /// Whether the target is in touch with the master and has everything up to `end`.
-    fn keeps_up(&self, sight: Sight<'_>, end: u64) -> bool {
-        sight.target.is_some_and(|target| {
+    fn keeps_up(&self, pair: Pair<'_>, end: u64) -> bool {
+        pair.target.is_some_and(|target| {
             let same = target.run_id == self.processes[1];
-            same && target.role.is_in_touch() && has(target, sight.master, end)
+            same && target.role.is_in_touch() && has(target, pair.master, end)
         })
     }
 }

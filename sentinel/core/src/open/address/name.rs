@@ -60,7 +60,7 @@ impl Open {
             for server in master.servers_mut() {
                 if known.is_some_and(|ip| server.address.resolved(host, ip)) {
                     stale.extend(server.command.id());
-                    stale.extend(server.ears.id());
+                    stale.extend(server.pubsub.id());
                     self.run_queue.wake_master(name);
                 }
             }

@@ -31,9 +31,9 @@ impl Open {
         };
         let frame = match sub.as_str() {
             "id" => Frame::number(client.0),
-            "getname" => session.caller.tell_name(),
+            "getname" => session.info.tell_name(),
             "setname" => {
-                let refusal = session.caller.set_name(words.text(2));
+                let refusal = session.info.set_name(words.text(2));
                 refusal.unwrap_or_else(Frame::ok)
             }
             "setinfo" => set_info(session, words),
@@ -100,16 +100,16 @@ impl Open {
              ssub=0 multi=-1 watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 \
              omem=0 tot-mem=0 events=r cmd={} user={} redir=-1 resp={} lib-name={} lib-ver={}",
             client.0,
-            session.caller.address,
+            session.info.address,
             self.conf.server.port,
-            session.caller.name,
+            session.info.name,
             self.now.since(session.joined).as_secs(),
             self.now.since(session.last_at).as_secs(),
-            session.caller.subscriptions.channels.len(),
-            session.caller.subscriptions.patterns.len(),
+            session.info.subscriptions.channels.len(),
+            session.info.subscriptions.patterns.len(),
             session.last_command,
             session.user.as_deref().unwrap_or("default"),
-            session.caller.dialect(),
+            session.info.dialect(),
             session.lib_name,
             session.lib_ver,
         );
@@ -152,7 +152,7 @@ impl Open {
             let found = self
                 .sessions
                 .iter()
-                .find(|(_, session)| session.caller.address.to_string() == address)
+                .find(|(_, session)| session.info.address.to_string() == address)
                 .map(|(found, _)| *found);
             let Some(found) = found else {
                 return Frame::error("ERR No such client");
@@ -209,7 +209,7 @@ impl Open {
     fn is_meant(&self, id: ClientId, session: &Session, name: &str, value: &str) -> bool {
         match name {
             "id" => id.0.to_string() == value,
-            "addr" => session.caller.address.to_string() == value,
+            "addr" => session.info.address.to_string() == value,
             "user" => session.user.as_deref() == Some(value),
             "maxage" => {
                 let age = self.now.since(session.joined).as_secs();

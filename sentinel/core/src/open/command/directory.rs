@@ -28,7 +28,7 @@ impl Open {
     }
 
     /// Brings a master's entry up to date.
-    pub(crate) fn list(&mut self, master: &mut Master) {
+    pub(crate) fn publish_directory(&mut self, master: &mut Master) {
         let address = &master.server.address;
         let by_name = self.conf.sentinel.announce_hostnames;
         let durable = self.outbox.is_durable(master.tenure.saved());

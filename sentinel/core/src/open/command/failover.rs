@@ -57,7 +57,7 @@ impl Open {
             return fault;
         }
         let (epoch, unsaved) = self.next_epoch(master);
-        let own = self.keep(unsaved);
+        let own = self.persist(unsaved);
         master.succession.lead(self.now, Cause::Order, epoch, own);
         self.carry_out(master);
         Frame::ok()

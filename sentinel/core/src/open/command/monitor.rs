@@ -80,7 +80,7 @@ impl Open {
         };
         self.master_event(&master, "-monitor");
         for server in master.servers() {
-            self.part(server);
+            self.close_links(server);
         }
         for witness in master.sentinels.values() {
             self.leave_peer(name, witness.peer);

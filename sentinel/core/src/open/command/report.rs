@@ -76,7 +76,7 @@ impl Open {
         server: &'a Server,
         flags: String,
     ) -> Instance<'a, Purpose> {
-        let mut links = [&server.command, &server.ears].into_iter();
+        let mut links = [&server.command, &server.pubsub].into_iter();
         Instance {
             name: server.name.clone(),
             host: self.host(&server.address),

@@ -171,10 +171,10 @@ impl Open {
     /// New credentials count from the next connection on: it is made now.
     fn reconnect(&mut self, master: &mut Master) {
         for server in master.servers_mut() {
-            self.part(server);
+            self.close_links(server);
             server.command.ended(self.now);
-            server.ears.ended(self.now);
-            server.doubt(self.now);
+            server.pubsub.ended(self.now);
+            server.invalidate_info(self.now);
         }
     }
 }

@@ -46,13 +46,13 @@ impl Open {
         }
         let [host, port] = &given.role;
         self.order(
-            given.way,
+            given.send_order,
             master,
             id,
             purpose,
             ([host, port], given.besides),
         );
-        self.inform(master, id);
+        self.request_info(master, id);
         true
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::{
     group::succession::transaction::{self, Besides, Courtesy},
     id::RequestId,
-    link::Way,
+    link::SendOrder,
     open::{
         Open,
         link::purpose::Purpose,
@@ -18,7 +18,7 @@ impl Open {
     /// Sends stock's transaction that gives a server another role.
     pub(crate) fn order(
         &mut self,
-        way: Way,
+        send_order: SendOrder,
         master: &mut Master,
         id: u64,
         purpose: &Purpose,
@@ -27,10 +27,10 @@ impl Open {
         let mut all = transaction::commands("SLAVEOF", role, besides);
         all.push(vec!["EXEC"]);
         let last = all.len().saturating_sub(1);
-        self.end_own_failover(way, master, id);
+        self.end_own_failover(send_order, master, id);
         if let Some(server) = master.server_of_mut(id) {
             server.order_log.record(Given {
-                way,
+                send_order,
                 role: role.map(str::to_owned),
                 besides,
             });
@@ -41,7 +41,7 @@ impl Open {
                 None if index == last => purpose.clone(),
                 None => Purpose::Order,
             };
-            self.ask_by(way, master, id, part, &words);
+            self.ask_by(send_order, master, id, part, &words);
         }
     }
 
@@ -75,8 +75,8 @@ impl Open {
         self.withdraw(server);
         if let Some(link) = server.command.up() {
             server.command.ended(now);
-            server.doubt(now);
-            self.forget(link);
+            server.invalidate_info(now);
+            self.close_link(link);
         }
     }
 
@@ -122,7 +122,7 @@ impl Open {
         }
         let (now, id, held) = (self.now, cut.old.at, cut.old.held);
         master.tenure.take_cut(|_| true);
-        self.point_by(Way::Behind, master, id, held);
+        self.point_by(SendOrder::Behind, master, id, held);
         if let Some(server) = master.server_of_mut(id) {
             server.cut_off(now);
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::{
     group::succession::transaction::Besides,
-    link::Way,
+    link::SendOrder,
     mutation::Mutant,
     open::{Open, link::purpose::Purpose, master::Master},
 };
@@ -64,11 +64,17 @@ impl Open {
 
     /// Tells a server to follow the master.
     pub(crate) fn point(&mut self, master: &mut Master, id: u64) {
-        self.point_by(Way::Hold, master, id, false);
+        self.point_by(SendOrder::Hold, master, id, false);
     }
 
-    /// The same, past the disk in this way, to one that holds its clients' writes, perhaps.
-    pub(super) fn point_by(&mut self, way: Way, master: &mut Master, id: u64, held: bool) {
+    /// The same with this send order; a server whose writes are `held` is unpaused, too.
+    pub(super) fn point_by(
+        &mut self,
+        send_order: SendOrder,
+        master: &mut Master,
+        id: u64,
+        held: bool,
+    ) {
         let by_name = self.conf.sentinel.announce_hostnames;
         let to = &master.server.address;
         let itself = master
@@ -84,11 +90,17 @@ impl Open {
             cut: true,
             unpause: held,
         };
-        self.order(way, master, id, &Purpose::Order, ([&host, &port], besides));
+        self.order(
+            send_order,
+            master,
+            id,
+            &Purpose::Order,
+            ([&host, &port], besides),
+        );
         if let Some(server) = master.server_of_mut(id) {
             server.pointed(self.now);
         }
-        self.inform_anew(master, id);
+        self.request_info_anew(master, id);
     }
 
     /// Whether a majority believes in the same master just now, so that orders in its name are right.

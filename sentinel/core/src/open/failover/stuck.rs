@@ -2,21 +2,27 @@
 //! was outvoted. Its clients' writes wait, and it takes no other role.
 
 use crate::{
-    link::Way,
+    link::SendOrder,
     open::{Open, link::purpose::Purpose, master::Master},
 };
 
 impl Open {
     /// Ends it before the server is given a role.
-    pub(super) fn end_own_failover(&mut self, way: Way, master: &mut Master, id: u64) {
+    pub(super) fn end_own_failover(&mut self, send_order: SendOrder, master: &mut Master, id: u64) {
         let fails_over = |id| master.server_of(id).is_some_and(|it| it.info.fails_over);
         if fails_over(id) {
-            self.ask_by(way, master, id, Purpose::Nothing, &["FAILOVER", "ABORT"]);
+            self.ask_by(
+                send_order,
+                master,
+                id,
+                Purpose::Nothing,
+                &["FAILOVER", "ABORT"],
+            );
         }
     }
 
     /// Ends it if it takes longer than any sentinel would let it.
-    pub(crate) fn free_stuck(&mut self, master: &mut Master, id: u64) {
+    pub(crate) fn abort_stuck_failover(&mut self, master: &mut Master, id: u64) {
         let patience = Some(master.conf.failover_timeout).filter(|_| !master.succession.is_on());
         let Some(server) = master.server_of_mut(id) else {
             return;
@@ -27,7 +33,7 @@ impl Open {
                 "is stuck in its own failover, which is ended"
             );
 
-            self.end_own_failover(Way::Behind, master, id);
+            self.end_own_failover(SendOrder::Behind, master, id);
         }
     }
 }

@@ -30,7 +30,7 @@ impl Open {
         );
         // A master that had become a replica may be master again.
         let old_id = (!master.server.address.same(to)).then(|| self.exchange(master, to));
-        let saved = self.keep(unsaved);
+        let saved = self.persist(unsaved);
         master.switch(self.now, origin, old_id.is_some(), saved);
         self.event(Some(master), "+switch-master", &payload);
         let replicas: Vec<u64> = master
@@ -47,7 +47,7 @@ impl Open {
     }
 
     /// The others have the server at `to` for the master that was made in this epoch, and this Duke goes by them.
-    pub(crate) fn go_over(&mut self, master: &mut Master, to: &Address, epoch: u64) {
+    pub(crate) fn adopt(&mut self, master: &mut Master, to: &Address, epoch: u64) {
         let from = self.endpoint(&master.server.address);
         self.switch(master, to, epoch, Origin::Adopted);
         self.run_reconfig(master, "observer", &from, &self.endpoint(to));
@@ -61,7 +61,7 @@ impl Open {
         let mut known = master.remove_replicas(|it| it.address.same(to)).into_iter();
         let promoted = known.next();
         for double in known {
-            self.part(&double);
+            self.close_links(&double);
         }
         let promoted = promoted.unwrap_or_else(|| {
             Server::new(self.now, self.links.number(), to.clone(), by_name, false)
@@ -72,7 +72,7 @@ impl Open {
     /// Forgets what was found out about a master, but its settings, epochs and address.
     pub(crate) fn reset(&mut self, master: &mut Master) {
         for server in master.servers() {
-            self.part(server);
+            self.close_links(server);
         }
         for witness in master.sentinels.values() {
             self.leave_peer(&master.name, witness.peer);
@@ -88,7 +88,7 @@ impl Open {
         ));
         // A client that looks right after the reset is to see that everything was forgotten.
         master.server.command.ended(self.now.after(LOOK_AWAY));
-        master.server.ears.ended(self.now.after(LOOK_AWAY));
+        master.server.pubsub.ended(self.now.after(LOOK_AWAY));
 
         self.master_event(master, "+reset-master");
     }

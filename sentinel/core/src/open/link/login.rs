@@ -9,7 +9,7 @@ use crate::{
     group::hello::CHANNEL,
     id::LinkId,
     info,
-    link::{Link, Way, client_name, refusal},
+    link::{Link, SendOrder, client_name, refusal},
     open::{
         Open,
         link::{Owner, purpose::Purpose},
@@ -30,9 +30,9 @@ pub(super) fn link_of<'a>(
             let server = masters.get_mut(name)?.server_of_mut(*id);
             server.map(|server| &mut server.command)
         }
-        Owner::Ears(name, id) => {
+        Owner::PubSub(name, id) => {
             let server = masters.get_mut(name)?.server_of_mut(*id);
-            server.map(|server| &mut server.ears)
+            server.map(|server| &mut server.pubsub)
         }
         Owner::Peer(number) => peers.get_mut(*number).map(|peer| &mut peer.link),
     }
@@ -50,7 +50,7 @@ impl Open {
         };
         let now = self.now;
         if let Some(link) = self.link(&owner) {
-            link.waits(now, id);
+            link.begin_handshake(now, id);
         }
         let login = self.login(&owner);
         if login.is_empty() {
@@ -72,7 +72,7 @@ impl Open {
     /// is one, else the own `requirepass`.
     fn login(&self, owner: &Owner) -> Vec<String> {
         let (auth, user, password) = match owner {
-            Owner::Command(name, _) | Owner::Ears(name, _) => {
+            Owner::Command(name, _) | Owner::PubSub(name, _) => {
                 let Some(master) = self.masters.get(name) else {
                     return Vec::new();
                 };
@@ -116,10 +116,10 @@ impl Open {
                 self.introduce(owner, Purpose::Identity(refusal), &[&info]);
             }
             // Its other connection stands, on which it was asked.
-            Owner::Ears(name, server) if known && self.is_up(name, *server) => {
+            Owner::PubSub(name, server) if known && self.is_up(name, *server) => {
                 self.let_in(owner, id);
             }
-            Owner::Command(..) | Owner::Ears(..) | Owner::Peer(_) => {
+            Owner::Command(..) | Owner::PubSub(..) | Owner::Peer(_) => {
                 self.turned_away(owner, id, refusal);
             }
         }
@@ -143,7 +143,7 @@ impl Open {
 
     /// The run id of the server that let us in last.
     fn process(&self, owner: &Owner) -> Option<String> {
-        let (Owner::Command(name, id) | Owner::Ears(name, id)) = owner else {
+        let (Owner::Command(name, id) | Owner::PubSub(name, id)) = owner else {
             return None;
         };
         let server = self.masters.get(name)?.server_of(*id)?;
@@ -161,7 +161,7 @@ impl Open {
     /// It is looked after again, and anew when it may be waited for no longer.
     pub(super) fn wake(&mut self, owner: &Owner) {
         match owner {
-            Owner::Command(name, _) | Owner::Ears(name, _) => {
+            Owner::Command(name, _) | Owner::PubSub(name, _) => {
                 self.run_queue.wake_master(name);
             }
             Owner::Peer(number) => {
@@ -178,7 +178,7 @@ impl Open {
         }
         let purpose = match owner {
             Owner::Command(..) | Owner::Peer(_) => "cmd",
-            Owner::Ears(..) => "pubsub",
+            Owner::PubSub(..) => "pubsub",
         };
         let own = client_name(&self.conf.sentinel.id, purpose);
         match owner {
@@ -188,11 +188,11 @@ impl Open {
                     open.say(link, &[client, "SETNAME", &own]);
                     if let Some(server) = master.server_of_mut(*id) {
                         server.hello_at(now);
-                        server.doubt(now);
+                        server.invalidate_info(now);
                     }
                 });
             }
-            Owner::Ears(name, id) => {
+            Owner::PubSub(name, id) => {
                 self.with(name, |open, master| {
                     let client = master.renamed("CLIENT");
                     open.say(link, &[client, "SETNAME", &own]);
@@ -200,13 +200,13 @@ impl Open {
                     open.outbox.free(Output::Listen { link });
                     if let Some(server) = master.server_of_mut(*id) {
                         server.channel_heard(now);
-                        server.ears.clear_refusal(owner);
+                        server.pubsub.clear_refusal(owner);
                     }
                 });
             }
             Owner::Peer(number) => {
                 self.say(link, &["CLIENT", "SETNAME", &own]);
-                self.greet_soon(*number);
+                self.hurry_peer(*number);
                 self.run_queue.wake_peer(*number);
             }
         }
@@ -214,11 +214,12 @@ impl Open {
 
     /// Says something on a link that is only just beginning.
     fn say(&mut self, link: LinkId, words: &[&str]) {
-        self.links.say(&mut self.outbox, link, Way::Behind, words);
+        self.links
+            .say(&mut self.outbox, link, SendOrder::Behind, words);
     }
 
     /// Another sentinel can be talked to: it hears of all masters it watches with us.
-    fn greet_soon(&mut self, number: u64) {
+    fn hurry_peer(&mut self, number: u64) {
         let now = self.now;
         let peer = self.peers.get(&number);
         let masters = peer.map(|peer| peer.masters.clone());

@@ -1,6 +1,6 @@
-//! What a request of an open group is for, and what follows from that for its way past the disk.
+//! What a request of an open group is for, and whether it has to wait for the disk.
 
-use crate::{group::succession::transaction::Courtesy, link::Way};
+use crate::{group::succession::transaction::Courtesy, link::SendOrder};
 
 /// What a request to a server or another sentinel was for.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -29,16 +29,16 @@ pub(crate) enum Purpose {
 }
 
 impl Purpose {
-    /// How the question or order gets past the disk.
-    pub(super) fn way(&self) -> Way {
+    /// When a request of this purpose may leave.
+    pub(super) fn send_order(&self) -> SendOrder {
         match self {
             // A hello may tell of a master the disk does not know of yet.
-            Self::Hello => Way::Apart,
-            Self::Nothing | Self::Order | Self::Courtesy(_) => Way::Hold,
+            Self::Hello => SendOrder::Apart,
+            Self::Nothing | Self::Order | Self::Courtesy(_) => SendOrder::Hold,
             // What a server says of itself must be asked behind the orders that change it. A pause ends by
             // itself, and is the shorter the longer it waits.
-            Self::Info | Self::Role(_) | Self::Hold(_) => Way::Behind,
-            Self::Identity(_) | Self::Login | Self::Opinion(..) | Self::Ping => Way::Ahead,
+            Self::Info | Self::Role(_) | Self::Hold(_) => SendOrder::Behind,
+            Self::Identity(_) | Self::Login | Self::Opinion(..) | Self::Ping => SendOrder::Ahead,
         }
     }
 

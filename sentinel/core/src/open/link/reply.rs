@@ -15,7 +15,7 @@ use crate::{
 
 impl Open {
     pub(crate) fn link_heard(&mut self, link: LinkId, message: &Frame) {
-        let Some(Owner::Ears(name, id)) = self.links.owner(link) else {
+        let Some(Owner::PubSub(name, id)) = self.links.owner(link) else {
             return;
         };
         let master = self.masters.get_mut(name);
@@ -42,7 +42,7 @@ impl Open {
                 let peer = self.peers.get_mut(*number).filter(|peer| peer.is_calm(now));
                 peer.map(|peer| &mut peer.link)
             }
-            Some(Owner::Ears(..)) | None => None,
+            Some(Owner::PubSub(..)) | None => None,
         };
         let link = link.filter(|_| is_pong(reply));
         link.map(|link| link.ponged(now, reply)).is_some()
@@ -73,7 +73,7 @@ impl Open {
                     open.opinion(master, *number, epoch, reply);
                 });
             }
-            (Owner::Ears(..) | Owner::Peer(_), _) => {}
+            (Owner::PubSub(..) | Owner::Peer(_), _) => {}
         }
     }
 
@@ -85,7 +85,7 @@ impl Open {
 
         let was_silent = peer.link.silent_since();
         peer.link.ponged(now, reply);
-        heed(&mut peer.link, &peer.id, reply);
+        check_denial(&mut peer.link, &peer.id, reply);
         self.run_queue.wake_peer(number);
         // Who was silent for long may have been found down.
         if was_silent.is_some_and(|since| now.since(since) > peer.patience) {
@@ -110,17 +110,17 @@ impl Open {
                 };
 
                 let kills = server.record_pong(now, reply);
-                heed(&mut server.command, &server.name, reply);
+                check_denial(&mut server.command, &server.name, reply);
                 if kills {
                     self.ask(master, id, Purpose::Nothing, &["SCRIPT", "KILL"]);
                 }
             }
-            Purpose::Info => self.informed(master, id, reply),
+            Purpose::Info => self.info_answered(master, id, reply),
             Purpose::Hold(epoch) => self.hold_answered(master, *epoch, reply),
             Purpose::Role(epoch) => {
                 let order = (id, *epoch);
-                self.decide(master, |succession, now, sight| {
-                    succession.role_answered(now, sight, order, reply);
+                self.decide(master, |succession, now, group| {
+                    succession.role_answered(now, group, order, reply);
                 });
             }
             Purpose::Hello
@@ -134,7 +134,7 @@ impl Open {
 }
 
 /// Whoever answers that we may not even ask needs a login, or another one than it was given.
-fn heed(link: &mut Link<Purpose>, name: &str, reply: &Frame) {
+fn check_denial(link: &mut Link<Purpose>, name: &str, reply: &Frame) {
     let denies = |text: &Bytes| text.starts_with(b"NOAUTH") || text.starts_with(b"NOPERM");
     if reply.as_error().is_some_and(denies) {
         link.refused(&name, refusal(reply, &[]));

@@ -9,7 +9,7 @@ use crate::open::{Open, server::Server};
 impl Open {
     /// Keeps the server that just said who it is under one address: the master's, or else the one by which the
     /// master knows it, or the first.
-    pub(crate) fn unite(&mut self, master: &mut Master, id: u64) {
+    pub(crate) fn merge_aliases(&mut self, master: &mut Master, id: u64) {
         let Some(server) = master.server_of(id) else {
             return;
         };
@@ -33,7 +33,7 @@ impl Open {
         };
         let others: Vec<u64> = others.iter().map(|(.., id)| *id).collect();
         for one in master.remove_replicas(|one| others.contains(&one.id)) {
-            self.part(&one);
+            self.close_links(&one);
             let address = self.endpoint(&one.address);
             tracing::info!(
                 name = master.name,

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use crate::{
     group::succession::transaction::{Besides, Courtesy},
-    link::Way,
+    link::SendOrder,
 };
 
 /// An order as it was given.
 #[derive(Clone, Debug)]
 pub(crate) struct Given {
-    pub(crate) way: Way,
+    pub(crate) send_order: SendOrder,
     pub(crate) role: [String; 2],
     pub(crate) besides: Besides,
 }

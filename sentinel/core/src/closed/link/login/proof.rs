@@ -11,7 +11,7 @@ use crate::{
         link::{Owner, purpose::Purpose},
     },
     id::{ClientId, LinkId},
-    link::{Way, client_name, refusal},
+    link::{SendOrder, client_name, refusal},
     mutation::Mutant,
     words::Words,
 };
@@ -24,7 +24,7 @@ impl Closed {
         let ours = self.party();
         let words = ours.challenge(User::Duke);
         if let Some(peer) = self.peers.get_mut(peer) {
-            peer.link.waits(self.now, id);
+            peer.link.begin_handshake(self.now, id);
             let words = words.each_ref().map(String::as_str);
             let purpose = Purpose::Challenge(ours.nonce);
             self.links
@@ -58,11 +58,11 @@ impl Closed {
         let Some(peer) = self.peers.get_mut(name) else {
             return;
         };
-        peer.link.greets(now, id);
+        peer.link.begin_login(now, id);
         let (links, outbox) = (&mut self.links, &mut self.outbox);
         links.introduce(outbox, &mut peer.link, Purpose::Proof(nonces), &words);
         let name = client_name(&self.durable.id, "cmd");
-        links.say(outbox, id, Way::Behind, &["CLIENT", "SETNAME", &name]);
+        links.say(outbox, id, SendOrder::Behind, &["CLIENT", "SETNAME", &name]);
         peer.connected(now);
     }
 

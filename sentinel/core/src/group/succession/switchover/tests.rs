@@ -50,13 +50,13 @@ fn begun(cause: Cause) -> Switchover {
 }
 
 fn advance(plan: &mut Switchover, now: u64, old: Option<&Info>, new: &Info) -> Next {
-    let sight = Sight {
+    let pair = Pair {
         master: old,
         master_down: false,
         target: Some(new),
         careless: false,
     };
-    plan.advance(at(now), sight)
+    plan.advance(at(now), pair)
 }
 
 /// As far as the pause; the master's stream ends at 10 then.
@@ -232,7 +232,7 @@ fn an_order_that_insists_goes_on_without_the_master() {
         plan
     };
     let mut plan = insisting(Cause::Order);
-    let down = Sight {
+    let down = Pair {
         master: None,
         master_down: true,
         target: None,

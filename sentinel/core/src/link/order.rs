@@ -1,21 +1,21 @@
-//! How a request gets past the disk.
+//! When a request may leave, in relation to the state that is being written to disk.
 
 use crate::{outbox::Outbox, output::Output};
 
-/// How a request gets past the disk.
+/// When a request may leave.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Way {
-    /// When everything remembered until now is durable.
+pub(crate) enum SendOrder {
+    /// Once everything remembered until now is durable. Later requests on its connection stay behind it.
     Hold,
-    /// Then, too, and nothing else waits behind it.
+    /// Once everything remembered until now is durable. Later requests may overtake it.
     Apart,
     /// At once, but behind what waits on the same connection.
     Behind,
-    /// At once.
+    /// At once, ahead of whatever waits.
     Ahead,
 }
 
-impl Way {
+impl SendOrder {
     pub(super) fn put(self, outbox: &mut Outbox, output: Output) {
         match self {
             Self::Hold => outbox.hold(output),

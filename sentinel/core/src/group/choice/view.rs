@@ -1,4 +1,4 @@
-//! What whoever leads a succession goes by: the group as it looks now, and what it allows.
+//! The input of a succession's decisions: the group as this Duke sees it now, and the limits of its kind of group.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -31,11 +31,11 @@ pub(crate) struct Terms {
     pub(crate) proves: bool,
 }
 
-/// What a node said of itself last.
+/// A data node as this Duke sees it now.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Said<'a> {
+pub(crate) struct NodeView<'a> {
     pub(crate) info: &'a Info,
-    /// It said so since it was last asked anew, on a connection that stands.
+    /// The INFO came on the present connection, after the last event that invalidated earlier ones.
     pub(crate) is_fresh: bool,
     pub(crate) is_down: bool,
     /// It did not become master when it was told to, just now.
@@ -45,11 +45,11 @@ pub(crate) struct Said<'a> {
     pub(crate) data: Data,
 }
 
-/// What the group looks like now.
+/// The group as this Duke sees it now.
 #[derive(Debug)]
-pub(crate) struct Sight<'a, N> {
+pub(crate) struct GroupView<'a, N> {
     pub(crate) master: N,
-    pub(crate) nodes: BTreeMap<N, Said<'a>>,
+    pub(crate) nodes: BTreeMap<N, NodeView<'a>>,
     pub(crate) electorate: Electorate<'a>,
     /// Whether enough Dukes find the master down.
     pub(crate) agreed_down: bool,
@@ -64,7 +64,7 @@ pub(crate) struct Sight<'a, N> {
     pub(crate) broken: Broken,
 }
 
-impl<'a, N: Ord> Sight<'a, N> {
+impl<'a, N: Ord> GroupView<'a, N> {
     /// What a node said since it was last asked anew.
     pub(crate) fn fresh(&self, node: &N) -> Option<&'a Info> {
         let said = self.nodes.get(node).filter(|said| said.is_fresh);
