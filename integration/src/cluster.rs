@@ -49,6 +49,9 @@ use node::Node;
 
 /// How long one part of a cluster may take to come up on a busy machine.
 const PATIENCE: Duration = Duration::from_mins(2);
+/// By how many percent the heaps of Go programs grow between two collections. At Go's own 100 the API server spends a
+/// quarter of its time on them, and processors are what a whole cluster on one machine lacks.
+const HEAP_GROWTH: &str = "400";
 /// How often a condition is looked at.
 const LOOK_PERIOD: Duration = Duration::from_millis(50);
 
@@ -406,7 +409,7 @@ impl Cluster {
     fn launch(&self, name: &str, daemon: Daemon) -> Result<()> {
         let machine = self.machine(&daemon.machine)?;
         let mut command = machine.command(&daemon.program);
-        command.args(&daemon.arguments);
+        command.args(&daemon.arguments).env("GOGC", HEAP_GROWTH);
         let process = process::spawn(&mut command, &self.log(name))?;
         cgroup::admit(&self.name.programs(), process.pid)?;
         self.record(|manifest| {

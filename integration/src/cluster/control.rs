@@ -32,7 +32,7 @@ const MUTATES_SINCE: u32 = 36;
 impl Control<'_> {
     /// etcd; what it holds dies with the cluster, so it need not wait for the disk.
     pub(crate) fn etcd(&self) -> Daemon {
-        daemon(
+        favoured(
             &self.programs.etcd,
             vec![
                 format!("--data-dir={}", self.folder.join("etcd").display()),
@@ -56,7 +56,7 @@ impl Control<'_> {
             "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
         ];
         let policies = policies.into_iter().filter(|_| is_older);
-        let mut all = daemon(
+        let mut all = favoured(
             &self.programs.apiserver,
             vec![
                 "--etcd-servers=http://127.0.0.1:2379".to_owned(),
@@ -161,6 +161,16 @@ impl Control<'_> {
              }}\n"
         )
     }
+}
+
+/// One that goes before the cluster's other programs, as if it had a machine of its own. An API server that waits for
+/// container runtimes hears of its pods later than their kubelets do, and refuses these their Secrets for a second.
+fn favoured(program: &Path, arguments: Vec<String>) -> Daemon {
+    let nice = ["-n", "-10", &program.display().to_string()].map(str::to_owned);
+    daemon(
+        Path::new("/usr/bin/nice"),
+        nice.into_iter().chain(arguments).collect(),
+    )
 }
 
 fn daemon(program: &Path, arguments: Vec<String>) -> Daemon {

@@ -103,7 +103,6 @@ state = "/run/containerd"
                         "routes": [{ "dst": "0.0.0.0/0" }],
                     },
                 },
-                { "type": "portmap", "capabilities": { "portMappings": true } },
             ],
         })
     }
