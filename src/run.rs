@@ -7,27 +7,20 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
-use hyper::Response;
-use kube::{
-    Client, Config,
-    client::{ClientBuilder, DynBody},
-};
+use kube::Config;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio_util::sync::CancellationToken;
-use tower::{BoxError, util::MapResultLayer};
 use tracing::{error, info, warn};
 
 use crate::{
     cli::Run,
     controller::{Controller, Setup, resolve::Defaults},
+    kubernetes_client,
     leadership::{Leader, LeaseLost},
     metrics::Metrics,
     serve::{self, Readiness},
     shutdown,
 };
-
-/// How long a request to the API server may take.
-const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 
 /// How long passes that are under way may take to end after a signal.
 const FAREWELL_LIMIT: Duration = Duration::from_secs(5);
@@ -41,8 +34,10 @@ pub async fn run(arguments: Run) -> anyhow::Result<()> {
     allow_all_files();
     let config = Config::infer().await.context("finding the API server")?;
     let metrics = Arc::new(Metrics::new());
-    let requests = requests(config.clone(), &metrics)?;
-    let watches = counted(config, &metrics).context("making a client for watches")?;
+    let requests = kubernetes_client::for_requests(config.clone(), &metrics)
+        .context("making a client for requests")?;
+    let watches =
+        kubernetes_client::for_watches(config, &metrics).context("making a client for watches")?;
     let readiness = Arc::new(Readiness::default());
     // Probes are answered until the very end: giving the lease back takes a moment.
     let serving = serve::serve(
@@ -127,78 +122,4 @@ async fn work(
     };
     metrics.lead(false);
     lost
-}
-
-/// A client for requests: bounded, and without retries of its own. Retrying is the controller's
-/// business, and a refused eviction must not be taken for a server that is busy.
-fn requests(mut config: Config, metrics: &Arc<Metrics>) -> anyhow::Result<Client> {
-    config.read_timeout = Some(REQUEST_LIMIT);
-    config.write_timeout = Some(REQUEST_LIMIT);
-    config.default_retry = false;
-    counted(config, metrics).context("making a client for requests")
-}
-
-/// What became of a request.
-type Answered = Result<Response<Box<DynBody>>, BoxError>;
-
-/// A client whose requests show in the metrics.
-fn counted(config: Config, metrics: &Arc<Metrics>) -> kube::Result<Client> {
-    let metrics = Arc::clone(metrics);
-    let count = MapResultLayer::new(move |answered: Answered| {
-        let code = answered
-            .as_ref()
-            .ok()
-            .map(|answer| answer.status().as_u16());
-        metrics.api_answered(code);
-        answered
-    });
-    Ok(ClientBuilder::try_from(config)?.with_layer(&count).build())
-}
-
-#[cfg(test)]
-mod tests {
-    use std::future::ready;
-
-    use duke_http::{Page, StatusCode};
-    use hyper::Request;
-    use tokio::net::TcpListener;
-    use tracing::{Instrument as _, debug_span};
-    use tracing_subscriber::layer::SubscriberExt as _;
-
-    use super::*;
-    use crate::telemetry::collector::Collector;
-
-    #[tokio::test]
-    async fn traces_tell_of_the_requests_of_a_pass_and_of_no_others() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let answer = |_| ready(Page::line(StatusCode::OK, "{}"));
-        tokio::spawn(duke_http::serve(
-            listener,
-            REQUEST_LIMIT,
-            Duration::ZERO,
-            answer,
-        ));
-        let config = Config::new(format!("http://{address}").parse().unwrap());
-        let client = requests(config, &Arc::new(Metrics::new())).unwrap();
-        let ask = async |path: &str| {
-            let request = Request::get(path).body(Vec::new()).unwrap();
-            client.request_text(request).await.unwrap();
-        };
-        let collector = Collector::start();
-        let traces = collector.traces();
-        let subscriber = tracing_subscriber::registry().with(traces.layer());
-        let guard = tracing::subscriber::set_default(subscriber);
-        ask("/lease").await;
-        ask("/pods").instrument(debug_span!("pass")).await;
-        drop((guard, traces));
-
-        let spans = collector.spans();
-        let [request, pass] = &spans[..] else {
-            panic!("a pass and its request: {spans:#?}");
-        };
-        assert_eq!(pass.name, "pass");
-        assert_eq!(request.parent_span_id, pass.span_id);
-        assert!(format!("{request:?}").contains("/pods"), "{request:?}");
-    }
 }

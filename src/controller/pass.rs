@@ -129,8 +129,8 @@ impl Pass<'_> {
         self.announce(&plan).await
     }
 
-    /// Writes slices, labels and status at the same time: each is right by itself, and clients wait
-    /// for the first two. Events wait for all of them.
+    /// Writes slices, status and labels at the same time: each is right by itself. The slice begins, since it leads clients
+    /// to the new master. Events wait for all of them.
     async fn announce(&self, plan: &Plan) -> Result<(), Error> {
         let executor = self.executor(None);
         let is_label = |step: &Step| step.action.name() == "LabelPod";
@@ -140,10 +140,10 @@ impl Pass<'_> {
         let memory = || self.group.memory().clone();
         let (mut one, mut other) = (memory(), memory());
         let at = Instant::now();
-        let (written, labelled, reported) = futures::join!(
+        let (written, reported, labelled) = futures::join!(
             executor.execute(&slices, &mut one, at),
-            executor.execute(&labels, &mut other, at),
             self.write_status(&executor, plan),
+            executor.execute(&labels, &mut other, at),
         );
         let mut errors = written.errors;
         errors.extend(labelled.errors);

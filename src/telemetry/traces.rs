@@ -132,12 +132,12 @@ impl Drop for Traces {
 /// The operator's own spans, and of its log what stands there by default.
 fn is_ours(metadata: &Metadata<'_>) -> bool {
     let is_told = metadata.is_span() || *metadata.level() <= LevelFilter::INFO;
-    is_told && metadata.target().starts_with("pipeline_operator")
+    is_told && metadata.target().starts_with("pipeline_operator") && !is_request(metadata)
 }
 
 /// Requests to the API server. Told are those of a pass, not those by which the operator watches and keeps its Lease.
 fn is_request(metadata: &Metadata<'_>) -> bool {
-    metadata.is_span() && metadata.target().starts_with("kube_client")
+    metadata.is_span() && metadata.name() == "HTTP"
 }
 
 /// Does some work within a span, which shows as failed, and why, if the work fails. For that the span needs the field
