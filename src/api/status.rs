@@ -14,58 +14,70 @@ use serde::{Deserialize, Deserializer, Serialize};
 const FAILOVERS_MAX: usize = 10;
 
 /// The observed state of a Pipeline.
-// What is absent is written as `null`: a merge patch takes nothing away that it does not name.
 #[derive(Clone, Debug, Default, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PipelineStatus {
     /// The generation of the object that this status speaks of.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
     /// How often the group was seeded. Whatever is of an older generation is refused by everyone.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub seed_generation: Option<i64>,
 
     /// The epoch in which the present master was elected.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i64>,
 
     /// The master's pod; absent while nobody is master.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub master: Option<String>,
 
     /// The master's address, `ip:port`; absent while nobody is master.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub master_address: Option<String>,
 
     /// Since when that pod has been master; absent while nobody is.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub master_since: Option<Time>,
 
     /// The pod that a person has ordered the master to, until that is done or refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub target_master: Option<String>,
 
     /// The master that the group had last, which may be gone. Never cleared: after a loss of
     /// everything it says where the newest data lay.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_master: Option<LastMaster>,
 
     /// Data pods ready and wanted, for the column, as `3/3`.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas_column: Option<String>,
 
     /// Dukes ready and wanted, for the column, as `3/3`.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub dukes_column: Option<String>,
 
     /// Data pods that are ready.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub ready_replicas: Option<i32>,
 
     /// Data pods that exist.
     #[serde(default, deserialize_with = "number_or_nothing")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<i32>,
 
     /// Dukes that are ready.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub ready_dukes: Option<i32>,
 
     /// Dukes that exist.
     #[serde(default, deserialize_with = "number_or_nothing")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub dukes: Option<i32>,
 
     /// How the servers in the data pods are doing, by what they answered last.
     #[serde(default)]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["pod".into()]))]
     pub nodes: Vec<Node>,
 
     /// The data pods that have yet to be replaced, for another revision or for what servers read at their start only.
@@ -77,16 +89,20 @@ pub struct PipelineStatus {
     pub waiting_for: Vec<String>,
 
     /// The version of the master's server.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub server_version: Option<String>,
 
     /// Selects the data pods, for the scale subresource.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
 
     /// One word for humans; programs read the conditions.
     #[schemars(with = "Option<String>")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<Phase>,
 
     /// What keeps the phase from being `Ready`, and what to do about it; a sentence for humans.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub phase_reason: Option<String>,
 
     /// What holds and what does not, by type.
@@ -101,7 +117,6 @@ pub struct PipelineStatus {
     /// The data nodes of record: the pods that hold, or held last, the group's data. Written when
     /// one of them is replaced, falls out of sync or is back in sync, and only while there is a master.
     #[serde(default)]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["pod".into()]))]
     pub data_nodes: Vec<DataNode>,
 
     /// The names of the streams of writes (`master_replid`) that made the group's data, the newest
@@ -110,13 +125,16 @@ pub struct PipelineStatus {
     pub histories: Vec<String>,
 
     /// The Secret that tells applications how to reach the group, where the Service Binding specification looks for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<BindingReference>,
 
     /// Whether the master was ever seen with a key: a group that had data is not seeded empty
     /// without a word.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub had_data: Option<bool>,
 
     /// Whether the Dukes have run on three nodes since the spec was last changed: then there is room to spread them again after drains.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub was_spread: Option<bool>,
 }
 
@@ -429,15 +447,12 @@ mod tests {
         assert_eq!(newer, FailoverKind::Unknown);
     }
 
-    /// A merge patch takes nothing away that it does not name.
+    /// A status is replaced whole, and the API server would keep a `null`.
     #[test]
-    fn what_is_absent_is_written_too() {
+    fn what_is_absent_is_not_written() {
         let absent = serde_json::to_value(PipelineStatus::default()).unwrap();
-        let fields = serde_json::to_value(schemars::schema_for!(PipelineStatus)).unwrap();
-        let fields = fields["properties"].as_object().unwrap();
-        assert!(!fields.is_empty());
-        for field in fields.keys() {
-            assert!(absent.get(field).is_some(), "{field}");
+        for (field, value) in absent.as_object().unwrap() {
+            assert!(!value.is_null(), "{field}");
         }
     }
 

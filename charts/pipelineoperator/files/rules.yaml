@@ -9,7 +9,7 @@ rules:
   # To answer in their status.
   - apiGroups: [kubernetes.lol]
     resources: [pipeline/status]
-    verbs: [patch]
+    verbs: [update]
   # To name them as owners of what it makes, on clusters that ask for this permission.
   - apiGroups: [kubernetes.lol]
     resources: [pipeline/finalizers]

@@ -2318,9 +2318,6 @@ spec:
                   - uid
                   type: object
                 type: array
-                x-kubernetes-list-map-keys:
-                - pod
-                x-kubernetes-list-type: map
               dukes:
                 description: Dukes that exist.
                 format: int32
@@ -2520,9 +2517,6 @@ spec:
                   - revision
                   type: object
                 type: array
-                x-kubernetes-list-map-keys:
-                - pod
-                x-kubernetes-list-type: map
               observedGeneration:
                 description: The generation of the object that this status speaks of.
                 format: int64
@@ -2646,7 +2640,7 @@ rules:
   # To answer in their status.
   - apiGroups: [kubernetes.lol]
     resources: [pipeline/status]
-    verbs: [patch]
+    verbs: [update]
   # To name them as owners of what it makes, on clusters that ask for this permission.
   - apiGroups: [kubernetes.lol]
     resources: [pipeline/finalizers]

@@ -18,7 +18,7 @@ use super::{
     error::{has_two_budgets, is_conflict, is_gone, is_unknown_kind},
 };
 use crate::{
-    api::{FIELD_MANAGER, Pipeline, PipelineStatus, label},
+    api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label},
     controller::{
         cache::Cache,
         caches::Caches,
@@ -348,7 +348,8 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// Writes the whole status over a version of the Pipeline.
+    /// Replaces the status of one version of the Pipeline. A patch would cost the API server half as much again, and leave
+    /// fields standing that this version of the operator does not know.
     ///
     /// # Errors
     /// When the API server refuses, above all because the Pipeline has changed meanwhile.
@@ -358,17 +359,20 @@ impl Executor<'_> {
         status: &PipelineStatus,
         resource_version: &str,
     ) -> Result<Pipeline, Error> {
-        let patch = json!({
-            "metadata": { "resourceVersion": resource_version },
-            "status": status,
-        });
-        let parameters = PatchParams {
+        let known = self.caches.pipelines.get(self.namespace, self.name);
+        let known = known.and_then(|known| known.0.clone().ok());
+        // What has left the cache is gone or has changed: the API server says which.
+        let mut whole = known.unwrap_or_else(|| Pipeline::new(self.name, PipelineSpec::default()));
+        whole.metadata.resource_version = Some(resource_version.to_owned());
+        whole.metadata.managed_fields = None;
+        whole.status = Some(status.clone());
+        let parameters = PostParams {
             field_manager: Some(FIELD_MANAGER.to_owned()),
-            ..PatchParams::default()
+            ..PostParams::default()
         };
         let written = self
             .api::<Pipeline>()
-            .patch_status(self.name, &parameters, &Patch::Merge(&patch))
+            .replace_status(self.name, &parameters, &whole)
             .await
             .map_err(|source| refused(step, self.name, source))?;
         self.caches

@@ -183,6 +183,7 @@ impl State {
                 None => self.create(path, body),
             },
             Method::PATCH => self.patch(path, body, managed),
+            Method::PUT => self.replace_status(path, &body, managed),
             Method::DELETE => self.delete(path, &body),
             _ => failure(405, "the operator reads from its caches"),
         }
@@ -200,11 +201,9 @@ impl State {
     fn patch(&mut self, path: &str, body: Value, managed: bool) -> (u16, Value) {
         let is_event = path.contains("/events/");
         assert!(managed || is_event, "every write names its manager: {path}");
-        let whole = path.strip_suffix("/status");
-        let present = self.objects.get(whole.unwrap_or(path)).cloned();
-        let Some(mut object) = present else {
+        let Some(mut object) = self.objects.get(path).cloned() else {
             // Only apply makes objects; what it sends has a kind.
-            let is_whole = body.get("kind").is_some() && whole.is_none();
+            let is_whole = body.get("kind").is_some();
             return if !is_whole {
                 failure(404, "not found")
             } else if body["metadata"]["uid"].is_null() {
@@ -219,13 +218,22 @@ impl State {
                 return failure(409, "is not what it was");
             }
         }
-        if whole.is_some() {
-            let status = json!({ "status": body["status"] });
-            merge(&mut object, &status);
-        } else {
-            merge(&mut object, &body);
+        merge(&mut object, &body);
+        (200, self.store(path, object))
+    }
+
+    fn replace_status(&mut self, path: &str, body: &Value, managed: bool) -> (u16, Value) {
+        assert!(managed, "every write names its manager: {path}");
+        let path = path.strip_suffix("/status");
+        let path = path.expect("nothing but a status is replaced");
+        let Some(mut object) = self.objects.get(path).cloned() else {
+            return failure(404, "not found");
+        };
+        if body["metadata"]["resourceVersion"] != object["metadata"]["resourceVersion"] {
+            return failure(409, "is not what it was");
         }
-        (200, self.store(whole.unwrap_or(path), object))
+        object["status"] = body["status"].clone();
+        (200, self.store(path, object))
     }
 
     fn evict(&mut self, path: &str, body: &Value) -> (u16, Value) {
