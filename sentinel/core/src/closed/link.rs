@@ -130,6 +130,11 @@ impl Closed {
         let stood = link.is_some_and(|link| link.down(&owner, now, error, RECONNECT));
         match owner {
             Owner::Node(address) => {
+                if let Some(retry) = self.postponed_handshake(error).filter(|_| stood)
+                    && let Some(link) = self.link(&owner)
+                {
+                    link.ended(retry);
+                }
                 let node = self.nodes.get_mut(&address);
                 let hung_up = node.is_some_and(|node| node.link_lost(now, stood, error));
                 if hung_up && self.durable.master == Some(address) {

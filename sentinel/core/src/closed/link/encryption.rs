@@ -3,7 +3,7 @@
 //! A data server is known by its plain port, in all lists, votes and orders, whether or not it still listens there. So
 //! nobody joins or leaves when a group begins to encrypt. Only here that name is turned into the port that fits.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::Duration};
 
 use duke_resp::Frame;
 
@@ -18,8 +18,12 @@ use crate::{
     info::{Info, Role},
     input::LinkError,
     output::{Control, Output},
+    time::Time,
     words::{Words, introduces},
 };
+
+/// How long a Duke leaves a data server to its clients and replicas after a change of role has cut all of them off.
+const HANDSHAKE_DELAY: Duration = Duration::from_millis(40);
 
 impl Closed {
     /// How far the group relies on TLS; nothing if this Duke speaks none.
@@ -48,6 +52,17 @@ impl Closed {
             Transport::Plain
         };
         self.at_port_for(transport, node)
+    }
+
+    /// When to call a data server again that has just ended this Duke's connection, if not at once.
+    ///
+    /// A change of role cuts everybody off but the Duke that ordered it. A server does one handshake at a time, so those of
+    /// the other Dukes would keep clients waiting.
+    pub(super) fn postponed_handshake(&self, error: LinkError) -> Option<Time> {
+        let was_cut = matches!(error, LinkError::Closed | LinkError::Reset);
+        let has_switched = self.now.since(self.tenure.since()) < HANDSHAKE_DELAY;
+        let roles_change = self.waits_for_another() || has_switched;
+        (self.encrypts_links() && was_cut && roles_change).then(|| self.now.after(HANDSHAKE_DELAY))
     }
 
     /// Where a client finds a data server by the transport with which it asks.

@@ -167,3 +167,27 @@ fn without_tls_only_the_groups_own_are_served_where_it_is_required() {
             .is_none()
     );
 }
+
+#[test]
+fn after_a_switch_clients_shake_hands_before_this_duke_does() {
+    // When the replica is called again, in milliseconds after it ended the connection, `cut` after the master's tenure began.
+    let called_after = |encryption, cut: u64| {
+        let mut duke = duke_with_tls().0;
+        rely_on_it(&mut duke, encryption);
+        let replica = SocketAddr::from(([10, 0, 0, 1], 2));
+        let link = duke.nodes[&replica].link.id().unwrap();
+        let is_called = |duke: &Closed| duke.nodes[&replica].link.id().is_some();
+        if duke.nodes[&replica].link.up().is_none() {
+            duke.handle(Time::default(), Input::Link(link, LinkInput::Up));
+        }
+        let cut = Time::from_millis(cut);
+        duke.handle(cut, Input::Link(link, LinkInput::Down(LinkError::Closed)));
+        while !is_called(&duke) {
+            duke.tick(duke.deadline().unwrap());
+        }
+        duke.now.since(cut).as_millis()
+    };
+    assert_eq!(called_after(config::Encryption::Links, 5), 40);
+    assert_eq!(called_after(config::Encryption::Links, 240), 0);
+    assert_eq!(called_after(config::Encryption::Offered, 5), 0);
+}
