@@ -1,5 +1,5 @@
 # Where it matters: a password, everything encrypted, a volume for every data pod with a log of every write, no two pods
-# of a kind on one node, and a master that is cut off takes no writes after two seconds. Every Pipeline has disruption
+# of a kind on one node, and a master that is cut off takes no writes after 0.7 seconds. Every Pipeline has disruption
 # budgets: drains take one pod at a time, and wait for its copy.
 #
 # `monitoring` needs Prometheus' operator: take it out where there is none, or where the chart monitors all groups.

@@ -134,7 +134,7 @@ pub struct PipelineSpec {
 }
 
 /// What may become of writes when their master is lost. At a master that is cut off, and so may have been
-/// replaced, `Async` takes them, and all others do so for two seconds at most. `Acked` besides loses none
+/// replaced, `Async` takes them, and all others do so for 0.7 s at most. `Acked` besides loses none
 /// that half of the data pods, rounded down, have confirmed (`WAIT`); `AckedDurable` none that they have
 /// confirmed to be on disks (`WAITAOF`, from Redis 7.2 on), though all pods fail at once. Both need two
 /// data pods, `AckedDurable` also volumes. Unless given `Bounded` from three data pods on, else `Async`.
@@ -142,7 +142,7 @@ pub struct PipelineSpec {
 pub enum Durability {
     /// It takes them. They are lost when the others have made another one.
     Async,
-    /// They wait when neither a majority of the Dukes nor all replicas stand by the master, two seconds after
+    /// They wait when neither a majority of the Dukes nor all replicas stand by the master, 0.7 s after
     /// it was cut off at most. So they do where a majority of the Dukes is lost together with a replica,
     /// until there is one again.
     Bounded,

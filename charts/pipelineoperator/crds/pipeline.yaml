@@ -960,7 +960,7 @@ spec:
               durability:
                 description: |-
                   What may become of writes when their master is lost. At a master that is cut off, and so may have been
-                  replaced, `Async` takes them, and all others do so for two seconds at most. `Acked` besides loses none
+                  replaced, `Async` takes them, and all others do so for 0.7 s at most. `Acked` besides loses none
                   that half of the data pods, rounded down, have confirmed (`WAIT`); `AckedDurable` none that they have
                   confirmed to be on disks (`WAITAOF`, from Redis 7.2 on), though all pods fail at once. Both need two
                   data pods, `AckedDurable` also volumes. Unless given `Bounded` from three data pods on, else `Async`.

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -163,12 +164,18 @@ impl Dukes {
         self.agree(Some(first), &others).await
     }
 
-    /// The same by those that are known, which is quicker, and by the door if they do not soon agree.
+    /// The same by those that are known, which is quicker, and by the door as well if they do not soon agree.
     pub(crate) async fn consult_known(&self) -> Option<Consent> {
         let known = self.known().clone();
-        match timeout(DOOR_PATIENCE, self.consult_all(&known)).await {
+        let mut by_known = pin!(self.consult_all(&known));
+        match timeout(DOOR_PATIENCE, &mut by_known).await {
             Ok(Some(consent)) => Some(consent),
-            Ok(None) | Err(_) => self.consult().await,
+            Ok(None) => self.consult().await,
+            Err(_) => tokio::select! {
+                Some(consent) = by_known => Some(consent),
+                Some(consent) = self.consult() => Some(consent),
+                else => None,
+            },
         }
     }
 

@@ -10,23 +10,30 @@
 //!
 //! When neither does, clients' writes wait, and reading goes on. They wait for a moment at a time (`CLIENT PAUSE`), so
 //! that an agent that ends leaves no server held.
+//!
+//! ```text
+//! renewed ── 200 ms ──> Dukes are asked ── 100 ms ──> replicas, too ── 300 ms ──> writes wait
+//! ```
+//!
+//! The last span is counted only while the agent runs and its server answers: a stall of either is no cut.
 
 mod followers;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
+use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use tracing::{info, warn};
 
-use crate::dukes::{Consent, Dukes};
+use crate::dukes::Dukes;
 use crate::launch::PortLock;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
@@ -35,18 +42,28 @@ use crate::settings::Settings;
 use crate::wire::line::{Line, PATIENCE};
 use crate::wire::{Wire, WireError};
 
-/// From one renewal to the next.
-const RENEWAL: Duration = Duration::from_millis(500);
-/// The same where nothing is bounded, which may change at any time.
+/// From one renewal to the question for the next.
+const RENEWAL: Duration = Duration::from_millis(200);
+/// From one renewal until the replicas are asked as well.
+const OVERDUE: Duration = Duration::from_millis(300);
+/// The rest of the lease is counted in ticks, so that a stall of the agent or of its server uses up only one of them.
+const TICK: Duration = Duration::from_millis(50);
+/// How many ticks an overdue lease still lasts.
+const TICKS: u32 = 6;
+/// So many questions in a row that fail are repeated after a tick: for as long as the lease and its first hold last.
+const QUICK_RETRIES: u32 = 20;
+/// When a replica is called a second time: the kernel repeats a first packet that was lost only after a second.
+const SECOND_CALL: Duration = Duration::from_millis(100);
+/// From one question to the next where nothing is bounded, which may change at any time.
 const LOOK: Duration = Duration::from_secs(5);
 /// From one look for the Dukes to the next while the server is no master.
 const REST: Duration = Duration::from_mins(1);
-/// From one hold that the server did not hear of to the next.
-const RETRY: Duration = Duration::from_millis(250);
-/// So many attempts in a row have to fail until the lease is over: the first may have been this process's own fault.
-const ATTEMPTS: u32 = 2;
-/// For how long writes are held at a time: longer than an attempt at renewal takes.
-const HOLD_MS: &str = "2000";
+/// The shortest hold. Writes are held for as long again as the lease has been over, so a short lapse costs little.
+const HOLD_MIN: Duration = Duration::from_millis(500);
+/// The longest hold, which outlasts stalls of the agent.
+const HOLD_MAX: Duration = Duration::from_secs(2);
+/// From one hold to the next.
+const HOLD_PERIOD: Duration = Duration::from_millis(100);
 /// The file that tells the next process of the agent how many replicas there have to be.
 const NOTE: &str = "replicas";
 
@@ -63,19 +80,13 @@ pub(crate) struct Lease {
     metrics: Arc<Metrics>,
 }
 
-/// What is known of a reign.
-#[derive(Debug, Default)]
-struct Reign {
+/// What the Dukes said of this master. Receivers are woken when that begins a new term of the lease.
+#[derive(Clone, Copy, Debug)]
+struct Mandate {
     /// How many replicas there have to be, as a majority of the Dukes said last. Nothing where nothing is bounded.
     replicas: Option<usize>,
-    /// Where the Dukes were then. Their Service may lead to one that is gone, as long as its node is not given up.
-    dukes: BTreeSet<SocketAddr>,
-    /// Whether they renewed it last: then they alone are asked first.
-    rests_on_dukes: bool,
-    /// Attempts at renewal that failed since the last one that did not.
-    failures: u32,
-    /// Whether the Dukes may not have heard of it yet: then one attempt more may fail.
-    is_new: bool,
+    /// Whether a majority named another master when last asked: then the replicas cannot renew the lease.
+    is_refuted: bool,
 }
 
 impl Lease {
@@ -94,137 +105,168 @@ impl Lease {
 
     /// Renews it as long as the server is master, each time that it is.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
-        let mut reign = Reign::default();
+        let mut noted = None;
         tokio::select! {
             biased;
             () = monitor.wait_until(Knowledge::is_deposed) => self.leave_note(None),
-            () = monitor.wait_until(Knowledge::is_master) => {
-                reign = Reign::go_on(self.note.as_deref().and_then(read_note));
-            }
+            // The process of the agent before this one may have ended because nobody stood by the master.
+            () = monitor.wait_until(Knowledge::is_master) => noted = self.note.as_deref().and_then(read_note),
         }
         loop {
-            let mut replicas = None;
+            let mut replicas = noted.take();
             tokio::select! {
                 biased;
                 () = monitor.wait_until(Knowledge::is_master) => {}
                 never = self.look_around(&mut replicas) => never,
             }
-            if reign.replicas.is_none() && replicas.is_some() {
-                // Its successor has as many, and may be cut off before it hears of them.
-                reign = Reign::begin(replicas);
-                self.leave_note(replicas);
-            }
+            // It has as many replicas as the master before, and may be cut off before it hears of them.
+            self.leave_note(replicas);
+            let (mandate, terms) = watch::channel(Mandate {
+                replicas,
+                is_refuted: false,
+            });
             tokio::select! {
-                never = self.reign(std::mem::take(&mut reign)) => never,
-                () = monitor.wait_until(Knowledge::is_deposed) => {
-                    self.metrics.stop_writes(false);
-                    self.leave_note(None);
-                }
+                biased;
+                () = monitor.wait_until(Knowledge::is_deposed) => {}
+                never = self.ask_dukes(&mandate) => never,
+                never = self.enforce(terms) => never,
             }
+            self.metrics.stop_writes(false);
+            self.leave_note(None);
         }
     }
 
     /// Learns now and then where the Dukes are, and how many replicas the master has to have: when the server becomes master
     /// their name may not be found. Dukes of a new group may not know either yet, and are soon asked again.
     async fn look_around(&self, replicas: &mut Option<usize>) -> ! {
-        let mut pause = RENEWAL;
+        let mut pause = PATIENCE;
         loop {
             if let Some(consent) = self.dukes.consult_known().await {
                 *replicas = consent.replicas;
                 pause = REST;
             }
             // Not at once: the relay of a master that was just deposed asks on the same connections.
-            sleep(RENEWAL).await;
+            sleep(PATIENCE).await;
             self.dukes.forget_all_but(&BTreeSet::new());
-            sleep(pause.saturating_sub(RENEWAL)).await;
+            sleep(pause.saturating_sub(PATIENCE)).await;
             pause = (pause * 2).min(REST);
         }
     }
 
-    async fn reign(&self, mut reign: Reign) -> ! {
-        // Whatever comes of it: it only has to be connected.
-        drop(self.line.order(&["PING"]).await);
+    /// Keeps asking the Dukes who is master, and passes on what a majority says.
+    ///
+    /// It begins with a pause: a new master's Dukes are busy with its clients, and may not name it yet.
+    async fn ask_dukes(&self, mandate: &watch::Sender<Mandate>) -> ! {
+        let (mut pause, mut failures) = (RENEWAL, 0_u32);
         loop {
-            let begun = Instant::now();
-            let was_over = reign.is_over();
-            let is_renewed = self.renew(&mut reign).await;
-            reign.count(is_renewed);
-            if !reign.is_over() {
-                self.metrics.stop_writes(false);
-            }
-            match (was_over, reign.is_over()) {
-                (false, true) => warn!("{WAIT}"),
-                (true, false) => info!("clients' writes go on when the last hold ends"),
-                _ => {}
-            }
-            // A server that was busy for longer than it held writes has let them go.
-            while reign.is_over() && !self.hold_writes().await {
-                sleep(RETRY).await;
-            }
-            let pause = match (is_renewed, reign.replicas) {
-                (Some(true), None) => LOOK,
-                (Some(true), Some(_)) => RENEWAL,
-                // Whoever refuses at once may answer a moment later.
-                (Some(false) | None, _) => PATIENCE.saturating_sub(begun.elapsed()),
-            };
             sleep(pause).await;
-        }
-    }
-
-    /// Whether it is renewed; nothing if neither the Dukes nor the server say anything of it.
-    async fn renew(&self, reign: &mut Reign) -> Option<bool> {
-        let known = self.dukes.consult_all(&reign.dukes);
-        let (consent, is_followed) = if reign.rests_on_dukes {
-            (known.await, Some(false))
-        } else {
-            let (found, is_followed) = (self.dukes.consult(), self.is_followed(reign.replicas));
-            let (known, found, is_followed) = tokio::join!(known, found, is_followed);
-            (found.or(known), is_followed)
-        };
-        reign.rests_on_dukes = false;
-        let Some(consent) = consent else {
-            return is_followed;
-        };
-        // Until it is named once the others may not have heard of a new master yet.
-        let is_named = consent.master == self.dukes.announced;
-        if is_named && consent.replicas != reign.replicas {
-            self.leave_note(consent.replicas);
-        }
-        if is_named {
-            reign.learn(consent);
-        } else if reign.replicas.is_none() && consent.replicas.is_some() {
-            // They name the master before this one, whose successor has as many.
-            *reign = Reign::begin(consent.replicas);
-        }
-        Some(is_named)
-    }
-
-    /// Whether all replicas that there have to be follow the server; nothing if nobody said how many these are, or it does
-    /// not say who follows it.
-    async fn is_followed(&self, replicas: Option<usize>) -> Option<bool> {
-        let replicas = replicas?;
-        // It may be busy, full, or learn a new password: what was known still holds.
-        let info = self.line.order(&["INFO", "replication"]).await.ok()?;
-        let in_sync = followers::read(info.as_text()?);
-        Some(in_sync.len() >= replicas && are_in_reach(&in_sync).await)
-    }
-
-    /// Has clients' writes wait; whether the server heard of it.
-    async fn hold_writes(&self) -> bool {
-        match self
-            .line
-            .order(&["CLIENT", "PAUSE", HOLD_MS, "WRITE"])
-            .await
-        {
-            Ok(_) => {
-                self.metrics.stop_writes(true);
-                true
+            let consent = self.dukes.consult_known().await;
+            let named = consent.as_ref().map(|consent| consent.master);
+            let is_named = named == Some(self.dukes.announced);
+            let told = consent.and_then(|consent| consent.replicas);
+            let known = mandate.borrow().replicas;
+            // They may still name the master before this one, which had as many replicas.
+            let replicas = if is_named { told } else { known.or(told) };
+            if replicas != known {
+                self.leave_note(replicas);
             }
-            Err(error @ WireError::Refused(_)) => {
-                warn!(%error, "cannot hold clients' writes");
-                true
+            mandate.send_if_modified(|mandate| {
+                *mandate = Mandate {
+                    replicas,
+                    is_refuted: named.is_some() && !is_named,
+                };
+                is_named || replicas != known
+            });
+            failures = if is_named {
+                0
+            } else {
+                failures.saturating_add(1)
+            };
+            pause = match (failures, replicas) {
+                (0, None) => LOOK,
+                (0, Some(_)) => RENEWAL,
+                // Whoever refuses at once may answer a moment later.
+                (1..=QUICK_RETRIES, _) => TICK,
+                _ => PATIENCE,
+            };
+        }
+    }
+
+    /// Holds clients' writes whenever a term ends before the Dukes or the replicas have begun another one.
+    async fn enforce(&self, mut terms: watch::Receiver<Mandate>) -> ! {
+        // Whatever comes of it: the line only has to be connected before the server is full.
+        drop(self.line.order(&["PING"]).await);
+        let mandate = terms.clone();
+        loop {
+            let is_bounded = terms.borrow_and_update().replicas.is_some();
+            let mut is_over = false;
+            let lapse = async {
+                sleep(OVERDUE).await;
+                tokio::select! {
+                    biased;
+                    () = self.wait_for_followers(&mandate) => {}
+                    never = self.expire(&mut is_over) => never,
+                }
+            };
+            tokio::select! {
+                biased;
+                _ = terms.changed() => {}
+                () = lapse, if is_bounded => {}
             }
-            Err(_) => false,
+            if is_over {
+                self.metrics.stop_writes(false);
+                info!("clients' writes go on when the last hold ends");
+            }
+        }
+    }
+
+    /// Waits until all replicas that there have to be follow the server, and the Dukes name no other master.
+    async fn wait_for_followers(&self, mandate: &watch::Receiver<Mandate>) {
+        loop {
+            let replicas = mandate.borrow().replicas.unwrap_or_default();
+            if self.is_followed_by(replicas).await && !mandate.borrow().is_refuted {
+                return;
+            }
+            sleep(TICK).await;
+        }
+    }
+
+    async fn is_followed_by(&self, replicas: usize) -> bool {
+        let Ok(info) = self.line.order(&["INFO", "replication"]).await else {
+            return false;
+        };
+        let in_sync = info.as_text().map(|text| followers::read(text));
+        let in_sync = in_sync.unwrap_or_default();
+        in_sync.len() >= replicas && are_in_reach(&in_sync).await
+    }
+
+    /// Lets an overdue lease run out, and has clients' writes wait from then on.
+    async fn expire(&self, is_over: &mut bool) -> ! {
+        let mut ticks = interval_at(Instant::now() + TICK, TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        for _ in 0..TICKS {
+            // A server that does not answer takes no writes either, and cannot tell who follows it.
+            while self.line.order(&["PING"]).await.is_err() {
+                sleep(TICK).await;
+            }
+            ticks.tick().await;
+        }
+        *is_over = true;
+        warn!("{WAIT}");
+        let (ended, mut was_refused) = (Instant::now(), false);
+        loop {
+            let hold = ended.elapsed().clamp(HOLD_MIN, HOLD_MAX);
+            let order = ["CLIENT", "PAUSE", &hold.as_millis().to_string(), "WRITE"];
+            match self.line.order(&order).await {
+                Ok(_) => self.metrics.stop_writes(true),
+                Err(error @ WireError::Refused(_)) if !was_refused => {
+                    was_refused = true;
+                    warn!(%error, "cannot hold clients' writes");
+                }
+                // A server that is busy or starting hears of the next one.
+                Err(_) => {}
+            }
+            sleep(HOLD_PERIOD).await;
         }
     }
 
@@ -246,52 +288,9 @@ fn read_note(path: &Path) -> Option<usize> {
     fs::read_to_string(path).ok()?.parse().ok()
 }
 
-impl Reign {
-    /// One that began before this process did: the one before it may have ended because nobody stood by the master.
-    fn go_on(replicas: Option<usize>) -> Self {
-        Self {
-            replicas,
-            failures: replicas.map_or(0, |_| ATTEMPTS - 1),
-            ..Self::default()
-        }
-    }
-
-    /// One that begins now, with so many replicas as the master before had.
-    fn begin(replicas: Option<usize>) -> Self {
-        Self {
-            replicas,
-            is_new: true,
-            ..Self::default()
-        }
-    }
-
-    const fn is_over(&self) -> bool {
-        let spared = if self.is_new { 1 } else { 0 };
-        self.replicas.is_some() && self.failures >= ATTEMPTS + spared
-    }
-
-    const fn count(&mut self, is_renewed: Option<bool>) {
-        match is_renewed {
-            Some(true) => self.failures = 0,
-            Some(false) => self.failures = self.failures.saturating_add(1),
-            None => {}
-        }
-    }
-
-    fn learn(&mut self, consent: Consent) {
-        self.replicas = consent.replicas;
-        self.is_new = false;
-        self.rests_on_dukes = !consent.dukes.is_empty();
-        self.dukes = consent.dukes;
-    }
-}
-
 /// Whether all these replicas can be connected to: a master takes one that was cut off for a follower for some time.
 async fn are_in_reach(replicas: &BTreeSet<SocketAddr>) -> bool {
-    let connect = |replica: &SocketAddr| {
-        let replica = replica.to_string();
-        async move { timeout(PATIENCE, Wire::connect(&replica)).await }
-    };
+    let connect = |replica: &SocketAddr| timeout(PATIENCE, call(replica.to_string()));
     let mut attempts: JoinSet<_> = replicas.iter().map(connect).collect();
     while let Some(attempt) = attempts.join_next().await {
         if !matches!(attempt, Ok(Ok(Ok(_)))) {
@@ -299,4 +298,15 @@ async fn are_in_reach(replicas: &BTreeSet<SocketAddr>) -> bool {
         }
     }
     true
+}
+
+async fn call(replica: String) -> io::Result<Wire> {
+    let again = async {
+        sleep(SECOND_CALL).await;
+        Wire::connect(&replica).await
+    };
+    tokio::select! {
+        first = Wire::connect(&replica) => first,
+        second = again => second,
+    }
 }

@@ -10,6 +10,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use std::{fs, io};
 
 use duke_resp::{Bytes, BytesMut, Frame, Protocol, RequestDecoder, RequestLimit, encode};
@@ -75,9 +76,9 @@ struct State {
     connected: usize,
     /// What INFO says.
     info: String,
-    /// How often its clients' writes were held, and when last.
+    /// How often its clients' writes were held, and until when.
     holds: usize,
-    held_last: Option<Instant>,
+    held_until: Option<Instant>,
     /// Where it was told to listen, and how often it will not hear of that.
     listens_on: String,
     deaf_to_bind: usize,
@@ -135,7 +136,7 @@ impl Server {
                 connected: 0,
                 info: String::new(),
                 holds: 0,
-                held_last: None,
+                held_until: None,
                 listens_on: String::new(),
                 deaf_to_bind: 0,
             })),
@@ -193,8 +194,8 @@ impl Server {
         self.state.lock().unwrap().holds
     }
 
-    pub(crate) fn held_last(&self) -> Option<Instant> {
-        self.state.lock().unwrap().held_last
+    pub(crate) fn held_until(&self) -> Option<Instant> {
+        self.state.lock().unwrap().held_until
     }
 
     pub(crate) fn info(&self) -> String {
@@ -268,9 +269,10 @@ fn answer(state: &mut State, words: &[String]) -> Frame {
             (*addresses).clone_into(&mut state.listens_on);
             Frame::ok()
         }
-        ["CLIENT", "PAUSE", "2000", "WRITE"] => {
+        ["CLIENT", "PAUSE", span, "WRITE"] => {
+            let until = Instant::now() + Duration::from_millis(span.parse().unwrap());
             state.holds += 1;
-            state.held_last = Some(Instant::now());
+            state.held_until = state.held_until.max(Some(until));
             Frame::ok()
         }
         ["ROLE"] => match *state.role {

@@ -50,14 +50,10 @@ impl Scene {
     /// Whether writes are held all the time from `after` on.
     async fn is_held(&self, after: Duration) -> bool {
         sleep(after).await;
-        let lasts = Duration::from_secs(2);
         let mut held = true;
-        for _ in 0..200 {
-            held &= self
-                .server
-                .held_last()
-                .is_some_and(|at| at.elapsed() < lasts);
-            sleep(Duration::from_millis(100)).await;
+        for _ in 0..2000 {
+            held &= self.server.held_until() > Some(Instant::now());
+            sleep(Duration::from_millis(10)).await;
         }
         held
     }
@@ -82,7 +78,9 @@ fn start(server: &Stage, dukes: &Electorate) -> AbortHandle {
 }
 
 /// From the cut until writes wait, at most.
-const BOUND: Duration = Duration::from_secs(2);
+const BOUND: Duration = Duration::from_millis(700);
+/// How long an agent may take to notice a new role, if its connection is not cut with it.
+const NOTICE: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
 async fn an_outage_of_the_dukes_alone_stops_nobodys_writes() {
@@ -120,11 +118,11 @@ async fn a_master_that_lost_dukes_and_a_replica_is_held_until_it_is_named_again(
     scene.server.hold(true);
     sleep(PATIENCE * 3).await;
     scene.server.hold(false);
-    assert!(scene.is_held(RETRY * 2).await);
+    assert!(scene.is_held(PATIENCE).await);
     scene.server.set_password("other");
     sleep(PATIENCE * 3).await;
     scene.server.set_password("secret");
-    assert!(scene.is_held(RETRY * 2).await);
+    assert!(scene.is_held(PATIENCE).await);
     scene
         .dukes
         .name(&[Some(&scene.own), None, Some(&scene.own)]);
@@ -165,7 +163,7 @@ async fn a_master_that_was_made_while_no_names_are_found_is_held() {
     assert_eq!(scene.server.holds(), 0);
     scene.dukes.name(&[Some(&scene.own), None, None]);
     scene.replicas[1].stop();
-    assert!(scene.is_held(BOUND * 2).await);
+    assert!(scene.is_held(NOTICE + BOUND).await);
 }
 
 /// As when the first master dies within a minute of the group's beginning.
@@ -176,14 +174,14 @@ async fn a_master_that_was_made_in_a_new_group_is_held() {
     scene.server.become_role(IN_SYNC);
     scene.dukes.name(&[None; 3]);
     start(&scene.server, &scene.dukes);
-    sleep(BOUND).await;
+    sleep(PATIENCE * 4).await;
     let other = scene.replicas[0].address().to_string();
     scene.dukes.name(&[Some(other.as_str()); 3]);
-    sleep(BOUND * 2).await;
+    sleep(PATIENCE * 8).await;
     scene.dukes.name(&[Some(&scene.own), None, None]);
     scene.replicas[1].stop();
     scene.server.become_role(MASTER);
-    assert!(scene.is_held(BOUND * 2).await);
+    assert!(scene.is_held(NOTICE + BOUND).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -205,5 +203,69 @@ async fn one_attempt_that_fails_holds_nobody() {
         scene.dukes.name(&[Some(scene.own.as_str()); 3]);
         sleep(RENEWAL + PATIENCE).await;
     }
+    assert_eq!(scene.server.holds(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn writes_wait_in_time_whenever_the_cut_comes() {
+    for offset in (0..RENEWAL.as_millis()).step_by(10) {
+        let scene = Scene::new("bounded").await;
+        sleep(Duration::from_millis(offset.try_into().unwrap())).await;
+        scene.dukes.name(&[Some(&scene.own), None, None]);
+        scene.replicas[1].stop();
+        assert!(scene.is_held(BOUND).await, "{offset} ms after a renewal");
+        scene.agent.abort();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_lapse_holds_writes_for_a_short_time() {
+    let scene = Scene::new("bounded").await;
+    scene.replicas[1].stop();
+    scene.dukes.name(&[None; 3]);
+    sleep(BOUND).await;
+    assert!(scene.server.holds() > 0);
+    scene.dukes.name(&[Some(scene.own.as_str()); 3]);
+    let named = Instant::now();
+    sleep(LONG).await;
+    assert!(scene.server.held_until() < Some(named + BOUND));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_that_was_not_run_asks_before_it_holds() {
+    let scene = Scene::new("bounded").await;
+    scene.replicas[1].stop();
+    scene.dukes.name(&[None; 3]);
+    // The lease is overdue by now, and not over.
+    sleep(OVERDUE + TICK).await;
+    scene.dukes.name(&[Some(scene.own.as_str()); 3]);
+    tokio::time::advance(LONG).await;
+    sleep(LONG).await;
+    assert_eq!(scene.server.holds(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_is_busy_in_an_outage_of_the_dukes_is_not_held_for_that() {
+    let scene = Scene::new("bounded").await;
+    scene.dukes.name(&[None; 3]);
+    for busy in (50..2_000).step_by(70).map(Duration::from_millis) {
+        scene.server.hold(true);
+        sleep(busy).await;
+        scene.server.hold(false);
+        sleep(BOUND).await;
+    }
+    assert_eq!(scene.server.holds(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_master_that_is_named_late_is_not_held() {
+    let scene = Scene::new("bounded").await;
+    scene.agent.abort();
+    scene.replicas[1].stop();
+    scene.dukes.name(&[None; 3]);
+    start(&scene.server, &scene.dukes);
+    sleep(OVERDUE + TICK * (TICKS - 2) + TICK / 2).await;
+    scene.dukes.name(&[Some(scene.own.as_str()); 3]);
+    sleep(LONG).await;
     assert_eq!(scene.server.holds(), 0);
 }

@@ -10,12 +10,11 @@ use crate::{
 
 /// How often the client writes in a second.
 const RATE: u64 = 100;
-/// How many seconds' worth of its writes may be lost: its agent asks twice a second who stands by the master, and twice
-/// in a row before it holds clients' writes. Each time takes half a second, or a whole one if a Duke is on the master's side.
-const SECONDS: f64 = 2.0;
+/// How many seconds' worth of its writes may be lost: its agent holds them 600 ms after the last word of the Dukes.
+const SECONDS: f64 = 0.7;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_master_that_is_cut_off_takes_writes_for_seconds_only() -> Result<()> {
+async fn a_master_that_is_cut_off_takes_writes_for_less_than_a_second() -> Result<()> {
     let bed = Bed::alone().await?;
     let group = Group::whole(&bed, "cut-off", &json!({})).await?;
     let master = group.settled().await?;
