@@ -42,7 +42,7 @@ pub struct Credentials {
 
 impl Credentials {
     /// How a server is reached that speaks TLS; nothing for others.
-    fn tls_of(&self, server: SocketAddr) -> Option<&Tls> {
+    pub(crate) fn tls_of(&self, server: SocketAddr) -> Option<&Tls> {
         let tls = self.tls.as_ref();
         tls.filter(|tls| tls.is_spoken_by(server))
     }

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use duke_core::driver::Driver;
-use duke_http::{Page, StatusCode};
-use tokio::net::TcpListener;
+use duke_http::{Page, Port, StatusCode};
 use tokio::time::Instant;
 
 use crate::connection::shared::Shared;
@@ -47,11 +46,11 @@ impl Snapshot {
     }
 }
 
-/// Serves everybody who comes to `listener`, for ever.
-pub(crate) async fn serve(listener: TcpListener, shared: Arc<Shared>) -> ! {
+/// Serves everybody who comes to `port`, for ever.
+pub(crate) async fn serve(port: Port, shared: Arc<Shared>) -> ! {
     let last = Mutex::default();
     let snapshot = Arc::new(Snapshot { shared, last });
-    duke_http::serve(listener, PATIENCE, REST, move |path| {
+    duke_http::serve(port, PATIENCE, REST, move |path| {
         std::future::ready(page(&path, || snapshot.text()))
     })
     .await

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use duke_http::{HOPE, Page, StatusCode};
-use tokio::net::TcpListener;
+use duke_http::{HOPE, Page, Port, StatusCode};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::info;
@@ -13,17 +12,14 @@ use tracing::info;
 pub(crate) struct Ready(watch::Sender<bool>);
 
 impl Ready {
-    /// Serves everybody who comes to the listeners, for ever.
-    pub(crate) fn start(listeners: impl IntoIterator<Item = TcpListener>) -> Self {
+    /// Serves everybody who comes to the ports, for ever.
+    pub(crate) fn start(ports: impl IntoIterator<Item = Port>) -> Self {
         let (sender, ready) = watch::channel(false);
-        for listener in listeners {
+        for port in ports {
             let ready = ready.clone();
-            tokio::spawn(duke_http::serve(
-                listener,
-                HOPE,
-                Duration::ZERO,
-                move |path| page(path, ready.clone()),
-            ));
+            tokio::spawn(duke_http::serve(port, HOPE, Duration::ZERO, move |path| {
+                page(path, ready.clone())
+            }));
         }
         Self(sender)
     }

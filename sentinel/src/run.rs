@@ -243,7 +243,7 @@ fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError
     let engine = Engine::new(settings, secrets, kept, rand::random(), Time::default());
     let shared = Shared::start(Driver::new(engine, limits), None, client_sender);
     for listener in metrics.into_iter().flatten() {
-        tokio::spawn(metrics::serve(listener, Arc::clone(&shared)));
+        tokio::spawn(metrics::serve(tls.http_port(listener), Arc::clone(&shared)));
     }
     for listener in listeners {
         let listener = match &tls.acceptor {
@@ -256,7 +256,7 @@ fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError
     let driver = EventLoop {
         shared,
         store,
-        ready: Ready::start(ready.into_iter().flatten()),
+        ready: Ready::start(ready.into_iter().flatten().map(|it| tls.http_port(it))),
         links: Links::new(link_sender, tls.connector, false),
         errands: errands_of_driver,
     };

@@ -254,9 +254,10 @@ pub async fn observe(
     }));
     let dukes = ask_dukes(&seen.dukes, pool, credentials, ANSWER_LIMIT);
     let held = join_all(seen.data.iter().map(|pod| async move {
-        match askable(&pod.facts, pod.address()) {
-            Some(address) if questions.passwords => agent::passwords(address.ip()).await,
-            Some(_) | None => Answer::NotAsked,
+        if questions.passwords && pod.facts.is_running() {
+            agent::passwords(&pod.facts, credentials).await
+        } else {
+            Answer::NotAsked
         }
     }));
     let (data, dukes, held) = join3(data, dukes, held).await;
@@ -270,9 +271,10 @@ pub async fn observe(
         pod.answer = answer;
     }
     let lineages = join_all(seen.data.iter().map(|pod| async move {
-        match pod.address() {
-            Some(address) if has_read_data(pod) => agent::lineage(address.ip()).await,
-            Some(_) | None => Answer::NotAsked,
+        if has_read_data(pod) {
+            agent::lineage(&pod.facts, credentials).await
+        } else {
+            Answer::NotAsked
         }
     }));
     let lineages = lineages.await;

@@ -137,7 +137,7 @@ impl Tls {
     }
 
     /// Connects to a server that is known by this address.
-    pub(super) async fn connect(&self, server: SocketAddr) -> io::Result<TlsStream<TcpStream>> {
+    pub(crate) async fn connect(&self, server: SocketAddr) -> io::Result<TlsStream<TcpStream>> {
         let identity = self.identity.as_ref();
         let identity = identity.ok_or_else(|| {
             io::Error::other("it speaks TLS, and the certificate of its group is not known")

@@ -144,15 +144,15 @@ pub fn volumes(resolved: &resolved::Resolved) -> [Volume; 2] {
 
 /// The readiness of the server's container.
 #[must_use]
-pub fn readiness() -> Probe {
-    pod::readiness_probe(AGENT_PORT)
+pub fn readiness(speaks_tls: bool) -> Probe {
+    pod::readiness_probe(AGENT_PORT, speaks_tls)
 }
 
 /// What is waited for before the server's container is stopped, unless the user has a script for it.
 #[must_use]
-pub fn before_stop() -> LifecycleHandler {
+pub fn before_stop(speaks_tls: bool) -> LifecycleHandler {
     LifecycleHandler {
-        http_get: Some(pod::get("/stopping", AGENT_PORT)),
+        http_get: Some(pod::get("/stopping", AGENT_PORT, speaks_tls)),
         ..LifecycleHandler::default()
     }
 }

@@ -109,7 +109,10 @@ fn container(resolved: &Resolved) -> Container {
     let ports = std::iter::once(pod::port(service::DUKE, DUKE_PORT)).chain(metrics);
     container.ports = Some(ports.collect());
     container.liveness_probe = Some(pod::tcp_probe(DUKE_PORT, 10, 3));
-    container.readiness_probe = Some(pod::readiness_probe(DUKE_READY_PORT));
+    container.readiness_probe = Some(pod::readiness_probe(
+        DUKE_READY_PORT,
+        resolved.data.speaks_tls,
+    ));
     container.lifecycle = Some(Lifecycle {
         pre_stop: Some(LifecycleHandler {
             // The kubelet's own sleep: there is no shell in the image.

@@ -22,6 +22,9 @@ use crate::api::{
 
 pub mod exporter;
 
+/// The scheme of a probe by TLS.
+pub const HTTPS: &str = "HTTPS";
+
 /// The label of a node that is its own.
 const HOST: &str = "kubernetes.io/hostname";
 /// Readable for the owner and the pod's group, writable for nobody.
@@ -184,22 +187,23 @@ pub fn tcp_probe(port: u16, period: i32, failures: i32) -> Probe {
 ///
 /// Who is asked puts off a no for a while: so the kubelet hears at once of a container that becomes ready.
 #[must_use]
-pub fn readiness_probe(port: u16) -> Probe {
+pub fn readiness_probe(port: u16, speaks_tls: bool) -> Probe {
     Probe {
         failure_threshold: Some(2),
-        http_get: Some(get("/ready", port)),
+        http_get: Some(get("/ready", port, speaks_tls)),
         period_seconds: Some(1),
         timeout_seconds: Some(1),
         ..Probe::default()
     }
 }
 
-/// What the kubelet asks a container by HTTP.
+/// What the kubelet asks a container by HTTP; by TLS if the container speaks it.
 #[must_use]
-pub fn get(path: &str, port: u16) -> HTTPGetAction {
+pub fn get(path: &str, port: u16, speaks_tls: bool) -> HTTPGetAction {
     HTTPGetAction {
         path: Some(path.to_owned()),
         port: IntOrString::Int(i32::from(port)),
+        scheme: speaks_tls.then(|| HTTPS.to_owned()),
         ..HTTPGetAction::default()
     }
 }

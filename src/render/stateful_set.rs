@@ -153,9 +153,9 @@ fn server(resolved: &Resolved) -> Container {
     // A server listens while it loads its data: opening a connection tells that the process lives,
     // and never more than that. The rest is for the agent to say.
     container.liveness_probe = Some(pod::tcp_probe(lives_at, 10, 6));
-    container.readiness_probe = Some(agent::readiness());
+    container.readiness_probe = Some(agent::readiness(data.speaks_tls));
     container.lifecycle = Some(Lifecycle {
-        pre_stop: Some(agent::before_stop()),
+        pre_stop: Some(agent::before_stop(data.speaks_tls)),
         ..Lifecycle::default()
     });
     let mut mounts = vec![

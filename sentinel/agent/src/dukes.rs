@@ -44,7 +44,7 @@ pub struct Dukes {
     /// Connections that wait for the next question.
     kept: Arc<Mutex<BTreeMap<SocketAddr, KeptWire>>>,
     /// How they are reached, in a group that has a certificate.
-    tls: Option<Arc<Tls>>,
+    pub(crate) tls: Option<Arc<Tls>>,
 }
 
 /// The connection to one Duke, at which those who ask take turns.

@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use duke_http::{HOPE, Page, StatusCode};
+use duke_http::{HOPE, Page, Port, StatusCode};
+use rustls::server::ResolvesServerCert;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -58,11 +59,15 @@ pub struct Endpoints {
     pub denied: AtomicBool,
 }
 
-/// Serves for ever.
+/// Serves for ever: in clear, and by TLS if there is a `certificate`.
 ///
 /// An address that cannot be listened on yet is tried again: the host's network may come up later
 /// than the process.
-pub async fn serve(address: SocketAddr, endpoints: Endpoints) -> ! {
+pub async fn serve(
+    address: SocketAddr,
+    certificate: Option<Arc<dyn ResolvesServerCert>>,
+    endpoints: Endpoints,
+) -> ! {
     let endpoints = Arc::new(endpoints);
     let listener = loop {
         match TcpListener::bind(address).await {
@@ -73,10 +78,15 @@ pub async fn serve(address: SocketAddr, endpoints: Endpoints) -> ! {
     };
     info!(%address, "listens");
     let patience = endpoints.grace_period + EXTRA;
-    duke_http::serve(listener, patience, Duration::ZERO, move |path| {
-        let endpoints = Arc::clone(&endpoints);
-        async move { endpoints.page(&path).await }
-    })
+    duke_http::serve(
+        Port::new(listener, certificate),
+        patience,
+        Duration::ZERO,
+        move |path| {
+            let endpoints = Arc::clone(&endpoints);
+            async move { endpoints.page(&path).await }
+        },
+    )
     .await
 }
 

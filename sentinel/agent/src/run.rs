@@ -69,7 +69,8 @@ pub async fn run(settings: Settings) -> io::Result<()> {
     let address = SocketAddr::new(settings.announce_ip, settings.port);
     let asking = Arc::clone(&monitor);
     tokio::spawn(async move { asking.run().await });
-    tokio::spawn(async move { serve(address, endpoints).await });
+    let certificate = dukes.tls.clone().map(|tls| tls as _);
+    tokio::spawn(serve(address, certificate, endpoints));
     tokio::spawn(async move { passwords.run().await });
     let lease = Lease::new(&settings, dukes.clone(), metrics);
     let asking = Arc::clone(&monitor);

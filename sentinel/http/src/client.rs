@@ -10,6 +10,7 @@ use hyper::client::conn::http1;
 use hyper::header::HOST;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -26,12 +27,29 @@ pub async fn get(
     path: &str,
     patience: Duration,
 ) -> io::Result<(StatusCode, String)> {
-    let asked = timeout(patience, ask(address, path)).await;
+    get_by(TcpStream::connect(address), address, path, patience).await
+}
+
+/// The same by a connection to `address` that the caller makes, such as one by TLS. Making it counts against `patience`.
+///
+/// # Errors
+///
+/// As [`get`].
+pub async fn get_by<Stream: AsyncRead + AsyncWrite + Unpin>(
+    connect: impl Future<Output = io::Result<Stream>>,
+    address: SocketAddr,
+    path: &str,
+    patience: Duration,
+) -> io::Result<(StatusCode, String)> {
+    let asked = timeout(patience, async { ask(connect.await?, address, path).await }).await;
     asked.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
-async fn ask(address: SocketAddr, path: &str) -> io::Result<(StatusCode, String)> {
-    let stream = TcpStream::connect(address).await?;
+async fn ask(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    address: SocketAddr,
+    path: &str,
+) -> io::Result<(StatusCode, String)> {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
         .await
         .map_err(io::Error::other)?;

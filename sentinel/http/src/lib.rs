@@ -1,7 +1,7 @@
 //! A port that tells short pages by HTTP: what the kubelet's probes and monitoring ask, and the operator.
 //!
 //! Anybody may ask. Each connection is for one GET, takes a bounded time, and nobody keeps others from being answered,
-//! however many connections they open and whatever they do with them.
+//! however many connections they open and whatever they do with them. A port that has a certificate tells the same pages by TLS, too.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -15,17 +15,20 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
 pub use hyper::StatusCode;
 
-pub use self::client::get;
+pub use self::client::{get, get_by};
 pub use self::connections::Connections;
+pub use self::port::Port;
+use self::port::Tls;
 
 mod client;
 mod connections;
+mod port;
 
 /// Connections that are served at a time.
 pub const CONNECTIONS_MAX: usize = 64;
@@ -88,12 +91,12 @@ impl Page {
     }
 }
 
-/// Tells everybody who comes to `listener` the page at the path they ask for, for ever.
+/// Tells everybody who comes to `port` the page at the path they ask for, for ever.
 ///
 /// An answer may take `patience`; then the connection is closed without one. After each connection that it takes in it
 /// takes a `rest`, which bounds how many those are in a second.
 pub async fn serve<Pages, Answer>(
-    listener: TcpListener,
+    port: impl Into<Port>,
     patience: Duration,
     rest: Duration,
     pages: Pages,
@@ -102,13 +105,20 @@ where
     Pages: Fn(String) -> Answer + Send + Sync + 'static,
     Answer: Future<Output = Page> + Send + 'static,
 {
+    let Port { listener, tls } = port.into();
     let pages = Arc::new(pages);
     let mut connections = Connections::new(CONNECTIONS_MAX);
     loop {
         match listener.accept().await {
             Ok((stream, peer)) => {
                 let asked = Arc::<AtomicBool>::default();
-                let served = converse(stream, patience, Arc::clone(&pages), Arc::clone(&asked));
+                let served = converse(
+                    stream,
+                    tls.clone(),
+                    patience,
+                    Arc::clone(&pages),
+                    Arc::clone(&asked),
+                );
                 connections.admit(peer.ip(), tokio::spawn(served).abort_handle(), asked);
                 if !rest.is_zero() {
                     sleep(rest).await;
@@ -125,6 +135,7 @@ where
 /// Answers one request.
 async fn converse<Pages, Answer>(
     stream: TcpStream,
+    tls: Option<Arc<Tls>>,
     patience: Duration,
     pages: Arc<Pages>,
     asked: Arc<AtomicBool>,
@@ -132,6 +143,11 @@ async fn converse<Pages, Answer>(
     Pages: Fn(String) -> Answer,
     Answer: Future<Output = Page>,
 {
+    let stream = match timeout(REQUEST_PATIENCE, port::open(stream, tls)).await {
+        Ok(Ok(stream)) => stream,
+        Ok(Err(error)) => return debug!(%error, "an HTTP client's handshake failed"),
+        Err(_) => return debug!("an HTTP client's handshake took too long"),
+    };
     let service = service_fn(|request: Request<Incoming>| {
         asked.store(true, Ordering::Relaxed);
         let page =

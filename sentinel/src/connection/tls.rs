@@ -18,13 +18,14 @@ use std::time::Duration;
 
 use duke_certificate::ServerVerifier;
 use duke_core::conf::{ConfError, ServerConf};
-use duke_http::Connections;
+use duke_http::{Connections, Port};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::server::WebPkiClientVerifier;
+use rustls::server::{ClientHello, ResolvesServerCert, WebPkiClientVerifier};
+use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion, version};
 use thiserror::Error;
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -204,6 +205,12 @@ impl Tls {
             connector.0.set(new.0.get());
         }
         Ok(())
+    }
+
+    /// A port for pages, which speaks TLS, too, if that of the clients does.
+    pub(crate) fn http_port(&self, listener: TcpListener) -> Port {
+        let certificate = self.acceptor.clone();
+        Port::new(listener, certificate.map(|it| Arc::new(it) as _))
     }
 
     /// Whether anybody else may still shake hands with these.
@@ -417,6 +424,13 @@ impl Acceptor {
             Ok(Err(_)) => Err(HandshakeError::Crowded),
             Err(_) => Err(HandshakeError::Late),
         }
+    }
+}
+
+/// The ports for probes and monitoring show the certificate that clients are shown at that time.
+impl ResolvesServerCert for Acceptor {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.current.get().config().cert_resolver.resolve(hello)
     }
 }
 

@@ -1,11 +1,14 @@
 //! What the agent of a data pod tells: which passwords everybody in the pod goes by, and where its data comes from.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
 use duke_http::StatusCode;
 
-use super::{ANSWER_LIMIT, Answer};
-use crate::{api::AGENT_PORT, redis_client::Error};
+use super::{ANSWER_LIMIT, Answer, PodFacts};
+use crate::{
+    api::AGENT_PORT,
+    redis_client::{Credentials, Error},
+};
 
 /// What an agent says of its pod's passwords.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -49,19 +52,34 @@ impl Lineage {
 }
 
 /// Asks the agent of a pod about its passwords.
-pub(super) async fn passwords(pod: IpAddr) -> Answer<PodPasswords> {
-    ask(pod, "/passwords", PodPasswords::read).await
+pub(super) async fn passwords(
+    pod: &PodFacts,
+    credentials: Option<&Credentials>,
+) -> Answer<PodPasswords> {
+    ask(pod, credentials, "/passwords", PodPasswords::read).await
 }
 
 /// Asks the agent of a pod where its server's data comes from.
-pub(super) async fn lineage(pod: IpAddr) -> Answer<Lineage> {
-    ask(pod, "/lineage", Lineage::read).await
+pub(super) async fn lineage(pod: &PodFacts, credentials: Option<&Credentials>) -> Answer<Lineage> {
+    ask(pod, credentials, "/lineage", Lineage::read).await
 }
 
-/// Asks the agent of a pod. One of an earlier version answers that it does not know.
-async fn ask<T>(pod: IpAddr, page: &str, read: impl Fn(&str) -> Option<T>) -> Answer<T> {
-    let address = SocketAddr::new(pod, AGENT_PORT);
-    let message = match duke_http::get(address, page, ANSWER_LIMIT).await {
+/// Asks the agent of a pod, by TLS if its server is asked so. One of an earlier version answers that it does not know.
+async fn ask<T>(
+    pod: &PodFacts,
+    credentials: Option<&Credentials>,
+    page: &str,
+    read: impl Fn(&str) -> Option<T>,
+) -> Answer<T> {
+    let Some(address) = pod.ip.map(|ip| SocketAddr::new(ip, AGENT_PORT)) else {
+        return Answer::NotAsked;
+    };
+    let tls = credentials.and_then(|credentials| credentials.tls_of(address));
+    let told = match tls.filter(|_| pod.is_probed_by_tls) {
+        Some(tls) => duke_http::get_by(tls.connect(address), address, page, ANSWER_LIMIT).await,
+        None => duke_http::get(address, page, ANSWER_LIMIT).await,
+    };
+    let message = match told {
         Ok((StatusCode::OK, page)) => match read(&page) {
             Some(read) => return Answer::Given(read),
             None => page,

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::ResourceExt as _;
 
 use super::trouble;
-use crate::api::label;
+use crate::{api::label, render::pod::HTTPS};
 
 /// Where a pod is in its life.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -70,6 +70,8 @@ pub struct PodFacts {
     pub claim: Option<String>,
     /// When its kubelet was last asked to renew its files.
     pub files_requested: Option<Timestamp>,
+    /// Whether its kubelet probes it by TLS. The agents of pods that earlier versions made speak none at their port.
+    pub is_probed_by_tls: bool,
 }
 
 /// Whoever is stopped by a kubelet that lives is gone so long after its time.
@@ -116,6 +118,7 @@ impl PodFacts {
             main: main_container(main_status(pod)),
             claim: claim(pod),
             files_requested: requested.and_then(|time| time.parse().ok()),
+            is_probed_by_tls: is_probed_by_tls(pod),
         })
     }
 
@@ -144,6 +147,12 @@ impl PodFacts {
     pub fn is_living(&self) -> bool {
         self.is_running() && !self.terminating
     }
+}
+
+fn is_probed_by_tls(pod: &Pod) -> bool {
+    let containers = pod.spec.iter().flat_map(|spec| &spec.containers);
+    let mut probes = containers.filter_map(|it| it.readiness_probe.as_ref()?.http_get.as_ref());
+    probes.any(|probe| probe.scheme.as_deref() == Some(HTTPS))
 }
 
 /// In seconds; the API server writes its default of 30 into every pod.

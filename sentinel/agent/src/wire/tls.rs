@@ -1,4 +1,4 @@
-//! TLS to the Dukes: when the agent speaks it, whom it believes, and what it shows.
+//! TLS to the Dukes: when the agent speaks it, whom it believes, and what it shows. Its own port shows the same certificate.
 //!
 //! The agent encrypts whenever its server does among its own (`tls-replication`), and until the server has said whether it
 //! does. Nothing that happens in the network makes it speak in clear. The server is asked and no file, because a group that
@@ -19,6 +19,8 @@ use rustls::client::Resumption;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore};
 use tokio::time::sleep;
 use tokio_rustls::{TlsConnector, client::TlsStream};
@@ -48,6 +50,7 @@ pub(crate) struct Tls {
 /// Who the agent is, and whom it believes.
 struct Identity {
     texts: Texts,
+    certificate: Arc<CertifiedKey>,
     connector: TlsConnector,
     /// One of the group's names, to ask for.
     name: ServerName<'static>,
@@ -119,6 +122,14 @@ impl Tls {
     }
 }
 
+impl ResolvesServerCert for Tls {
+    fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let identity = self.identity();
+        let identity = identity.inspect_err(|error| warn!(%error, "has no certificate to show"));
+        Some(Arc::clone(&identity.ok()?.certificate))
+    }
+}
+
 impl Identity {
     fn new(texts: Texts) -> Result<Self, Box<dyn Error + Send + Sync>> {
         let [chain, key, authorities, names] = &texts;
@@ -132,14 +143,17 @@ impl Identity {
         let provider = Arc::new(ring::default_provider());
         let verifier = ServerVerifier::new(Arc::new(trusted), &provider);
         let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
+        let key = PrivateKeyDer::from_pem_slice(key.as_bytes())?;
+        let certificate = Arc::new(CertifiedKey::from_der(chain, key, &provider)?);
         let mut config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier.with_names(names).at_any_time()))
-            .with_client_auth_cert(chain, PrivateKeyDer::from_pem_slice(key.as_bytes())?)?;
+            .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&certificate))));
         // All Dukes have one name, and each knows its own sessions only.
         config.resumption = Resumption::disabled();
         Ok(Self {
+            certificate,
             connector: Arc::new(config).into(),
             name,
             texts,

@@ -1,7 +1,8 @@
-//! The agent of a group with a certificate: by what it asks Dukes, and whom it does not ask at all.
+//! The agent of a group with a certificate: by what it asks Dukes, whom it does not ask at all, and what its own port shows.
 
 use std::fs;
-use std::net::{Ipv4Addr, TcpListener};
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
@@ -10,7 +11,9 @@ use std::thread;
 use duke_resp::Frame;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::server::WebPkiClientVerifier;
-use rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
+use rustls::{
+    ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection, StreamOwned,
+};
 
 use crate::duke::converse;
 use crate::port::free_port;
@@ -152,4 +155,40 @@ fn dukes_are_asked_by_tls_while_the_server_encrypts_and_strangers_not_at_all() {
 
     encrypt("no");
     duke.is_called(Call::AskedInClear);
+}
+
+/// What the agent says at `/passwords` to somebody who asks by TLS, and believes nobody but this authority.
+fn page(agent: &Process, believed: &Authority) -> anyhow::Result<String> {
+    let mut trusted = RootCertStore::empty();
+    trusted.add(believed.0.der().clone())?;
+    let config = ClientConfig::builder().with_root_certificates(trusted);
+    let config = Arc::new(config.with_no_client_auth());
+    let tls = ClientConnection::new(config, NAME.try_into()?)?;
+    let mut stream = StreamOwned::new(tls, TcpStream::connect(agent.address())?);
+    stream.write_all(b"GET /passwords HTTP/1.1\r\nhost: agent\r\n\r\n")?;
+    let mut page = String::new();
+    stream.read_to_string(&mut page)?;
+    Ok(page)
+}
+
+#[test]
+fn its_own_port_shows_the_certificate_of_the_moment_whoever_else_is_shaking_hands() {
+    let (ours, next) = (Authority::new(), Authority::new());
+    let server = Process::launched("tls-port-server", Ipv4Addr::new(127, 0, 0, 32), free_port());
+    ours.furnish(&server.folder);
+    let folder = ["--tls", server.folder.to_str().unwrap()];
+    let agent = Process::agent_of_with(&server, "tls-port", free_port(), &folder);
+    let is_told = |by| page(&agent, by).is_ok_and(|page| page.starts_with("HTTP/1.1 200"));
+    wait_for("the page", || is_told(&ours));
+    assert!(!is_told(&next));
+
+    let begin = |_| {
+        let mut stranger = TcpStream::connect(agent.address()).unwrap();
+        stranger.write_all(&[HANDSHAKE]).unwrap();
+        stranger
+    };
+    let _half_done: Vec<TcpStream> = (0..100).map(begin).collect();
+    next.furnish(&server.folder);
+    assert!(is_told(&next));
+    assert!(!is_told(&ours));
 }

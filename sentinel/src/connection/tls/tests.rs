@@ -3,8 +3,6 @@
 use std::fs;
 use std::net::Ipv4Addr;
 
-use tokio::net::TcpListener;
-
 use self::authority::{Authority, NAME};
 use super::*;
 

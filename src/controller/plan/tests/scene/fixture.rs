@@ -111,6 +111,7 @@ fn facts(name: String, ip: IpAddr) -> PodFacts {
         main: MainContainer::Running,
         claim: None,
         files_requested: None,
+        is_probed_by_tls: false,
         grace_period: Duration::from_secs(30),
     }
 }
