@@ -21,6 +21,7 @@ use serde::Serialize;
 use self::{
     arguments::{Command, Format, LogArguments},
     cluster::Cluster,
+    explain::Explanation,
     history::History,
     kubectl::{cli, logs},
     report::Report,
@@ -64,7 +65,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     match command {
         Command::Status { name, output } => status(&cluster.await?, name, output).await,
         Command::Watch { name } => watch(&cluster.await?, name).await,
-        Command::Explain { name } => explain(&cluster.await?, name).await,
+        Command::Explain { name, output } => explain(&cluster.await?, name, output).await,
         Command::History { name, output } => history(&cluster.await?, name, output).await,
         Command::Logs(arguments) => show_logs(&cluster.await?, arguments).await,
         Command::Cli { name, words } => open_client(&cluster.await?, name, &words).await,
@@ -111,13 +112,20 @@ async fn watch(cluster: &Cluster, name: Option<String>) -> anyhow::Result<()> {
     cluster.follow(&name, show).await
 }
 
-async fn explain(cluster: &Cluster, name: Option<String>) -> anyhow::Result<()> {
+async fn explain(
+    cluster: &Cluster,
+    name: Option<String>,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
     let name = cluster.name(name).await?;
     let pipeline = cluster.get(&name).await?;
     let overview = Overview::of(&pipeline, &cluster.pods(&name).await?);
     // Who may not read events is told the rest.
     let events = cluster.events(&pipeline).await.unwrap_or_default();
-    say(&explain::text(&overview, &events, Timestamp::now()))
+    match output {
+        Some(format) => say(&written(&Explanation::of(&overview, &events), format)?),
+        None => say(&explain::text(&overview, &events, Timestamp::now())),
+    }
 }
 
 async fn history(

@@ -39,6 +39,9 @@ pub enum Command {
     Explain {
         /// The Pipeline; may be left out where there is only one.
         name: Option<String>,
+        /// Print it for programs instead.
+        #[arg(short, long, value_enum)]
+        output: Option<Format>,
     },
     /// Lists the last changes of master and what they came from, with the events of the Pipeline.
     History {

@@ -6,6 +6,7 @@ use k8s_openapi::{
     api::core::v1::Event,
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
 };
+use serde::Serialize;
 
 use super::{
     cluster::told_at,
@@ -80,6 +81,51 @@ const PASSING: &[Reason] = &[
     Reason::TooFewReplicas,
 ];
 
+/// The explanation, for programs.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Explanation<'a> {
+    /// Whether it speaks of the present spec.
+    is_current: bool,
+    /// Those that are not as wanted.
+    conditions: Vec<Complaint<'a>>,
+    /// Why the operator does not take its next steps yet.
+    waiting_for: &'a [String],
+    /// The newest first.
+    steps_taken: Vec<TakenStep<'a>>,
+}
+
+#[derive(Debug, Serialize)]
+struct Complaint<'a> {
+    #[serde(flatten)]
+    condition: &'a Condition,
+    /// Nothing if its message says what to do.
+    remedy: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct TakenStep<'a> {
+    time: Time,
+    reason: &'a str,
+    message: &'a str,
+}
+
+impl<'a> Explanation<'a> {
+    /// Of a group, with the events about its Pipeline, the newest first.
+    pub(super) fn of(overview: &'a Overview, events: &'a [Event]) -> Self {
+        let complaint = |condition: &'a Condition| Complaint {
+            condition,
+            remedy: remedy(&condition.reason).map(|it| it.replace("{}", &overview.name)),
+        };
+        Self {
+            is_current: overview.is_current,
+            conditions: overview.conditions.iter().map(complaint).collect(),
+            waiting_for: &overview.waiting_for,
+            steps_taken: steps_taken(events).collect(),
+        }
+    }
+}
+
 /// The whole explanation, with the events about the Pipeline, the newest first; it ends with a line break.
 pub(super) fn text(overview: &Overview, events: &[Event], now: Timestamp) -> String {
     let mut parts = vec![overview.headline()];
@@ -97,11 +143,12 @@ pub(super) fn text(overview: &Overview, events: &[Event], now: Timestamp) -> Str
     if let [headline] = parts.as_mut_slice() {
         headline.push_str("It waits for nothing.\n");
     }
-    let taken = events.iter().filter_map(|event| step(event, now));
-    parts.extend(list(
-        "Steps taken last",
-        &taken.take(STEPS_MAX).collect::<Vec<_>>(),
-    ));
+    let line = |step: TakenStep<'_>| {
+        let age = age(step.time.0, now);
+        format!("{}, {age} ago: {}", step.reason, step.message)
+    };
+    let taken: Vec<String> = steps_taken(events).map(line).collect();
+    parts.extend(list("Steps taken last", &taken));
     parts.join("\n")
 }
 
@@ -109,11 +156,16 @@ fn list(title: &str, lines: &[String]) -> Option<String> {
     (!lines.is_empty()).then(|| format!("{title}\n  {}\n", lines.join("\n  ")))
 }
 
-/// When a step was taken, and why, if an event tells of one.
-fn step(event: &Event, now: Timestamp) -> Option<String> {
-    let what = event.reason.as_deref().filter(|it| OF_STEPS.contains(it))?;
-    let (age, why) = (age(told_at(event)?, now), event.message.as_ref()?);
-    Some(format!("{what}, {age} ago: {why}"))
+/// The last steps that events tell of.
+fn steps_taken(events: &[Event]) -> impl Iterator<Item = TakenStep<'_>> {
+    let steps = events.iter().filter_map(|event| {
+        Some(TakenStep {
+            reason: event.reason.as_deref().filter(|it| OF_STEPS.contains(it))?,
+            time: Time(told_at(event)?),
+            message: event.message.as_deref()?,
+        })
+    });
+    steps.take(STEPS_MAX)
 }
 
 /// One that is not as wanted.
@@ -279,5 +331,20 @@ mod tests {
             assert!(!PASSING.contains(reason), "{reason:?}");
             assert!(!remedy.is_empty());
         }
+    }
+
+    #[test]
+    fn programs_are_told_the_remedy_beside_a_condition() {
+        let refused = condition("SpecAccepted", "False", "InvalidSpec", "no such class");
+        let pipeline = json!({
+            "apiVersion": "kubernetes.lol/v1", "kind": "Pipeline",
+            "metadata": { "name": "oolong" }, "spec": {}, "status": { "conditions": [refused] },
+        });
+        let overview = Overview::of(&serde_json::from_value(pipeline).unwrap(), &[]);
+        let told = serde_json::to_value(Explanation::of(&overview, &[])).unwrap();
+        let told = &told["conditions"][0];
+        assert_eq!(told["message"], "no such class");
+        let remedy = "correct what is named: kubectl edit pipeline oolong";
+        assert_eq!(told["remedy"], remedy);
     }
 }

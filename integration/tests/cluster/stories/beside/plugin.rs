@@ -45,6 +45,25 @@ fn shape(said: &str) -> String {
     lines.join("\n")
 }
 
+/// The names of the fields in YAML, each once.
+fn keys(yaml: &str) -> String {
+    let keys = yaml.lines().filter_map(|line| line.split_once(':'));
+    let keys = keys.map(|(key, _)| key.trim_start_matches([' ', '-']));
+    let keys: BTreeSet<&str> = keys
+        .filter(|key| key.chars().all(char::is_alphabetic))
+        .collect();
+    Vec::from_iter(keys).join(" ")
+}
+
+/// What a program that failed said last.
+fn last_line(said: &str) -> String {
+    said.trim_end()
+        .lines()
+        .last()
+        .unwrap_or_default()
+        .to_owned()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn what_the_plugin_prints_stays_as_it_is() -> Result<()> {
     let bed = Bed::get().await?;
@@ -53,8 +72,11 @@ async fn what_the_plugin_prints_stays_as_it_is() -> Result<()> {
     for typed in [
         "switchover demo",
         "status",
+        "status -o yaml",
         "explain",
+        "explain -o yaml",
         "history",
+        "accept-data-loss demo pipeline-demo-0",
         "cli demo -- PING",
         "completion",
         "rotate-passwords demo",
@@ -64,7 +86,14 @@ async fn what_the_plugin_prints_stays_as_it_is() -> Result<()> {
             group.settled().await?;
             bed.quiet(&group.scene).await?;
         }
-        let said = group.plugin(&typed.split(' ').collect::<Vec<_>>()).await?;
+        let said = group.plugin(&typed.split(' ').collect::<Vec<_>>()).await;
+        let said = match said {
+            Err(refusal) if typed.starts_with("accept-data-loss") => {
+                last_line(&format!("{refusal:#}"))
+            }
+            said if typed.ends_with("-o yaml") => keys(&said?),
+            said => said?,
+        };
         // Which events there were is up to the moments at which the operator looked.
         let said = match typed {
             "explain" | "history" => said.split("\n\n").next().unwrap_or_default(),
