@@ -88,6 +88,10 @@ pub struct PipelineStatus {
     #[serde(default)]
     pub waiting_for: Vec<String>,
 
+    /// The image of the master's server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+
     /// The version of the master's server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_version: Option<String>,

@@ -177,6 +177,15 @@ impl Object {
         }
     }
 
+    /// How many pods it asks for, if it is a StatefulSet or a Deployment.
+    #[must_use]
+    pub fn replicas(&self) -> Option<i32> {
+        if let Self::StatefulSet(set) = self {
+            return set.spec.replicas;
+        }
+        self.as_deployment()?.spec.replicas
+    }
+
     /// It, if it is a Deployment.
     #[must_use]
     pub fn as_deployment(&self) -> Option<&Deployment> {

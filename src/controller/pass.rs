@@ -39,7 +39,7 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
             pipeline: &pipeline,
         };
         if let Some(since) = switched {
-            pass.follow_switch().await?;
+            Box::pin(pass.follow_switch()).await?;
             context.metrics.announced(since.elapsed());
             continue;
         }

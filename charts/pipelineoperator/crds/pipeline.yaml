@@ -2431,6 +2431,10 @@ spec:
                 items:
                   type: string
                 type: array
+              image:
+                description: The image of the master's server.
+                nullable: true
+                type: string
               lastMaster:
                 description: |-
                   The master that the group had last, which may be gone. Never cleared: after a loss of

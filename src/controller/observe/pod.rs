@@ -64,6 +64,8 @@ pub struct PodFacts {
     pub role: Option<String>,
     /// Why it does not start, if the API server says so.
     pub trouble: Option<String>,
+    /// The image of its main container, as its spec names it.
+    pub image: Option<String>,
     /// How far its main container has come.
     pub main: MainContainer,
     /// The claim of its volume, by name, if it has one of its own, which stays when the pod goes.
@@ -115,6 +117,7 @@ impl PodFacts {
             revision: label("controller-revision-hash").unwrap_or_default(),
             role: label(label::ROLE),
             trouble: trouble::of(pod),
+            image: main_image(pod),
             main: main_container(main_status(pod)),
             claim: claim(pod),
             files_requested: requested.and_then(|time| time.parse().ok()),
@@ -177,6 +180,12 @@ fn main_status(pod: &Pod) -> Option<&ContainerStatus> {
     let component = pod.metadata.labels.as_ref()?.get(label::COMPONENT)?;
     let mut all = pod.status.as_ref()?.container_statuses.iter().flatten();
     all.find(|status| status.name == *component)
+}
+
+fn main_image(pod: &Pod) -> Option<String> {
+    let component = pod.labels().get(label::COMPONENT)?;
+    let mut all = pod.spec.as_ref()?.containers.iter();
+    all.find(|it| it.name == *component)?.image.clone()
 }
 
 fn is_running(status: &ContainerStatus) -> bool {

@@ -25,6 +25,8 @@ pub mod template;
 
 /// Stands in the reason for writing the StatefulSet or the Deployment when that follows an order to restart their pods.
 pub const RESTART_ORDERED: &str = "has its pods replaced one by one: a restart was ordered";
+/// Why a StatefulSet or a Deployment is written whose number of pods changes.
+pub const IS_SCALED: &str = "is scaled";
 
 /// The changes of objects, slices apart because they come first.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -106,6 +108,18 @@ fn change(wanted: Object, seen: &Observation, memory: &mut Memory) -> Option<(Ac
     Some((adopt, "has lost its owner".to_owned()))
 }
 
+/// Why an object is rendered otherwise than it was written last.
+fn what_changes(wanted: &Object, live: &Object) -> String {
+    let order = template::restarted_at(wanted);
+    if let Some(time) = order.filter(|_| order != template::restarted_at(live)) {
+        return format!("{RESTART_ORDERED} at {time}");
+    }
+    match (live.replicas(), wanted.replicas()) {
+        (Some(from), Some(to)) if from != to => format!("{IS_SCALED} from {from} to {to} pods"),
+        _ => "is rendered otherwise now".to_owned(),
+    }
+}
+
 /// Why an object has to be written, if it has to.
 fn difference(wanted: &Object, live: &Object, memory: &mut Memory, now: Instant) -> Option<String> {
     if live.meta().deletion_timestamp.is_some() {
@@ -117,13 +131,7 @@ fn difference(wanted: &Object, live: &Object, memory: &mut Memory, now: Instant)
         // Where clients are sent is never left wrong: that changes with every switch, back and forth, too.
         let is_urgent = id.kind == Kind::EndpointSlice;
         if is_urgent || memory.written.get(&id).map(String::as_str) != Some(wanted.hash()) {
-            let order = template::restarted_at(wanted);
-            return Some(
-                match order.filter(|_| order != template::restarted_at(live)) {
-                    Some(time) => format!("{RESTART_ORDERED} at {time}"),
-                    None => "is rendered otherwise now".to_owned(),
-                },
-            );
+            return Some(what_changes(wanted, live));
         }
         let why = "was written otherwise by somebody since".to_owned();
         return memory
@@ -266,7 +274,7 @@ mod tests {
     use k8s_openapi::api::core::v1::ConfigMap;
 
     use super::*;
-    use crate::api::label;
+    use crate::{api::label, controller::report::event};
 
     fn rendered(hash: &str) -> Object {
         let mut object = ConfigMap::default();
@@ -289,5 +297,21 @@ mod tests {
         }
         let often = (0..20).filter(|_| difference(&one, &other, &mut memory, now).is_some());
         assert_eq!(often.count(), 3, "somebody else writes it");
+    }
+
+    #[test]
+    fn another_number_of_pods_is_told_in_an_event() {
+        let set = |replicas| {
+            let mut set = k8s_openapi::api::apps::v1::StatefulSet::default();
+            set.spec.replicas = Some(replicas);
+            Object::StatefulSet(Arc::new(set))
+        };
+        let told = |from, to| {
+            let why = what_changes(&set(to), &set(from));
+            let event = event::of_step(&Step::new(Action::Apply(Box::new(set(to))), why))?;
+            Some(format!("{}: {}", event.reason, event.note?))
+        };
+        assert_eq!(told(5, 4).unwrap(), "Scaling: is scaled from 5 to 4 pods");
+        assert_eq!(told(4, 4), None);
     }
 }

@@ -13,7 +13,7 @@ use crate::{
         label,
     },
     controller::plan::{
-        objects::RESTART_ORDERED,
+        objects::{IS_SCALED, RESTART_ORDERED},
         order::OrderAnswer,
         seeding::IS_LOST,
         status::phase::FOR_A_PERSON,
@@ -26,13 +26,16 @@ use crate::{
 pub const SWITCHOVER_REFUSED: &str = "SwitchoverRefused";
 
 /// The reasons of events that tell of a step, and why it was taken.
-pub const OF_STEPS: [&str; 6] = [
+pub const OF_STEPS: [&str; 9] = [
     "Adopted",
     "ChoseMaster",
+    "DeletedObject",
+    "DeletedUser",
     "MovingMaster",
     "PutBack",
     "ReplacedPod",
     "Restarting",
+    "Scaling",
 ];
 
 /// The longest note that the API server takes.
@@ -44,15 +47,21 @@ pub fn of_step(step: &Step) -> Option<Event> {
     let [
         adopted,
         chose_master,
+        deleted_object,
+        deleted_user,
         moving_master,
         put_back,
         replaced_pod,
         restarting,
+        scaling,
     ] = OF_STEPS;
     let reason = match &step.action {
         Action::Adopt { .. } => adopted,
         Action::Apply(_) if step.why.contains("was changed by somebody") => put_back,
         Action::Apply(_) if step.why.contains(RESTART_ORDERED) => restarting,
+        Action::Apply(_) if step.why.contains(IS_SCALED) => scaling,
+        Action::DeleteObject { .. } => deleted_object,
+        Action::DeleteUser { .. } => deleted_user,
         Action::DeletePod { .. } => replaced_pod,
         // What came of it is told when it is so: the master has changed.
         Action::FailOver { .. } => moving_master,
@@ -62,8 +71,6 @@ pub fn of_step(step: &Step) -> Option<Event> {
         Action::RecordSeed { .. } => chose_master,
         Action::Apply(_)
         | Action::Create(_)
-        | Action::DeleteObject { .. }
-        | Action::DeleteUser { .. }
         | Action::LabelPod { .. }
         | Action::Promote { .. }
         | Action::RenewFiles { .. }

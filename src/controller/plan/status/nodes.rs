@@ -26,9 +26,11 @@ pub(super) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
     {
         status.nodes = nodes;
     }
-    let master = now.master.and_then(|pod| pod.answer.given());
-    if let Some(master) = master {
-        status.server_version = Some(master.version.clone());
+    if let Some(master) = now.master
+        && let Some(report) = master.answer.given()
+    {
+        status.image.clone_from(&master.facts.image);
+        status.server_version = Some(report.version.clone());
     }
 }
 

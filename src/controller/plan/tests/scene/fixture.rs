@@ -108,6 +108,7 @@ fn facts(name: String, ip: IpAddr) -> PodFacts {
         revision: "r1".to_owned(),
         role: None,
         trouble: None,
+        image: None,
         main: MainContainer::Running,
         claim: None,
         files_requested: None,
