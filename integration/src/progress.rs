@@ -10,7 +10,7 @@ use std::{
 };
 
 /// How often a step that still runs says so.
-const REMINDER_PERIOD: Duration = Duration::from_secs(10);
+const REMINDER_PERIOD: Duration = Duration::from_secs(8);
 
 /// What was shown, and how long after the recording began.
 #[derive(Debug, Clone, PartialEq, Eq)]
