@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{
     bed::Bed,
-    stories::{Group, MASTERLESS, SOME, figure, nothing_lost},
+    stories::{Group, MASTERLESS, SOME, nothing_lost, was_served},
 };
 
 /// The spec of a group whose only Duke is on a node, if it can be.
@@ -28,14 +28,8 @@ async fn dukes_on(group: &Group<'_>, node: &str) -> Result<usize> {
 /// What came of the group whose master and so many Dukes were on the drained node.
 async fn check(group: &Group<'_>, report: &integration::client::probe::Report) -> Result<()> {
     let namespace = &group.scene.namespace;
-    figure(&format!("{namespace}: no write for, ms"), report.gap_ms);
-    figure(&format!("{namespace}: lost"), report.lost);
     group.has_kept(SOME).await?;
-    ensure!(
-        u128::from(report.gap_ms) <= MASTERLESS.as_millis(),
-        "no write for {} ms",
-        report.gap_ms
-    );
+    was_served(namespace, report)?;
     // Without a single Duke nobody can take the master over before its server stops.
     if group.dukes().await?.len() > 1 {
         nothing_lost("a Sentinel client", report)?;

@@ -27,6 +27,14 @@ async fn a_secret_lost_while_no_operator_ran_is_told_of_and_locks_nobody_out() -
     bed.scale_operator(2).await?;
     deleted?;
     group.says(&[SECRET], SETTLE).await?;
+    let before = bed.written(&group.scene, "secrets", SECRET)?;
+    for _ in 0..2 {
+        bed.window().await?;
+    }
+    let asked = bed
+        .written(&group.scene, "secrets", SECRET)?
+        .saturating_sub(before);
+    ensure!(asked <= 1, "{asked} requests about the Secret in a minute");
     let report = service.stop().await?;
     nothing_lost("a Service client", &report)?;
     ensure!(report.gap_ms < 2_000, "no write for {} ms", report.gap_ms);

@@ -1,12 +1,12 @@
 //! The master and the Dukes that could replace it are lost at the same moment.
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 
 use crate::{
     bed::Bed,
-    stories::{Group, MASTERLESS, SOME, figure},
+    stories::{Group, MASTERLESS, SOME, was_served},
 };
 
 /// Deletes the master and so many Dukes by force, all at once.
@@ -21,13 +21,7 @@ async fn fall(bed: &Bed, namespace: &str, spec: &Value, lost: usize) -> Result<(
     group.has_master(MASTERLESS).await?;
     group.has_kept(SOME).await?;
     let report = writer.stop().await?;
-    figure(&format!("{namespace}: no write for, ms"), report.gap_ms);
-    // The master was killed: what no replica had yet may be gone, and is not asked for.
-    ensure!(
-        u128::from(report.gap_ms) <= MASTERLESS.as_millis(),
-        "no write for {} ms",
-        report.gap_ms
-    );
+    was_served(namespace, &report)?;
     group.end().await
 }
 

@@ -13,7 +13,7 @@ use crate::{
 
 /// The Secret of the system users.
 const SECRET: &str = "pipeline-demo-users";
-/// So many requests about one object in the time that [`Bed::window`] takes: once a minute.
+/// So many requests about one object while it is watched: for half a minute, and a whole one in the long form.
 const PATIENT: usize = 1;
 
 /// What tells whether somebody changed an object.
@@ -110,15 +110,17 @@ async fn foreign(bed: &Bed, namespace: &str, objects: &[(&str, &str, Value)]) ->
     for (kind, name, _) in objects {
         counted.push(bed.written(&group.scene, &resources(kind), name)?);
     }
-    bed.window().await?;
+    for _ in 0..Bed::often(1, 2) {
+        bed.window().await?;
+    }
+    let mut told = group.scene.view("demo").await?.conditions;
+    told.retain(|kind, (_, reason, _)| kind != "Ready" && reason == "ForeignObject");
+    ensure!(told.len() == 1, "one condition is to tell of it: {told:?}");
     for ((kind, name, _), before) in objects.iter().zip(counted) {
         let asked = bed
             .written(&group.scene, &resources(kind), name)?
             .saturating_sub(before);
-        ensure!(
-            asked <= PATIENT,
-            "{asked} requests about {kind} {name} in half a minute"
-        );
+        ensure!(asked <= PATIENT, "{asked} requests about {kind} {name}");
     }
     group.scene.delete_pipeline("demo").await?;
     patiently(
