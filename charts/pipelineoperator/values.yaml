@@ -56,8 +56,8 @@ monitoring:
     # Make a PrometheusRule with the alerts of files/alerts.yaml.
     enabled: false
     labels: {}
-    # Where your people read docs/monitoring.md: alerts link to its sections.
-    runbook: docs/monitoring.md
+    # Where your people read the folder docs/runbooks: each alert links to its page there.
+    runbooks: docs/runbooks
   dashboards:
     # Make a ConfigMap with dashboards.
     enabled: false

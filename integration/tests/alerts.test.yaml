@@ -80,56 +80,56 @@ tests:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
               summary: A master of Pipeline tea/oolong lets its clients' writes wait, since neither Dukes nor replicas stand by it.
-              runbook_url: docs/monitoring.md#pipelineholdswrites
+              runbook_url: docs/runbooks/PipelineHoldsWrites.md
       - eval_time: 30m
         alertname: PipelineHasNoMaster
         exp_alerts:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
               summary: Pipeline tea/oolong takes no writes, since none of its pods is master.
-              runbook_url: docs/monitoring.md#pipelinehasnomaster
+              runbook_url: docs/runbooks/PipelineHasNoMaster.md
       - eval_time: 0m
         alertname: PipelineLostData
         exp_alerts:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
               summary: Pipeline tea/oolong goes on with less data than it had, and nobody has accepted that yet.
-              runbook_url: docs/monitoring.md#pipelinelostdata
+              runbook_url: docs/runbooks/PipelineLostData.md
       - eval_time: 30m
         alertname: PipelineDukesHaveNoMajority
         exp_alerts:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
               summary: If the master of Pipeline tea/oolong fails now, nobody replaces it, since too few of its Dukes agree.
-              runbook_url: docs/monitoring.md#pipelinedukeshavenomajority
+              runbook_url: docs/runbooks/PipelineDukesHaveNoMajority.md
       - eval_time: 30m
         alertname: PipelineIsDegraded
         exp_alerts:
           - exp_labels: { severity: warning, namespace: tea, pipeline: oolong, phase: Degraded }
             exp_annotations:
               summary: Pipeline tea/oolong has been Degraded for ten minutes and needs a person.
-              runbook_url: docs/monitoring.md#pipelineisdegraded
+              runbook_url: docs/runbooks/PipelineIsDegraded.md
       - eval_time: 30m
         alertname: PipelineReplicasAreBehind
         exp_alerts:
           - exp_labels: { severity: warning, namespace: tea, pipeline: oolong }
             exp_annotations:
               summary: Fewer replicas of Pipeline tea/oolong than wanted have the master's data, 1 in all.
-              runbook_url: docs/monitoring.md#pipelinereplicasarebehind
+              runbook_url: docs/runbooks/PipelineReplicasAreBehind.md
       - eval_time: 30m
         alertname: PipelineChangesMasterOften
         exp_alerts:
           - exp_labels: { severity: warning, namespace: tea, pipeline: oolong }
             exp_annotations:
               summary: Pipeline tea/oolong has changed its master 4 times within an hour.
-              runbook_url: docs/monitoring.md#pipelinechangesmasteroften
+              runbook_url: docs/runbooks/PipelineChangesMasterOften.md
       - eval_time: 30m
         alertname: PipelineCertificateExpires
         exp_alerts:
           - exp_labels: { severity: warning, namespace: tea, pipeline: oolong }
             exp_annotations:
               summary: The certificate of Pipeline tea/oolong expires in 1d 0h 0m 0s.
-              runbook_url: docs/monitoring.md#pipelinecertificateexpires
+              runbook_url: docs/runbooks/PipelineCertificateExpires.md
 
   - name: the Dukes alone tell that they are too few, while no operator works
     interval: 1m
@@ -147,14 +147,14 @@ tests:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
               summary: If the master of Pipeline tea/oolong fails now, nobody replaces it, since too few of its Dukes agree.
-              runbook_url: docs/monitoring.md#pipelinedukeshavenomajority
+              runbook_url: docs/runbooks/PipelineDukesHaveNoMajority.md
       - eval_time: 30m
         alertname: PipelineOperatorIsAbsent
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: No replica of the pipeline-operator works, so that masters are still replaced but nothing else is done.
-              runbook_url: docs/monitoring.md#pipelineoperatorisabsent
+              runbook_url: docs/runbooks/PipelineOperatorIsAbsent.md
       - { eval_time: 30m, alertname: PipelineIsUnattended }
 
   - name: a group that lost its Dukes and the operator together is told of for an hour
@@ -174,4 +174,4 @@ tests:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
               summary: Neither a Duke nor the operator looks after Pipeline tea/oolong, which had Dukes within the last hour.
-              runbook_url: docs/monitoring.md#pipelineisunattended
+              runbook_url: docs/runbooks/PipelineIsUnattended.md

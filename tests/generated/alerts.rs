@@ -1,4 +1,4 @@
-//! The alerts: one file in the chart, the same beside the examples, and a section of the documentation for each.
+//! The alerts: one file in the chart, the same beside the examples, and a page of the documentation for each.
 
 use std::collections::BTreeMap;
 
@@ -69,21 +69,20 @@ fn alerts_ask_for_metrics_that_exist() {
 
 #[test]
 fn every_alert_says_how_bad_it_is_and_what_to_do() {
-    let document = read("docs/monitoring.md");
+    let overview = read("docs/monitoring.md");
     for rule in rules() {
         let name = &rule.alert;
         let severity = rule.labels["severity"].as_str();
         assert!(["critical", "warning"].contains(&severity), "{name}");
         assert!(rule.annotations["summary"].ends_with('.'), "{name}");
-        let page = format!("docs/monitoring.md#{}", name.to_lowercase());
+        let page = format!("runbooks/{name}.md");
+        let row = format!("| [{name}]({page}) | {severity} |");
+        assert!(overview.contains(&row), "docs/monitoring.md lacks {row}");
+        let page = format!("docs/{page}");
         assert_eq!(rule.annotations["runbook_url"], page);
-        let heading = format!("\n### {name}\n");
-        let (_, section) = document
-            .split_once(&heading)
-            .unwrap_or_else(|| panic!("docs/monitoring.md says nothing of {name}"));
-        let section = section.split("\n#").next().unwrap_or_default();
-        for part in ["**Means:**", "**Look:**", "**Do:**"] {
-            assert!(section.contains(part), "{name} lacks {part}");
+        let runbook = read(&page);
+        for part in ["## What it means", "## Where to look", "## What to do"] {
+            assert!(runbook.contains(part), "{page} lacks {part}");
         }
     }
 }

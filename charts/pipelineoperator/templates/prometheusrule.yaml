@@ -11,7 +11,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- $rules := $.Files.Get "files/alerts.yaml" | replace "docs/monitoring.md" (default "docs/monitoring.md" .runbook) }}
+  {{- $rules := $.Files.Get "files/alerts.yaml" | replace "docs/runbooks" (default "docs/runbooks" .runbooks | trimSuffix "/") }}
   {{- if $.Values.namespaced }}
   {{- /* Another operator that works says nothing of this one, nor of its groups. */}}
   {{- $own := printf "{namespace=%q}" $.Release.Namespace }}

@@ -190,7 +190,7 @@ async fn the_chart_installs_upgrades_and_goes_away() -> Result<()> {
     monitoring::define_kinds(&bed).await?;
     let tree = place::workspace();
     let everything = "networkPolicy.create=true,monitoring.podMonitors.enabled=true,monitoring.alerts.enabled=true,\
-                      monitoring.dashboards.enabled=true";
+                      monitoring.dashboards.enabled=true,monitoring.alerts.runbooks=https://wiki.example/redis/";
     bed.helm(tree, &["lint", "--strict", CHART]).await?;
     let rendered = bed
         .helm(tree, &["template", CHART, "--set", everything])
@@ -201,6 +201,8 @@ async fn the_chart_installs_upgrades_and_goes_away() -> Result<()> {
             "{rendered}"
         );
     }
+    let link = "runbook_url: https://wiki.example/redis/PipelineHasNoMaster.md\n";
+    ensure!(rendered.contains(link), "{rendered}");
     let changes = bed
         .shell(&format!("git log -2 --format=%H -- {CHART}"))
         .await?;

@@ -192,6 +192,12 @@ fn every_condition_and_reason_is_explained() {
 }
 
 #[test]
+fn every_event_of_a_step_is_explained() {
+    let reasons = quoted("src/controller/report/event.rs", "OF_STEPS: [", "];");
+    assert_explained("docs/monitoring.md", &reasons);
+}
+
+#[test]
 fn every_label_and_annotation_is_explained() {
     let mut names = quoted("src/api/label.rs", "use std", "/// The two halves");
     names.retain(|name| name.contains('/'));

@@ -48,7 +48,13 @@ impl Bed {
 
     /// Goes on to the present chart, with these values on top of those of before.
     pub(crate) async fn upgrade_chart(&self, scene: &Scene, values: &str) -> Result<()> {
-        let words = ["upgrade", RELEASE, CHART, "--wait", "--reuse-values"];
+        let words = [
+            "upgrade",
+            RELEASE,
+            CHART,
+            "--wait",
+            "--reset-then-reuse-values",
+        ];
         let words = [&words[..], &["--set", values, "-n", &scene.namespace]].concat();
         self.helm(place::workspace(), &words).await.map(drop)
     }
