@@ -42,6 +42,8 @@ mod order;
 mod report;
 mod screen;
 mod table;
+mod terminal;
+mod watch;
 
 /// The exit code of an import that could not keep everything.
 /// Wrong arguments end with 2.
@@ -93,23 +95,15 @@ async fn status(
     let overview = cluster.overview(&cluster.name(name).await?).await?;
     match output {
         Some(format) => say(&written(&overview, format)?),
-        None => say(&overview.text(Timestamp::now())),
+        None => say(&terminal::coloured(
+            overview.text(Timestamp::now()),
+            overview.phase,
+        )),
     }
 }
 
-/// Shows the screen whenever something changes, until somebody has had enough.
 async fn watch(cluster: &Cluster, name: Option<String>) -> anyhow::Result<()> {
-    let name = cluster.name(name).await?;
-    let show = async || {
-        let clear = if io::stdout().is_terminal() {
-            "\x1b[2J\x1b[H"
-        } else {
-            ""
-        };
-        let text = cluster.overview(&name).await?.text(Timestamp::now());
-        say(&format!("{clear}{text}\n"))
-    };
-    cluster.follow(&name, show).await
+    watch::run(cluster, &cluster.name(name).await?).await
 }
 
 async fn explain(

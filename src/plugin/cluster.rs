@@ -1,9 +1,12 @@
 //! What is read of the cluster: the Pipelines of one namespace, their pods, and the events about them.
 
-use std::{io, io::Write as _, net::IpAddr};
+use std::net::IpAddr;
 
 use anyhow::{Context as _, anyhow, bail};
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{
+    StreamExt as _, TryStreamExt as _,
+    stream::{self, BoxStream},
+};
 use hyper_util::client::proxy::matcher::Matcher;
 use jiff::Timestamp;
 use k8s_openapi::{
@@ -204,15 +207,8 @@ impl Cluster {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    /// Calls `show` whenever a Pipeline or one of its pods changes.
-    ///
-    /// # Errors
-    /// That of `show`.
-    pub(super) async fn follow(
-        &self,
-        name: &str,
-        show: impl AsyncFn() -> anyhow::Result<()>,
-    ) -> anyhow::Result<()> {
+    /// Tells whenever a Pipeline or one of its pods may have changed, and fails if they may not be watched.
+    pub(super) fn changes(&self, name: &str) -> BoxStream<'static, anyhow::Result<()>> {
         let by_name = watcher::Config::default().fields(&format!("metadata.name={name}"));
         let by_label = watcher::Config::default().labels(&of_group(name));
         let pipeline = watcher(self.versions::<Pipeline>(), by_name);
@@ -221,23 +217,14 @@ impl Cluster {
             pipeline.default_backoff().map_ok(drop).boxed(),
             pods.default_backoff().map_ok(drop).boxed(),
         );
-        // What has changed at once is shown once.
-        let mut changes = changes.ready_chunks(64);
-        while let Some(changes) = changes.next().await {
-            // A watch that was lost begins anew, and tells of what has changed by then.
-            let lost = changes.into_iter().find_map(Result::err);
-            match lost {
-                Some(error) if is_denied(&error) => {
-                    return Err(error).context("you may not watch Pipelines and their pods");
-                }
-                Some(error) => {
-                    // Nobody is left to be told when standard error is closed.
-                    writeln!(io::stderr(), "this may be old; tries again: {error}").ok();
-                }
-                None => show().await?,
-            }
-        }
-        Ok(())
+        // What has changed at once is told once. A watch that was lost begins anew.
+        let changes = changes.ready_chunks(64).map(|changes| {
+            let mut lost = changes.into_iter().filter_map(Result::err);
+            lost.find(is_denied).map_or(Ok(()), |error| {
+                Err(error).context("you may not watch Pipelines and their pods")
+            })
+        });
+        changes.boxed()
     }
 }
 

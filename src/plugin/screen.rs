@@ -30,7 +30,7 @@ pub(super) struct Overview {
     pub(super) namespace: String,
     pub(super) name: String,
     /// Nothing if no operator has looked at it yet.
-    phase: Option<&'static str>,
+    pub(super) phase: Option<Phase>,
     reason: Option<String>,
     /// Whether the status speaks of the present spec.
     pub(super) is_current: bool,
@@ -112,7 +112,7 @@ impl Overview {
             },
             namespace: pipeline.namespace().unwrap_or_default(),
             name: pipeline.name_any(),
-            phase: status.phase.map(Phase::as_str),
+            phase: status.phase,
             reason: status
                 .phase_reason
                 .clone()
@@ -156,7 +156,7 @@ impl Overview {
         let Self {
             namespace, name, ..
         } = self;
-        let phase = self.phase.unwrap_or("not looked at yet");
+        let phase = self.phase.map_or("not looked at yet", Phase::as_str);
         let reason = self.reason.as_ref();
         let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
         let news = if self.is_current {

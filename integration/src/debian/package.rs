@@ -92,8 +92,8 @@ const NEEDED: &[Package] = &[
     },
 ];
 
-/// What tests need that no cluster does: Prometheus, which tries the alerts and dashboards, and the language of Argo CD's
-/// scripts.
+/// What tests need that no cluster does: Prometheus, which tries the alerts and dashboards, the language of Argo CD's
+/// scripts, and a terminal for the plugin.
 const FOR_TESTS: &[Package] = &[
     Package {
         name: "prometheus",
@@ -102,6 +102,10 @@ const FOR_TESTS: &[Package] = &[
     Package {
         name: "lua5.1",
         files: &["/usr/bin/lua5.1"],
+    },
+    Package {
+        name: "tmux",
+        files: &["/usr/bin/tmux"],
     },
 ];
 

@@ -20,6 +20,7 @@ mod group;
 mod libraries;
 mod rotation;
 mod secrecy;
+mod terminal;
 
 /// How many keys of a kilobyte are much: 300 MB, which take a replica seconds to copy.
 const MUCH: usize = 300_000;

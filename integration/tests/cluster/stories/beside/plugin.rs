@@ -1,6 +1,6 @@
 //! `kubectl pipeline`, as a person types it.
 
-use std::{collections::BTreeSet, process::Stdio};
+use std::{collections::BTreeSet, path::Path, process::Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use integration::{image, scene::patiently};
@@ -13,8 +13,12 @@ use tokio::{
 
 use crate::{
     bed::{Bed, SETTLE},
-    stories::Group,
+    stories::{Group, terminal::Terminal},
 };
+
+/// What somebody has who comes from spotahome's operator.
+const FAILOVER: &str = "{ apiVersion: databases.spotahome.com/v1, kind: RedisFailover, metadata: { name: shop }, \
+    spec: { redis: { replicas: 2 }, sentinel: { replicas: 3 } } }";
 
 /// The uids of all pods.
 async fn uids(group: &Group<'_>) -> Result<BTreeSet<String>> {
@@ -64,18 +68,68 @@ fn last_line(said: &str) -> String {
         .to_owned()
 }
 
+/// Of each line the first word, which names a pod's log or a file; each kind of name once.
+fn names(said: &str) -> String {
+    let name = |line: &str| {
+        let word = line.split_whitespace().next().unwrap_or_default();
+        let parts = word.split('/').map(|part| match part {
+            _ if part.starts_with("pipelineoperator-") => "pipelineoperator-N".to_owned(),
+            _ => shape(part),
+        });
+        parts.collect::<Vec<_>>().join("/")
+    };
+    Vec::from_iter(said.lines().map(name).collect::<BTreeSet<_>>()).join("\n")
+}
+
+/// Types a verb, with files in `folder`; returns what stays the same of its output from run to run.
+async fn kept(group: &Group<'_>, folder: &Path, typed: &str) -> Result<String> {
+    let line = typed.replace("./", &format!("{}/", folder.display()));
+    let words: Vec<&str> = line.split(' ').collect();
+    let said = group.plugin(&words);
+    Ok(match words.as_slice() {
+        ["watch"] => {
+            let terminal = Terminal::with(group, &words).await?;
+            let screen = terminal.shows("STATE").await?;
+            ensure!(terminal.has_green().await?, "{screen}");
+            shape(screen.trim_end())
+        }
+        ["accept-data-loss", ..] => {
+            let refusal = said.await.err().context("nothing was lost")?;
+            last_line(&format!("{refusal:#}"))
+        }
+        [.., "-o", "yaml"] => keys(&said.await?),
+        // Which events there were is up to the moments at which the operator looked.
+        ["explain" | "history"] => shape(said.await?.split("\n\n").next().unwrap_or_default()),
+        ["logs", ..] => names(&said.await?),
+        ["report", ..] => {
+            let said = said.await?;
+            let files = said.lines().filter(|line| line.starts_with("  "));
+            let files = names(&files.collect::<Vec<_>>().join("\n"));
+            format!("{files}\n{}", last_line(&said))
+        }
+        ["import", ..] => said.await?.trim_end().to_owned(),
+        _ => shape(&said.await?),
+    })
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn what_the_plugin_prints_stays_as_it_is() -> Result<()> {
     let bed = Bed::get().await?;
     let group = Group::whole(&bed, "plugin-shapes", &json!({ "hardAntiAffinity": true })).await?;
+    let folder = tempfile::tempdir()?;
+    std::fs::write(folder.path().join("failover.yaml"), FAILOVER)?;
     let mut shown = Vec::new();
     for typed in [
         "switchover demo",
         "status",
         "status -o yaml",
+        "watch",
         "explain",
         "explain -o yaml",
         "history",
+        "logs --tail=1",
+        "report --file ./report.tar.gz",
+        "import ./failover.yaml",
         "accept-data-loss demo pipeline-demo-0",
         "cli demo -- PING",
         "completion",
@@ -86,20 +140,8 @@ async fn what_the_plugin_prints_stays_as_it_is() -> Result<()> {
             group.settled().await?;
             bed.quiet(&group.scene).await?;
         }
-        let said = group.plugin(&typed.split(' ').collect::<Vec<_>>()).await;
-        let said = match said {
-            Err(refusal) if typed.starts_with("accept-data-loss") => {
-                last_line(&format!("{refusal:#}"))
-            }
-            said if typed.ends_with("-o yaml") => keys(&said?),
-            said => said?,
-        };
-        // Which events there were is up to the moments at which the operator looked.
-        let said = match typed {
-            "explain" | "history" => said.split("\n\n").next().unwrap_or_default(),
-            _ => &said,
-        };
-        shown.push(format!("$ kubectl pipeline {typed}\n{}", shape(said)));
+        let said = kept(&group, folder.path(), typed).await?;
+        shown.push(format!("$ kubectl pipeline {typed}\n{said}"));
     }
     insta::assert_snapshot!(shown.join("\n\n"));
     group.end().await
@@ -190,11 +232,16 @@ async fn whoever_watches_sees_the_master_move() -> Result<()> {
         .env("KUBECONFIG", bed.kubeconfig());
     let mut watch = watch.stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
     let mut lines = BufReader::new(watch.stdout.take().context("it is piped")?).lines();
+    let terminal = Terminal::with(&group, &["watch"]).await?;
     let mut shows_the_master = async || {
         let leads = format!("{} is master, at", group.settled().await?.name);
+        let screen = terminal.shows(&leads).await?;
+        ensure!(screen.matches(" is master, at").count() == 1, "{screen}");
         loop {
             let line = timeout(SETTLE, lines.next_line()).await??;
-            if line.context("it has ended")?.contains(&leads) {
+            let line = line.context("it has ended")?;
+            ensure!(!line.contains('\x1b'), "a pipe is no terminal: {line:?}");
+            if line.contains(&leads) {
                 return anyhow::Ok(());
             }
         }
@@ -202,5 +249,9 @@ async fn whoever_watches_sees_the_master_move() -> Result<()> {
     shows_the_master().await?;
     group.plugin(&["switchover", "demo"]).await?;
     shows_the_master().await?;
+    group.scene.delete_pipeline("demo").await?;
+    terminal
+        .shows("This may be old: there is no Pipeline demo")
+        .await?;
     group.end().await
 }

@@ -5,6 +5,7 @@ use futures::future::try_join_all;
 use integration::scene::{PodView, patiently};
 use serde_json::{Value, json};
 
+use crate::stories::terminal::Terminal;
 use crate::{
     bed::{Bed, SETTLE},
     stories::{Group, SOME, nothing_lost},
@@ -116,9 +117,15 @@ async fn the_only_server_that_comes_back_empty_is_not_called_ready() -> Result<(
             SETTLE,
         )
         .await?;
-    group
-        .plugin(&["accept-data-loss", "demo", &only, "--yes"])
-        .await?;
+    let verb = ["accept-data-loss", "demo", &only];
+    let unasked = group
+        .plugin(&verb)
+        .await
+        .map_err(|error| format!("{error:#}"));
+    ensure!(unasked.is_err_and(|said| said.contains("there is nobody to ask")));
+    let terminal = Terminal::with(&group, &verb).await?;
+    terminal.answer("Type the pod's name", &only).await?;
+    terminal.answer("Type 'lose data'", "lose data").await?;
     group.settled().await?;
     group.end().await
 }
