@@ -7,8 +7,12 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, Error, ExtendedKeyUsagePurpose, IsCa, Issuer,
     KeyPair, KeyUsagePurpose, date_time_ymd,
 };
-use rustls::crypto::ring;
+use rustls::{
+    crypto::ring,
+    pki_types::{CertificateDer, pem::PemObject as _},
+};
 use sha2::{Digest as _, Sha256};
+use webpki::EndEntityCert;
 
 use super::{Certificate, identity};
 
@@ -71,6 +75,19 @@ impl Authority {
         date(now).saturating_add(OVERLAP_YEARS.years()) > self.expires
     }
 
+    /// Whether any authority that was made with this name issued a certificate.
+    #[must_use]
+    pub fn is_issuer_named(name: &str, certificate: &Certificate) -> bool {
+        let wanted = title(name);
+        let read = CertificateDer::from_pem_slice(certificate.chain.as_bytes());
+        read.is_ok_and(|read| {
+            EndEntityCert::try_from(&read).is_ok_and(|read| {
+                let mut parts = read.issuer().windows(wanted.len());
+                parts.any(|part| part == wanted.as_bytes())
+            })
+        })
+    }
+
     /// A certificate of these host names and addresses, for servers that are clients of each other, too. `name` is
     /// the one that the authority was made with.
     ///
@@ -113,11 +130,16 @@ fn subject(name: &str, key: &KeyPair) -> Result<CertificateParams, Error> {
     let digest: [u8; 32] = Sha256::digest(key.public_key_raw()).into();
     let [one, two, three, four, ..] = digest;
     let number = u32::from_be_bytes([one, two, three, four]);
-    let name = format!("{name} CA {number:08x}");
+    let name = format!("{}{number:08x}", title(name));
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)
+}
+
+/// How the names of all authorities begin that were made with this one.
+fn title(name: &str) -> String {
+    format!("{name} CA ")
 }
 
 fn date(at: Timestamp) -> Date {

@@ -34,7 +34,7 @@ pub const KEY: &str = "tls.key";
 /// Key of both Secrets: whom to trust.
 pub const AUTHORITY: &str = "ca.crt";
 /// Key of the authority's Secret: its last day.
-const EXPIRES: &str = "expires";
+pub const EXPIRES: &str = "expires";
 /// The directives for data servers.
 const SERVER_CONF: &str = "server.conf";
 /// The directives for Dukes.

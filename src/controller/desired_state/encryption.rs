@@ -25,9 +25,9 @@ use crate::{
     render::tls::{self, Bundle},
 };
 
-/// A certificate that was made is replaced so many hours before it expires.
-const RENEWAL_HOURS: i64 = 30 * 24;
-/// Of one that a user brings it is said so many hours before that it expires.
+mod own;
+
+/// Of a certificate that a user brings it is said so many hours before that it expires.
 const WARNING_HOURS: i64 = 7 * 24;
 
 /// A certificate, and whom to trust besides.
@@ -43,8 +43,7 @@ pub struct Offer {
 #[derive(Clone, Debug, Default)]
 pub struct Known {
     bundle: Option<Bundle>,
-    authority: Option<Authority>,
-    issued: Option<Certificate>,
+    own: own::Kept,
     /// How servers were reached.
     client: Option<Tls>,
 }
@@ -136,18 +135,16 @@ pub fn decide(facts: &Facts<'_>, known: &mut Known) -> Decision {
     let name = spec.written_by_others(facts.names);
     let offer = match (facts.spec, &name) {
         // Until nobody relies on TLS any more there has to be a certificate.
-        (None, _) if is_lost && facts.authority.is_some() => issue(facts, known),
+        (None, _) if is_lost && facts.authority.is_some() => {
+            own::issue(facts, present.as_ref(), &mut known.own)
+        }
         (None, _) => Err((Reason::NotYet, String::new())),
         (Some(_), Some(name)) => read(facts, name),
-        (Some(_), None) => issue(facts, known).inspect(|_| authority.clone_from(&known.authority)),
+        (Some(_), None) => own::issue(facts, present.as_ref(), &mut known.own)
+            .inspect(|_| authority = known.own.authority()),
     };
-    let expires = |offer: &Offer| {
-        let at = facts.now + WARNING_HOURS.hours();
-        try_out(facts, offer, spec.client_auth, at) == Err(Fault::Expired)
-    };
-    let warning = name
-        .zip(offer.as_ref().ok())
-        .filter(|(_, offer)| expires(offer));
+    let offered = name.as_deref().zip(offer.as_ref().ok());
+    let warning = offered.and_then(|(name, offer)| warning(facts, &spec, name, offer));
     let in_force = present.as_ref().map(|bundle| Offer {
         certificate: bundle.certificate.clone(),
         authorities: bundle.authorities.clone(),
@@ -167,13 +164,7 @@ pub fn decide(facts: &Facts<'_>, known: &mut Known) -> Decision {
     let wish = Wish {
         has_expired: is_over(facts.now),
         is_urgent: is_over(facts.now + WARNING_HOURS.hours()),
-        warning: warning.map(|(name, _)| {
-            let remedy = match &spec.issuer_ref {
-                Some(_) => see_certificate(facts),
-                None => "renew it".to_owned(),
-            };
-            format!("tls.crt of Secret/{name} expires within a week; {remedy}")
-        }),
+        warning,
         offer,
         client_auth: spec.client_auth,
         goal,
@@ -187,6 +178,21 @@ pub fn decide(facts: &Facts<'_>, known: &mut Known) -> Decision {
         issuer: spec.issuer_ref,
         client,
     }
+}
+
+/// What to do about a certificate in the Secret `name`, which others write, if it expires soon.
+fn warning(facts: &Facts<'_>, spec: &TlsSpec, name: &str, offer: &Offer) -> Option<String> {
+    let at = facts.now + WARNING_HOURS.hours();
+    if try_out(facts, offer, spec.client_auth, at) != Err(Fault::Expired) {
+        return None;
+    }
+    let remedy = match &spec.issuer_ref {
+        Some(_) => see_certificate(facts),
+        None => "renew it".to_owned(),
+    };
+    Some(format!(
+        "tls.crt of Secret/{name} expires within a week; {remedy}"
+    ))
 }
 
 /// How the operator reaches a group that speaks TLS. Without a certificate it asks only those who do not yet.
@@ -440,48 +446,6 @@ fn try_out(
         at,
     };
     certificate::check(&offer.certificate, &offer.authorities, &purpose)
-}
-
-/// A certificate of the group's own authority: the present one until it is to be renewed.
-fn issue(facts: &Facts<'_>, known: &mut Known) -> Result<Offer, (Reason, String)> {
-    let failed = |error: rcgen::Error| {
-        let why = format!("no certificate can be issued ({error}); it is tried again");
-        (Reason::Blocked, why)
-    };
-    let name = facts.names.data();
-    let is_usable = |authority: &Authority| authority.is_whole() && !authority.is_old(facts.now);
-    let kept = facts.authority.and_then(tls::read_authority);
-    let kept = kept.filter(is_usable).or_else(|| known.authority.clone());
-    let authority = match kept.filter(is_usable) {
-        Some(authority) => authority,
-        None => Authority::new(&name, facts.now).map_err(failed)?,
-    };
-    known.authority = Some(authority.clone());
-    let offer = |certificate: Certificate| Offer {
-        certificate,
-        authorities: vec![authority.certificate.clone()],
-    };
-    let renewal = facts.now + RENEWAL_HOURS.hours();
-    // One that was made under a wrong clock may begin later.
-    let is_good = |offer: &Offer| {
-        let is_valid = |at| try_out(facts, offer, ClientAuth::Require, at).is_ok();
-        is_valid(facts.now) && is_valid(renewal)
-    };
-    let present = known
-        .bundle
-        .as_ref()
-        .map(|bundle| bundle.certificate.clone());
-    let mut candidates = [known.issued.clone(), present]
-        .into_iter()
-        .flatten()
-        .map(offer);
-    if let Some(good) = candidates.find(is_good) {
-        return Ok(good);
-    }
-    let hosts = facts.names.hosts(facts.namespace);
-    let issued = authority.issue(&name, &hosts, facts.now).map_err(failed)?;
-    known.issued = Some(issued.clone());
-    Ok(offer(issued))
 }
 
 #[cfg(test)]

@@ -51,6 +51,12 @@ async fn a_certificate_is_made_once_whatever_becomes_of_its_secrets() {
     context.caches = caches(&api);
     settle(&context, &api).await;
     same(&api);
+    api.remove(AUTHORITY);
+    settle(&operator(&api), &api).await;
+    assert_eq!(held(&api, MOUNTED, "tls.crt"), certificate);
+    let both = authority.clone() + &held(&api, AUTHORITY, "tls.crt");
+    assert_eq!(held(&api, MOUNTED, "ca.crt"), both);
+    assert_eq!(held(&api, AUTHORITY, "ca.crt"), both);
 }
 
 #[tokio::test]

@@ -65,6 +65,83 @@ fn a_certificate_that_was_made_stays_until_it_is_to_be_renewed() {
     assert_ne!(years.authorities, first.authorities, "authorities end, too");
 }
 
+/// What a new operator, who finds no authority, remembers of a group that has this certificate.
+fn having(offer: &Offer) -> Known {
+    Known {
+        bundle: Some(Bundle {
+            certificate: offer.certificate.clone(),
+            authorities: offer.authorities.clone(),
+            client_auth: ClientAuth::None,
+            encryption: Encryption::Required,
+        }),
+        ..Known::default()
+    }
+}
+
+fn own(known: &mut Known, days: i64) -> Offer {
+    let now = now() + (days * 24).hours();
+    let wish = decided(&TlsSpec::default(), &Reading::Unread, known, now);
+    wish.offer.unwrap()
+}
+
+#[test]
+fn clients_have_weeks_to_learn_of_the_authority_that_follows_a_lost_one() {
+    let first = own(&mut Known::default(), 0);
+    let mut known = having(&first);
+    let both = own(&mut known, 59);
+    assert_eq!(both.certificate, first.certificate);
+    let [former, next] = both.authorities.as_slice() else {
+        panic!("{both:?}");
+    };
+    assert_eq!(*former, first.authorities[0]);
+    known.bundle = having(&both).bundle;
+    assert_eq!(own(&mut known, 75), both);
+    let renewed = own(&mut known, 77);
+    assert_ne!(renewed.certificate, first.certificate);
+    assert_eq!(renewed.authorities, std::slice::from_ref(next));
+}
+
+#[test]
+fn both_authorities_are_trusted_when_the_mounted_secret_is_lost_between_them() {
+    let [former, next] = [(); 2].map(|()| Authority::new("pipeline-oolong", now()).unwrap());
+    let Reading::Found(secret) = found(&[
+        (tls::CERTIFICATE, next.certificate.clone()),
+        (tls::KEY, next.key.clone()),
+        (
+            tls::AUTHORITY,
+            former.certificate.clone() + &next.certificate,
+        ),
+        (tls::EXPIRES, next.expires.to_string()),
+    ]) else {
+        unreachable!("it was found")
+    };
+    let facts = Facts {
+        names: &Names::new("oolong"),
+        namespace: "tea",
+        spec: Some(&TlsSpec::default()),
+        named: &Reading::Unread,
+        mounted: None,
+        authority: Some(&secret),
+        pods: &[],
+        now: now(),
+    };
+    let wish = decide(&facts, &mut Known::default()).wish.unwrap();
+    let both = [next.certificate, former.certificate];
+    assert_eq!(wish.offer.unwrap().authorities, both);
+}
+
+#[test]
+fn a_certificate_of_the_users_is_not_kept_once_the_operator_is_to_issue_one() {
+    let spec = TlsSpec {
+        secret_name: Some("shop".to_owned()),
+        ..TlsSpec::default()
+    };
+    let named = found(&brought(&["duke-oolong.tea.svc"]));
+    let theirs = decided(&spec, &named, &mut Known::default(), now());
+    let theirs = theirs.offer.unwrap();
+    assert_ne!(own(&mut having(&theirs), 0).certificate, theirs.certificate);
+}
+
 #[test]
 fn a_secret_of_the_users_is_tried_before_it_is_taken() {
     let spec = TlsSpec {
