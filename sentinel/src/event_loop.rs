@@ -6,6 +6,7 @@
 //! durable. Logs no event or action whole: some hold passwords.
 
 use std::collections::HashMap;
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -163,12 +164,9 @@ impl EventLoop {
     fn carry_out(&mut self, action: Action) -> Option<Ended> {
         match action {
             Action::Connect { link, address } => {
-                let connector = self.links.connector.clone();
-                let connector = connector.filter(|_| self.links.encrypts);
-                let events = self.links.events.clone();
-                let started = Link::start(link, address, CONNECT_PATIENCE, connector, events);
-                self.links.open.insert(link, started);
+                self.links.start(link, address, self.links.encrypts);
             }
+            Action::Knock { link, address } => self.links.start(link, address, false),
             Action::Control(Control::Crash(status)) => return Some(Ended::Crashed(status)),
             Action::Disconnect { link } => drop(self.links.open.remove(&link)),
             Action::Control(Control::Encrypt(encrypts)) => self.links.encrypts = encrypts,
@@ -214,6 +212,18 @@ impl Links {
             events,
             connector,
         }
+    }
+
+    fn start(&mut self, link: LinkId, address: SocketAddr, encrypts: bool) {
+        let connector = self.connector.clone().filter(|_| encrypts);
+        let started = Link::start(
+            link,
+            address,
+            CONNECT_PATIENCE,
+            connector,
+            self.events.clone(),
+        );
+        self.open.insert(link, started);
     }
 
     fn send(&mut self, link: LinkId, words: &[bytes::Bytes]) {

@@ -107,6 +107,7 @@ pub(super) const SUITES: &[Suite] = &[
         8,
         "swarm --open --from 2000000 --seeds 5000",
     ),
+    simulate("endure", 5, "endure --hours 24"),
     simulate(
         "enumerate",
         10,

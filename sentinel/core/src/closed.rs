@@ -247,17 +247,18 @@ impl Closed {
 
     /// Computes the deadline from all parts.
     fn next_due(&self) -> Option<Time> {
-        let down_after = self.master_settings().down_after;
+        let patience = self.patience();
         let nodes = self
             .nodes
             .values()
-            .filter_map(|node| node.deadline(down_after));
+            .filter_map(|node| node.deadline(patience));
         let (memory, consults) = (self.durable.memory, self.wants_opinions());
         let peers = self
             .peers
             .values()
-            .filter_map(|peer| peer.deadline(down_after, memory, consults));
+            .filter_map(|peer| peer.deadline(patience.down_after, memory, consults));
         let own = [
+            self.inquiry_deadline(),
             self.candidacy_deadline(),
             self.succession.deadline(),
             self.handover_expiry(),
@@ -299,6 +300,7 @@ impl Closed {
             self.reconnect_all(encrypts);
         }
         self.tend_links();
+        self.inquire();
         self.judge();
         self.consult();
         self.recover();

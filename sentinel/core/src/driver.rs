@@ -289,6 +289,10 @@ impl Driver {
             }
             Output::Distrust => self.clients.distrust(),
             Output::Errand(errand) => self.act(Action::Errand(errand)),
+            Output::Knock { link, address } => {
+                self.links.open(link);
+                self.act(Action::Knock { link, address });
+            }
             Output::Listen { link } => self.links.listen(link),
             Output::Persist { sequence, text } => {
                 self.unsaved = Some((sequence, text));

@@ -13,3 +13,4 @@ pub(crate) mod roster;
 pub(crate) mod standing;
 pub(crate) mod succession;
 pub(crate) mod tenure;
+pub(crate) mod veto;

@@ -357,18 +357,20 @@ impl<P> Link<P> {
         self.next_ping = self.next_ping.min(last.after(period));
     }
 
-    /// The oldest PING was answered. As Sentinel: a server that loads or has lost its master is alive.
-    pub(crate) fn ponged(&mut self, now: Time, reply: &Frame) {
+    /// The oldest PING was answered; returns whether that shows life. As Sentinel: a server that loads or has lost its master is alive.
+    pub(crate) fn ponged(&mut self, now: Time, reply: &Frame) -> bool {
         let lives = |text: &[u8]| text.starts_with(b"LOADING") || text.starts_with(b"MASTERDOWN");
         let sent = self.pings.pop_front();
         self.replied = now;
-        if is_pong(reply) || reply.as_error().is_some_and(|text| lives(text)) {
+        let is_alive = is_pong(reply) || reply.as_error().is_some_and(|text| lives(text));
+        if is_alive {
             self.waiting = None;
             self.lapses = 0;
             self.answered = now;
         } else if let Some(sent) = sent {
             self.waiting.get_or_insert(sent);
         }
+        is_alive
     }
 
     /// Since when the peer owes an answer.

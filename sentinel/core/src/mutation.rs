@@ -30,6 +30,8 @@ pub enum Mutant {
     IgnoreReplicas,
     /// Who stands or votes does not look which list of Dukes it holds, or the other one.
     IgnoreRosters,
+    /// Nothing speaks for a silent master.
+    IgnoreVetoes,
     /// A master that made way for nothing does not get its role back.
     KeepRole,
     /// Who leads counts its own vote before that is on disk.

@@ -220,6 +220,7 @@ fn connections(output: &Output) -> impl Iterator<Item = Connection> {
         | Output::Disconnect { .. }
         | Output::Distrust
         | Output::Errand(_)
+        | Output::Knock { .. }
         | Output::Persist { .. }
         | Output::Publish { .. } => None,
     };

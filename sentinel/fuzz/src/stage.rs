@@ -212,7 +212,7 @@ impl Stage {
             count += 1;
             assert!(count < OUTPUTS_MAX, "it never ends: {output:?}");
             match output {
-                Output::Connect { link, .. } => self.links.push(link),
+                Output::Connect { link, .. } | Output::Knock { link, .. } => self.links.push(link),
                 Output::Disconnect { link } => {
                     self.links.retain(|known| *known != link);
                     self.asked.remove(&link);

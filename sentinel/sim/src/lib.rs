@@ -29,6 +29,6 @@ pub use fault::{Fault, Kind};
 pub use mutant::Mutation;
 pub use options::{Group, Options};
 pub use queue::{MILLI, Micros, SECOND};
-pub use run::{Verdict, run};
+pub use run::{Verdict, endurance::Hardship, run};
 pub use server::Persistence;
 pub use world::World;

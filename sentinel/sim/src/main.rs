@@ -15,7 +15,7 @@ use std::{
 
 use anyhow::{Result, anyhow};
 use clap::{Args, Parser, Subcommand};
-use duke_sim::{Group, Mutation, Options, SECOND, Verdict, World, run};
+use duke_sim::{Group, Hardship, Mutation, Options, SECOND, Verdict, World, run};
 
 /// A deterministic world around Duke's engine.
 #[derive(Debug, Parser)]
@@ -60,6 +60,18 @@ enum Verb {
     },
     /// Runs every schedule of small worlds up to a bound.
     Enumerate(enumerate::Enumerate),
+    /// Has closed groups bear trouble that is no reason to replace their master, for hours.
+    Endure {
+        /// For how many virtual hours each kind.
+        #[arg(long, default_value_t = 24)]
+        hours: u64,
+        /// The seed, decimal or 0x…
+        #[arg(long, value_parser = seed, default_value = "1")]
+        seed: u64,
+        /// Tell what happened.
+        #[arg(long)]
+        log: bool,
+    },
     /// Breaks every rule in turn and says after how many seeds that was noticed.
     Mutants {
         /// After how many seeds to give up.
@@ -131,6 +143,7 @@ fn main() -> Result<ExitCode> {
             swarm(from, seeds, threads.unwrap_or(cores).max(1), options)
         }
         Verb::Enumerate(enumerate) => enumerate.run(),
+        Verb::Endure { hours, seed, log } => endure(hours, seed, log),
         Verb::Mutants {
             seeds,
             mutant,
@@ -146,6 +159,27 @@ fn one(options: &Options, quiet: bool) -> Result<ExitCode> {
     write!(out, "{}", verdict.log)?;
     writeln!(out, "{verdict}")?;
     Ok(code(verdict.broken.is_none()))
+}
+
+fn endure(hours: u64, seed: u64, logs: bool) -> Result<ExitCode> {
+    let mut out = io::stdout().lock();
+    let mut failed = 0;
+    for hardship in Hardship::ALL {
+        let verdict = hardship.endure(seed, hours * 3_600 * SECOND, None, logs);
+        write!(out, "{}", verdict.log)?;
+        let said = verdict
+            .broken
+            .clone()
+            .unwrap_or_else(|| verdict.to_string());
+        writeln!(out, "{hardship:?}: {said}")?;
+        failed += usize::from(verdict.broken.is_some());
+    }
+    writeln!(
+        out,
+        "{} passed, {failed} failed",
+        Hardship::ALL.len() - failed
+    )?;
+    Ok(code(failed == 0))
 }
 
 fn code(passed: bool) -> ExitCode {

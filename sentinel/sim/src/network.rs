@@ -37,6 +37,8 @@ pub(crate) type Side = usize;
 pub(crate) enum Kind {
     /// A Duke's, to another Duke or a data node.
     Duke(LinkId),
+    /// A Duke's, to the host of a silent master.
+    Knock,
     /// A replica's, to its master.
     Replication,
     /// A client's, to the master.

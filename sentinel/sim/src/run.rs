@@ -1,5 +1,7 @@
 //! One run: a group is started, things go wrong, then peace; whether all promises were kept.
 
+pub(crate) mod endurance;
+
 use std::fmt;
 
 use crate::{

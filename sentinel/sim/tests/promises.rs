@@ -1,14 +1,15 @@
 //! What the simulator itself promises: the same seed is the same run, every bug ever found stays
 //! found, fresh seeds pass, and every broken rule is noticed.
 
-use duke_sim::{Group, Mutation, Options, run};
+use duke_core::Mutant;
+use duke_sim::{Group, Hardship, Mutation, Options, SECOND, run};
 
 /// Fresh seeds of a plain test run; the program runs as many as one likes.
 const SEEDS: u64 = 40;
 /// After so many seeds a broken rule must have been noticed.
 const MUTANT_SEEDS: u64 = 4_000;
 /// Of these each has shown a broken rule that few others show: they are tried first, which saves minutes.
-const TELLING_SEEDS: [u64; 4] = [853, 1540, 1753, 3353];
+const TELLING_SEEDS: [u64; 5] = [651, 853, 1141, 1180, 6098];
 
 const GROUPS: [Group; 2] = [Group::Closed, Group::Open];
 
@@ -83,4 +84,16 @@ fn every_broken_rule_is_noticed() {
         let name = format!("{mutation} of the {group:?} group");
         assert!(caught, "{name} was not noticed in {MUTANT_SEEDS} seeds");
     }
+}
+
+#[test]
+fn a_master_that_stalls_is_replaced_only_where_vetoes_are_ignored() {
+    let broken = |mutation| {
+        Hardship::Stalls
+            .endure(1, 80 * SECOND, mutation, false)
+            .broken
+    };
+    assert_eq!(broken(None), None);
+    let replaced = broken(Some(Mutation::Engine(Mutant::IgnoreVetoes)));
+    assert!(replaced.is_some_and(|why| why.contains("was replaced")));
 }

@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::authority::{Authority, Identity};
 use crate::metrics::get;
+use crate::stall::outlasts_a_slow_script;
 use crate::wire::text;
 use crate::world::{Duke, METRICS_PORT, Node, OPERATOR_PASSWORD, World, wait_for};
 
@@ -122,6 +123,9 @@ fn a_group_that_serves_begins_to_encrypt_without_a_cut_connection_and_fails_over
     wait_for("the replicas to follow by TLS", || {
         follow_by_tls(&world, &authority, &ip)
     });
+
+    // A server that stands still shakes no hands.
+    outlasts_a_slow_script(&world, "2", "#host-answers");
 
     let epoch = world.dukes[0].status("config-epoch").unwrap();
     assert_eq!(epoch, "1", "nobody was replaced");

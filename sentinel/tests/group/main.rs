@@ -19,6 +19,7 @@ mod metrics;
 mod prober;
 mod process;
 mod rotation;
+mod stall;
 mod wire;
 mod world;
 

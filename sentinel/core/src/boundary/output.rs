@@ -47,6 +47,13 @@ pub enum Output {
     Distrust,
     /// Do something beside all this that may take long.
     Errand(Errand),
+    /// Open a connection on which nothing will be said, not even a handshake of TLS. Ends in `LinkUp` or `LinkDown`.
+    Knock {
+        /// The new connection.
+        link: LinkId,
+        /// Where to.
+        address: SocketAddr,
+    },
     /// From now on what comes unasked on this connection is wanted, as `Published`.
     Listen {
         /// The connection.

@@ -27,6 +27,8 @@ const PING_PERIOD_MIN: Duration = Duration::from_millis(10);
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Owner {
     Node(SocketAddr),
+    /// The host of this node, which is only knocked at.
+    Host(SocketAddr),
     Peer(String),
 }
 
@@ -86,6 +88,7 @@ impl Closed {
         match owner {
             Owner::Node(address) => self.nodes.get_mut(address).map(|node| &mut node.link),
             Owner::Peer(id) => self.peers.get_mut(id).map(|peer| &mut peer.link),
+            Owner::Host(_) => None,
         }
     }
 
@@ -151,6 +154,7 @@ impl Closed {
                     self.refresh_master();
                 }
             }
+            Owner::Host(_) => {}
         }
     }
 
@@ -162,6 +166,7 @@ impl Closed {
         let found = match owner {
             Owner::Node(at) => self.nodes.get_mut(at).map(|it| (&mut it.link, it.down)),
             Owner::Peer(id) => self.peers.get_mut(id).map(|it| (&mut it.link, it.down)),
+            Owner::Host(_) => None,
         };
         let Some((link, down)) = found else {
             return true;
@@ -170,9 +175,18 @@ impl Closed {
             None => true,
             Some(Purpose::Ping) => {
                 let due = link.deadline();
-                link.ponged(self.now, reply);
+                let next = match owner {
+                    Owner::Node(at) => self.nodes.get_mut(at).and_then(|node| {
+                        node.ponged(self.now, reply, self.durable.master == Some(*at));
+                        node.link.deadline()
+                    }),
+                    Owner::Host(_) | Owner::Peer(_) => {
+                        link.ponged(self.now, reply);
+                        link.deadline()
+                    }
+                };
                 // Silence that has an end is judged, and the next PING may be due earlier now.
-                is_pong(reply) && link.deadline() == due && down.is_none()
+                is_pong(reply) && next == due && down.is_none()
             }
             Some(purpose) => {
                 self.answered(id, &owner.clone(), purpose, reply);
@@ -209,7 +223,8 @@ impl Closed {
             }
             (Owner::Peer(peer), Purpose::Proof(nonces)) => self.proved(peer, id, nonces, reply),
             (Owner::Peer(peer), Purpose::Recovery) => self.recollection(peer, reply),
-            (
+            (Owner::Host(_), _)
+            | (
                 Owner::Node(_),
                 Purpose::Challenge(_) | Purpose::Opinion(_) | Purpose::Proof(_) | Purpose::Recovery,
             )

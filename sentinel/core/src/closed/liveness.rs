@@ -61,14 +61,14 @@ impl Closed {
         if master.is_some_and(|master| self.nodes.question_witnesses(now, master)) {
             self.peers.hurry_opinions(now);
         }
-        let down_after = self.master_settings().down_after;
+        let patience = self.patience();
         let deserted = self.is_deserted();
         let left = |since: Time| deserted || now.since(since) >= HANDOVER;
         let is_lost = self.reign.is_lost() || self.reign.made_way().is_some_and(left);
         let (mut fell, mut rose) = (Vec::new(), Vec::new());
         for node in self.nodes.values_mut() {
             let is_master = master == Some(node.address);
-            let changed = node.judge(now, down_after, is_master, is_master && is_lost);
+            let changed = node.judge(now, patience, is_master, is_master && is_lost);
             match node.down {
                 Some(_) if changed => fell.push((node.address, node.evidence)),
                 None if changed => rose.push(node.address),
@@ -91,7 +91,7 @@ impl Closed {
         for address in rose {
             self.publish_node("-sdown", address);
         }
-        for (event, id) in self.peers.judge(now, down_after) {
+        for (event, id) in self.peers.judge(now, patience.down_after) {
             self.publish_peer(event, &id);
         }
     }

@@ -1,5 +1,6 @@
 //! What is known of the data nodes of a closed group, and how each thing that is seen of one changes that. Sends nothing.
 
+mod inquiry;
 mod lack;
 mod poll;
 
@@ -16,6 +17,7 @@ use crate::{
     group::{
         evidence::{Contact, Evidence, Testimony, mark},
         standing::{Process, Standing},
+        veto::{Patience, Vetoes},
     },
     id::LinkId,
     info::{Info, Role},
@@ -57,6 +59,10 @@ pub(crate) struct Node {
     pub(crate) evidence: Evidence,
     /// What its last connections tell of its process.
     pub(crate) contact: Contact,
+    /// What speaks for it while it is silent.
+    vetoes: Vetoes,
+    /// The last INFO since which it is known to have got more from its master.
+    advanced: Option<Time>,
     /// What it has to say of a master that refuses connections.
     pub(crate) testimony: Testimony,
     /// What this Duke saw of its data set.
@@ -119,6 +125,8 @@ impl Node {
             down: None,
             evidence: Evidence::default(),
             contact: Contact::default(),
+            vetoes: Vetoes::default(),
+            advanced: None,
             testimony: Testimony::default(),
             standing: Standing::default(),
             arrival: Arrival::default(),
@@ -223,10 +231,11 @@ impl Node {
     }
 
     /// When it is next to be attended to.
-    pub(crate) fn deadline(&self, down_after: Duration) -> Option<Time> {
+    pub(crate) fn deadline(&self, patience: Patience) -> Option<Time> {
         // One that is down for refusing connections may still become silent, which is stronger evidence.
         let is_done = self.down.is_some() && !self.evidence.may_become_silence();
-        let silence = self.link.silence_counts(down_after).filter(|_| !is_done);
+        let silence = self.link.silence_counts(self.allowance(patience));
+        let silence = silence.filter(|_| !is_done);
         let next_info = self.link.reached().map(|_| self.next_info);
         let next_cut = self.next_cut.filter(|_| self.link.up().is_some());
         earliest([self.link.deadline(), silence, next_info, next_cut])
@@ -268,6 +277,9 @@ impl Node {
             _ => Process::Other,
         };
         self.follows_by_tls = group.by_tls;
+        if process == Process::Same && self.info.offset > known.offset {
+            self.advanced = self.informed;
+        }
         self.informed = Some(now);
         self.contact = Contact::default();
         self.testimony = self.testimony.given();
@@ -322,14 +334,14 @@ impl Node {
     pub(crate) fn judge(
         &mut self,
         now: Time,
-        down_after: Duration,
+        patience: Patience,
         is_master: bool,
         role_lost: bool,
     ) -> bool {
         let was_down = self.down.is_some();
         // A refused connection is evidence only against the master, and against a node that is down already.
         let contact = Some(self.contact).filter(|_| is_master || was_down);
-        let silent = self.link.is_silent(now, down_after);
+        let silent = self.link.is_silent(now, self.allowance(patience));
         let evidence = Evidence::of(role_lost, silent, contact.unwrap_or_default());
         // A refusal does not replace the stronger evidence by which it was found down.
         let weaker = was_down && evidence == Some(Evidence::ConnectionRefused);
@@ -455,7 +467,8 @@ impl Nodes {
         restarted: bool,
     ) {
         for node in self.values_mut() {
-            node.stray = None;
+            (node.stray, node.advanced) = (None, None);
+            node.vetoes.reset();
             node.arrival = Arrival::default();
             node.testimony = Testimony::None;
             // A node that failed to take this very master's place is not tried again at once.

@@ -98,6 +98,13 @@ pub enum Action {
     Errand(Errand),
     /// Write to clients what is ready to be written now; there is more to come.
     Flush,
+    /// Open a connection on which nothing will be said, not even a handshake of TLS. Ends in [`Event::LinkUp`] or [`Event::LinkDown`].
+    Knock {
+        /// The new connection.
+        link: LinkId,
+        /// Where to.
+        address: SocketAddr,
+    },
     /// Send a command. Its answer comes as [`Event::Received`].
     Request {
         /// On which connection.

@@ -84,6 +84,13 @@ impl<O> Links<O> {
         true
     }
 
+    /// Finds out whether a host takes a connection at this address.
+    pub(crate) fn knock(&mut self, outbox: &mut Outbox, owner: O, address: SocketAddr) {
+        let (link, local) = (LinkId(self.number()), None);
+        self.known.insert(link, Known { owner, local });
+        outbox.overtake(Output::Knock { link, address });
+    }
+
     /// Sends PING, by the name it has there, if that is due; the next one is due then.
     pub(crate) fn ping<P>(
         &mut self,

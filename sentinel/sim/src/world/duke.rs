@@ -305,13 +305,8 @@ impl World {
 
     fn carry_out(&mut self, duke: usize, action: Action) {
         match action {
-            Action::Connect { link, address } => {
-                let to = self
-                    .host_at(address)
-                    .expect("Dukes are told true addresses");
-                let id = self.connect(Kind::Duke(link), duke, to);
-                self.dukes[duke].links.push((link, id));
-            }
+            Action::Connect { link, address } => self.dial(duke, link, Kind::Duke(link), address),
+            Action::Knock { link, address } => self.dial(duke, link, Kind::Knock, address),
             Action::Disconnect { link } => {
                 if let Some(id) = self.unlink(duke, link) {
                     self.close(id, 0, LinkError::Closed);

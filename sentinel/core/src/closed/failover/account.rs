@@ -141,7 +141,7 @@ impl Closed {
                 let last = self.accounts.hung_up.into_iter().chain(silent).min();
                 let ends = [(Stage::Detection, down), (Stage::Agreement, agreed)];
                 Account {
-                    evidence: self.words_for(master.evidence),
+                    evidence: self.words_for(master),
                     begun: last.unwrap_or(down).min(down),
                     ends: ends.into(),
                 }
@@ -157,7 +157,7 @@ impl Closed {
             && self.agreement.is_reached()
             && let Some((master, _)) = self.lost_master()
         {
-            self.accounts.open.evidence = self.words_for(master.evidence);
+            self.accounts.open.evidence = self.words_for(master);
         }
     }
 
@@ -175,12 +175,12 @@ impl Closed {
     }
 
     /// What the Dukes found, and how many of them.
-    fn words_for(&self, evidence: Evidence) -> String {
+    fn words_for(&self, master: &Node) -> String {
         let count = self.decisive_count().all();
         let all = self.durable.roster.members().len();
-        let what = match evidence {
+        let what = match master.evidence {
             Evidence::Silence => {
-                let patience = millis(self.master_settings().down_after);
+                let patience = millis(master.waited(self.patience()));
                 format!("had no answer from it for {patience} ms")
             }
             Evidence::RoleLost => "found it restarted, or no master any more".to_owned(),

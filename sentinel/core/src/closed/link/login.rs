@@ -32,6 +32,7 @@ impl Closed {
         match self.links.owner(id).cloned() {
             Some(Owner::Node(address)) => self.log_in(address, id),
             Some(Owner::Peer(peer)) => self.challenge(&peer, id),
+            Some(Owner::Host(address)) => self.host_answered(address, id),
             None => {}
         }
     }

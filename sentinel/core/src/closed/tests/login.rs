@@ -115,7 +115,8 @@ fn a_node_that_refuses_is_absent_and_tried_again_after_a_pause() {
         let connect = |output: &Output| matches!(output, Output::Connect { address, .. } if address.port() == NODE);
         drain(duke).iter().any(connect)
     };
-    assert!(!connects(&mut duke, 509));
+    let mut waits = (20..510).step_by(10).chain([509]);
+    assert!(waits.all(|at| !connects(&mut duke, at)));
     assert!(connects(&mut duke, 510));
     let (link, login, questions) = greeted(&mut duke, 520);
     for at in (540..=1_010).step_by(10) {

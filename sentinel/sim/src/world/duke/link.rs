@@ -6,7 +6,7 @@ use duke_core::{LinkId, RequestId, driver::Event as Happening};
 use duke_resp::{Bytes, Frame};
 
 use crate::{
-    network::{ConnectionId, Host, Segment, Side},
+    network::{ConnectionId, Host, Kind, Segment, Side},
     options::Group,
     oracle::Order,
     server::nowhere,
@@ -17,6 +17,14 @@ use crate::{
 const CHANNEL: Bytes = Bytes::from_static(b"__sentinel__:hello");
 
 impl World {
+    pub(super) fn dial(&mut self, duke: usize, link: LinkId, kind: Kind, address: SocketAddr) {
+        let to = self
+            .host_at(address)
+            .expect("Dukes are told true addresses");
+        let id = self.connect(kind, duke, to);
+        self.dukes[duke].links.push((link, id));
+    }
+
     pub(super) fn request(
         &mut self,
         duke: usize,
@@ -152,7 +160,7 @@ impl World {
         self.dukes[duke].links.retain(|(known, _)| *known != link);
         self.dukes[duke].admitted.retain(|known| *known != link);
         self.dukes[duke].logins.retain(|(_, known)| *known != link);
-        if let Some(connection) = self.network.get_mut(id) {
+        if let Some(connection) = self.network.get(id).filter(|it| it.kind != Kind::Knock) {
             let host = connection.ends[1];
             self.oracle.disregard(duke, host);
         }

@@ -1,0 +1,123 @@
+//! Finds out what speaks for a silent master ([`crate::group::veto`]): knocks at its host, and asks its replicas how far they are.
+
+use std::{net::SocketAddr, time::Duration};
+
+use duke_resp::Frame;
+
+use super::Node;
+use crate::{
+    closed::{Closed, link::Owner},
+    group::{
+        evidence::Contact,
+        veto::{Patience, Veto, streamed},
+    },
+    id::LinkId,
+    mutation::Mutant,
+    time::Time,
+};
+
+impl Node {
+    /// Since when it has been silent, unless it was found down for that: no veto takes that back.
+    fn suspected(&self) -> Option<Time> {
+        let is_judged = self.down.is_some() && !self.evidence.may_become_silence();
+        self.link.silent_since().filter(|_| !is_judged)
+    }
+
+    /// For how long it may be silent.
+    pub(super) fn allowance(&self, patience: Patience) -> Duration {
+        let waits = |_| self.waited(patience);
+        self.suspected().map_or(patience.down_after, waits)
+    }
+
+    /// For how long it is waited for in its present silence, or was.
+    pub(crate) fn waited(&self, patience: Patience) -> Duration {
+        self.vetoes.allowance(patience).0
+    }
+
+    /// Whether it may only be stalled: who ends connections, or answers with refusals, is not.
+    fn may_be_stalled(&self) -> bool {
+        let has_spoken = self.link.refusal.is_some() || self.link.replied > self.link.answered;
+        self.contact == Contact::Usual && !has_spoken
+    }
+
+    /// It answered PING. A script speaks only for the master: nobody waits for a replica that runs one.
+    pub(crate) fn ponged(&mut self, now: Time, reply: &Frame, is_master: bool) {
+        let is_busy = reply
+            .as_error()
+            .is_some_and(|text| text.starts_with(b"BUSY"));
+        if self.link.ponged(now, reply) {
+            self.vetoes.reset();
+        } else if let Some(since) = self.suspected().filter(|_| is_busy && is_master) {
+            self.vetoes.note_work(now.since(since), Veto::Busy);
+        }
+    }
+}
+
+impl Closed {
+    /// How long data nodes may be silent.
+    pub(crate) fn patience(&self) -> Patience {
+        let settings = self.master_settings();
+        Patience {
+            down_after: settings.down_after,
+            ceiling: settings.failover_timeout,
+        }
+    }
+
+    /// When the master's silence is to be looked into next.
+    pub(crate) fn inquiry_deadline(&self) -> Option<Time> {
+        let (master, down_after) = (self.master()?, self.master_settings().down_after);
+        Some(master.vetoes.next_inquiry(master.suspected()?, down_after))
+    }
+
+    /// Takes note of what speaks for a silent master, tells of it, and asks again when that is due.
+    pub(crate) fn inquire(&mut self) {
+        let (now, patience) = (self.now, self.patience());
+        let suspected = self
+            .master()
+            .and_then(|it| Some((it.address, it.suspected()?)));
+        let Some((address, since)) = suspected.filter(|(_, since)| *since < now) else {
+            return;
+        };
+        let heeds = !self.broken.is(Mutant::IgnoreVetoes);
+        let is_due = self.inquiry_deadline().is_some_and(|due| due <= now);
+        let replicas = self.nodes.values().filter(|node| node.address != address);
+        let worked = streamed(replicas.map(|it| it.advanced.filter(|_| it.replicates(address))));
+        let reached = self.reach(address);
+        let Some(master) = self.nodes.get_mut(&address) else {
+            return;
+        };
+        if let Some(at) = worked.filter(|_| heeds) {
+            master
+                .vetoes
+                .note_work(at.since(since), Veto::StreamsAdvance);
+        }
+        let may_be_stalled = master.may_be_stalled() && heeds;
+        if !may_be_stalled {
+            master.vetoes.note_host(false);
+        }
+        let knocks = may_be_stalled && !master.vetoes.has_host_answered();
+        let news = master.vetoes.news(now.since(since), patience);
+        if is_due {
+            master.vetoes.inquire(now);
+            if knocks {
+                self.links
+                    .knock(&mut self.outbox, Owner::Host(address), reached);
+            }
+            let replicas = self.nodes.values_mut().filter(|it| it.replicates(address));
+            replicas.for_each(|node| node.refresh_at(now));
+        }
+        if let Some(veto) = news {
+            self.publish_master("+veto", veto.remark());
+        }
+    }
+
+    /// A node's host took the connection by which it was knocked at.
+    pub(crate) fn host_answered(&mut self, address: SocketAddr, link: LinkId) {
+        self.links.close(&mut self.outbox, link);
+        let is_master = self.durable.master == Some(address);
+        let is_awaited = |node: &&mut Node| is_master && node.suspected().is_some();
+        if let Some(node) = self.nodes.get_mut(&address).filter(is_awaited) {
+            node.vetoes.note_host(true);
+        }
+    }
+}
