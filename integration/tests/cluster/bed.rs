@@ -31,6 +31,7 @@ use tokio::{
 pub(crate) mod chart;
 mod fault;
 mod login;
+mod policy;
 mod shell;
 
 /// How long a group may take to settle; a busy machine, not a promise.

@@ -9,9 +9,13 @@ use tempfile::NamedTempFile;
 
 use crate::bed::{Bed, SETTLE};
 
-/// Runs it with these options, and takes its group away again; returns all that it said.
+/// Runs it with these options, and takes its group away again; returns all that it said, each line behind the seconds of silence
+/// before it, which are ten at most.
 async fn shown(bed: &Bed, options: &str) -> Result<String> {
-    let said = bed.shell(&format!("cargo demo {options} 2>&1")).await;
+    let timed = r#"SECONDS=0; while read -r line; do echo "$SECONDS $line"; SECONDS=0; done"#;
+    let said = bed
+        .shell(&format!("cargo demo {options} 2>&1 | ({timed})"))
+        .await;
     bed.shell("kubectl delete pipeline example").await?;
     eventually("its pods are gone", SETTLE, async || {
         let left = bed
@@ -21,7 +25,15 @@ async fn shown(bed: &Bed, options: &str) -> Result<String> {
         Ok(())
     })
     .await?;
-    said
+    let said = said?;
+    let silences = said
+        .lines()
+        .filter_map(|line| line.split_once(' ')?.0.parse::<u64>().ok());
+    ensure!(
+        silences.max().is_some_and(|seconds| seconds <= 10),
+        "{said}"
+    );
+    Ok(said)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,6 @@
 //! A master that dies, in every way it can: its process, its pod, its node.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use integration::scene::{Scene, eventually};
 use serde_json::json;
 
@@ -178,10 +178,27 @@ async fn a_switch_is_in_labels_slices_and_status_at_once() -> Result<()> {
     let view = scene.ready("demo", SETTLE).await?;
     ensure!(view.epoch > epoch, "epoch {} after {epoch}", view.epoch);
     let events = scene.events("demo").await?;
+    let change = format!("{master} -> {} (", view.master);
+    let changes = events.iter().filter(|event| event.starts_with(&change));
+    ensure!(changes.count() == 1, "{events:?}");
+    let words = [
+        "get",
+        "pipeline",
+        "-n",
+        &scene.namespace,
+        "-o",
+        "wide",
+        "--no-headers",
+    ];
+    let wide = bed.kubectl(&words).await?;
+    let columns: Vec<&str> = wide.split_whitespace().collect();
+    let ["demo", leads, _, _, "Ready", _, epoch, since, version, ..] = columns[..] else {
+        bail!("{wide}");
+    };
     ensure!(
-        events.iter().any(|event| event.contains(&view.master)),
-        "no event names {}: {events:?}",
-        view.master
+        leads == view.master && epoch == view.epoch.to_string(),
+        "{wide}"
     );
+    ensure!(since.ends_with('s') && version.contains("7.0"), "{wide}");
     scene.close().await
 }

@@ -16,6 +16,7 @@ use self::group::Group;
 
 mod alone;
 mod beside;
+mod counter;
 mod group;
 mod libraries;
 mod rotation;

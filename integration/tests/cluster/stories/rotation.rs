@@ -14,12 +14,12 @@ use pipeline_operator::{
 };
 use serde_json::{Value, json};
 
-use super::Group;
+use super::{Group, counter::REFUSED_LOGINS};
 
 /// All are changed within this time, if nobody is missing.
 pub(super) const EFFECT: Duration = Duration::from_mins(1);
-/// Those of the group's own users that have a password at servers.
-const USERS: [&str; 5] = ["agent", "duke", "exporter", "operator", "replica"];
+/// The group's own users.
+const USERS: [&str; 6] = ["agent", "duke", "exporter", "operator", "peer", "replica"];
 /// A Pipeline with a certificate of its user's, in the Secret that [`renew`] writes.
 const OWN_CERTIFICATE: &str = include_str!("../../../../example/own-certificate/pipeline.yaml");
 
@@ -111,6 +111,7 @@ pub(super) async fn are_refused(group: &Group<'_>, former: &Passwords) -> Result
     }
     let data = group.data().await?;
     let asking = data.first().context("there is a data pod")?;
+    let refused = group.counted(REFUSED_LOGINS).await?;
     for (password, is_taken) in [(&former["operator"], false), (&now["operator"], true)] {
         let login = [
             "--user",
@@ -127,7 +128,7 @@ pub(super) async fn are_refused(group: &Group<'_>, former: &Passwords) -> Result
             ensure!(said.contains("myid") == is_taken, "{}: {said}", pod.name);
         }
     }
-    Ok(())
+    group.has_counted(REFUSED_LOGINS, refused + 3).await
 }
 
 /// All pods of the group, and how often their containers were restarted.

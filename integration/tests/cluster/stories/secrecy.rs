@@ -21,13 +21,14 @@ pub(super) async fn nobody_told(group: &Group<'_>, secrets: &[&str]) -> Result<(
     all.extend(of_metrics(group).await?);
     all.extend(of_plugin(group).await?);
     for (source, text) in all {
+        ensure!(!text.trim().is_empty(), "{source} shows nothing at all");
         let is_told = secrets.iter().any(|secret| text.contains(secret));
         ensure!(!is_told, "{source} shows a secret");
     }
     Ok(())
 }
 
-/// Objects, with all arguments and variables; events; logs.
+/// Objects, with all arguments and variables; events; logs, also of processes that have ended.
 async fn of_kubernetes(group: &Group<'_>) -> Result<Vec<(String, String)>> {
     let kinds = "pipeline,configmap,statefulset,deployment,pod,service,events";
     let within = format!("-n {}", group.scene.namespace);
@@ -42,10 +43,21 @@ async fn of_kubernetes(group: &Group<'_>) -> Result<Vec<(String, String)>> {
         let said = group.bed.shell(&format!("kubectl {typed}")).await?;
         all.push((typed, said));
     }
+    for pod in group.data().await?.into_iter().chain(group.dukes().await?) {
+        if pod.restarts == 0 {
+            continue;
+        }
+        let typed = format!(
+            "logs {within} {} --all-containers --previous --ignore-errors",
+            pod.name
+        );
+        let said = group.bed.shell(&format!("kubectl {typed} 2>&1")).await?;
+        all.push((typed, said));
+    }
     Ok(all)
 }
 
-/// What agents, Dukes and operators tell monitoring.
+/// What agents, Dukes, operators and exporters tell monitoring.
 async fn of_metrics(group: &Group<'_>) -> Result<Vec<(String, String)>> {
     let addresses = "jsonpath={.items[*].status.podIP}";
     let words = ["get", "pods", "-l", OPERATORS, "-o", addresses];
@@ -53,8 +65,12 @@ async fn of_metrics(group: &Group<'_>) -> Result<Vec<(String, String)>> {
     let operators = operators.split_whitespace().map(|ip| (ip.to_owned(), 8080));
     let agents = group.data().await?.into_iter().map(|pod| (pod.ip, 26381));
     let dukes = group.dukes().await?.into_iter().map(|pod| (pod.ip, 26382));
+    let spec = group.scene.pipelines().await?.get("demo").await?.data["spec"].take();
+    let exports = spec["pipeline"]["exporter"]["enabled"] == true;
+    let exporters = group.data().await?.into_iter().filter(|_| exports);
+    let exporters = exporters.map(|pod| (pod.ip, 9121));
     let mut all = Vec::new();
-    for (ip, port) in operators.chain(agents).chain(dukes) {
+    for (ip, port) in operators.chain(agents).chain(dukes).chain(exporters) {
         let said = group.bed.fetch_from(&ip, port, "/metrics").await?;
         all.push((format!("{ip}:{port}/metrics"), said));
     }

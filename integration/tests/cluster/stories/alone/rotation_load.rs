@@ -14,10 +14,9 @@ use crate::{
         Group,
         group::CLIENTS,
         libraries::{Libraries, Manner},
-        nothing_lost,
         rotation::{
-            EFFECT, are_refused, authority, done, is_under_way, order, passwords, renew,
-            with_own_certificate,
+            EFFECT, are_refused, authority, done, is_under_way, nothing_failed, order, passwords,
+            renew, with_own_certificate,
         },
         was_served,
     },
@@ -100,7 +99,7 @@ async fn again_and_again(namespace: &str, trouble: Trouble) -> Result<()> {
         let report = newcomer.stop().await?;
         was_served(&what, &report)?;
         if trouble != Trouble::MasterKilled {
-            nothing_lost(&what, &report)?;
+            nothing_failed(&what, &report)?;
         }
     }
     group.end().await

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use crate::{
     bed::{Bed, SETTLE},
     stories::{
-        Group, MASTERLESS, figure, nothing_lost,
+        Group, MASTERLESS, figure,
         rotation::{
-            EFFECT, are_refused, authority, done, everybody, order, passwords, renew,
-            with_own_certificate,
+            EFFECT, are_refused, authority, done, everybody, nothing_failed, order, passwords,
+            renew, with_own_certificate,
         },
         secrecy::nobody_told,
     },
@@ -212,7 +212,8 @@ async fn certificate_authority_and_passwords_are_changed_without_a_restart() -> 
         ensure!(told.contains("\nredis_up 1\n"), "{}: {told}", pod.name);
     }
     ensure!(everybody(&group).await? == pods, "a pod was restarted");
-    nothing_lost("a client of the Dukes", &writer.stop().await?)?;
-    nobody_told(&group, &[&key]).await?;
+    nothing_failed("a client of the Dukes", &writer.stop().await?)?;
+    let secrets = former.values().chain([&key]).map(String::as_str);
+    nobody_told(&group, &secrets.collect::<Vec<_>>()).await?;
     group.end().await
 }

@@ -7,8 +7,13 @@ use serde_json::json;
 
 use crate::{
     bed::{Bed, SETTLE},
-    stories::Group,
+    stories::{
+        Group,
+        counter::{REFUSED_HANDSHAKES, REFUSED_LOGINS},
+    },
 };
+
+mod network_policy;
 
 /// The other group, and its pod from which they come.
 const OTHER: &str = "other";
@@ -50,35 +55,8 @@ impl Stranger<'_> {
     }
 }
 
-/// The sum of a counter of all Dukes.
-async fn counted(group: &Group<'_>, counter: &str) -> Result<u64> {
-    let mut sum = 0;
-    for duke in group.dukes().await? {
-        let text = group.bed.fetch_from(&duke.ip, 26382, "/metrics").await?;
-        let line = text
-            .lines()
-            .find_map(|line| line.strip_prefix(counter)?.strip_prefix(' '));
-        sum += line.context("the counter is told")?.trim().parse::<u64>()?;
-    }
-    Ok(sum)
-}
-
-/// Waits until a counter of all Dukes has grown: they tell everybody the same for a second.
-async fn has_grown(group: &Group<'_>, counter: &str, before: u64, by: u64) -> Result<()> {
-    patiently(
-        &format!("{counter} has grown by {by}"),
-        SETTLE,
-        async || {
-            let now = counted(group, counter).await?;
-            ensure!(now >= before + by, "{before} became {now}");
-            Ok(())
-        },
-    )
-    .await
-}
-
 /// Waits until the Duke's log tells of a stranger from the other group's pod.
-async fn is_logged(group: &Group<'_>, duke: &PodView) -> Result<()> {
+async fn is_logged(group: &Group<'_>, duke: &PodView, why: &str) -> Result<()> {
     let from = group.scene.pod(STRANGER).await?.ip;
     let words = [
         "-n",
@@ -91,7 +69,11 @@ async fn is_logged(group: &Group<'_>, duke: &PodView) -> Result<()> {
     patiently("the log tells of the stranger", SETTLE, async || {
         let log = group.bed.kubectl(&words).await?;
         let mut lines = log.lines();
-        let is_told = lines.any(|line| line.contains("refused a stranger") && line.contains(&from));
+        let is_told = lines.any(|line| {
+            ["refused a stranger", &from, why]
+                .iter()
+                .all(|part| line.contains(part))
+        });
         ensure!(is_told, "{log}");
         Ok(())
     })
@@ -141,11 +123,11 @@ async fn are_not_obeyed(group: &Group<'_>, data: &[PodView], dukes: &[PodView]) 
 
 /// Passwords of another group are refused, and that is told.
 async fn are_refused(group: &Group<'_>, data: &[PodView], dukes: &[PodView]) -> Result<()> {
-    let logins = counted(group, "duke_refused_logins_total").await?;
+    let logins = group.counted(REFUSED_LOGINS).await?;
     are_not_obeyed(group, data, dukes).await?;
-    has_grown(group, "duke_refused_logins_total", logins, 3).await?;
+    group.has_counted(REFUSED_LOGINS, logins + 3).await?;
     for duke in dukes {
-        is_logged(group, duke).await?;
+        is_logged(group, duke, "WRONGPASS").await?;
     }
     for pod in data {
         let words = [
@@ -156,13 +138,19 @@ async fn are_refused(group: &Group<'_>, data: &[PodView], dukes: &[PodView]) -> 
             "6380",
         ];
         let password = group.bed.password(&group.scene, "demo", "client").await?;
-        let login = ["--no-auth-warning", "--pass", &password, "INFO", "stats"];
+        let login = [
+            "--no-auth-warning",
+            "--pass",
+            &password,
+            "INFO",
+            "errorstats",
+        ];
         let said = group
             .scene
             .redis(&pod.name, &[&words[..], &login].concat())
             .await?;
         ensure!(
-            !said.contains("acl_access_denied_auth:0"),
+            said.contains("errorstat_WRONGPASS:count="),
             "{}: {said}",
             pod.name
         );
@@ -176,7 +164,7 @@ async fn are_not_heard(group: &Group<'_>, data: &[PodView], duke: &PodView) -> R
         .change(&json!({ "auth": {}, "tls": { "clientAuth": "Require" } }))
         .await?;
     group.scene.ready("demo", 2 * SETTLE).await?;
-    let handshakes = counted(group, "duke_refused_handshakes_total").await?;
+    let handshakes = group.counted(REFUSED_HANDSHAKES).await?;
     for (ip, port) in data
         .iter()
         .map(|pod| (&pod.ip, "6380"))
@@ -196,7 +184,10 @@ async fn are_not_heard(group: &Group<'_>, data: &[PodView], duke: &PodView) -> R
             );
         }
     }
-    has_grown(group, "duke_refused_handshakes_total", handshakes, 2).await
+    group
+        .has_counted(REFUSED_HANDSHAKES, handshakes + 2)
+        .await?;
+    is_logged(group, duke, "certificate").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
