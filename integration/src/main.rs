@@ -13,7 +13,7 @@ use integration::{
     demo,
     fault::Direction,
     image, place, progress,
-    verify::{self, clients, mixed, nemesis, upstream},
+    verify::{self, clients, mixed, nemesis, switchovers, upstream},
 };
 
 /// A real Kubernetes on this machine, to try the operator on and to test it.
@@ -105,6 +105,8 @@ enum Verb {
         /// Whose: redis-8.0, valkey-8.1, valkey-9.1; everybody's when not said.
         names: Vec<String>,
     },
+    /// Moves masters on loopback, with three servers and in both kinds of groups, and holds loss and gaps against their bounds.
+    Switchovers,
     /// Takes client libraries through failovers, ordered moves and replaced Dukes.
     Clients(clients::Plan),
     /// Strikes closed groups of real processes at random, and counts what their clients were told is written.
@@ -221,11 +223,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
             ));
         }
         Verb::Down { all: false } => Cluster::down(&ClusterName::new(name)?).await?,
-        Verb::Down { all: true } => {
-            for (name, _) in Cluster::list()? {
-                Cluster::down(&name).await?;
-            }
-        }
+        Verb::Down { all: true } => take_all_down().await?,
         Verb::List => list()?,
         Verb::Sweep => {
             for name in Cluster::sweep().await? {
@@ -262,6 +260,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
             progress::print(&unpacked.programs.display().to_string());
         }
         Verb::Mixed { names } => return Ok(verdict(mixed::run(&names).await?)),
+        Verb::Switchovers => return Ok(verdict(switchovers::run().await?)),
         Verb::Clients(plan) => return Ok(verdict(Box::pin(clients::run(&plan)).await?)),
         Verb::Nemesis(plan) => return Ok(verdict(Box::pin(nemesis::run(&plan)).await?)),
         Verb::NemesisRun(case) => Box::pin(nemesis::run::run(case)).await?,
@@ -270,6 +269,13 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::Enter { folder } => cluster::enter(&folder)?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn take_all_down() -> Result<()> {
+    for (name, _) in Cluster::list()? {
+        Cluster::down(&name).await?;
+    }
+    Ok(())
 }
 
 fn verdict(passed: bool) -> ExitCode {

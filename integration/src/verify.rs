@@ -23,6 +23,7 @@ pub mod nemesis;
 mod operator;
 pub mod policy;
 mod suite;
+pub mod switchovers;
 pub mod upstream;
 
 use self::suite::{SUITES, Suite, WHOLE};

@@ -179,6 +179,7 @@ async fn one(
         .args(["--durability", &format!("{:?}", schedule.durability)])
         .args(["--pods", &schedule.pods.to_string()])
         .args(["--scope", &schedule.scope.to_string()])
+        .args(["--minutes", &plan.choice.minutes.to_string()])
         .arg("--ours")
         .arg(&programs.ours)
         .arg("--server-program")

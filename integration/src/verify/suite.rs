@@ -148,15 +148,16 @@ pub(super) const SUITES: &[Suite] = &[
         "testbed nemesis --runs 800 --seed 1000",
     )
     .long(),
+    tests(
+        "nemesis-hour",
+        70,
+        "testbed nemesis --runs 1 --scope steady --durability Bounded --pods 3 --minutes 60",
+    )
+    .long(),
     tests("clients", 20, "testbed clients").long(),
     tests("clients-long", 40, "testbed clients --long").long(),
     tests("clients-tls", 20, "testbed clients --tls").long(),
-    check(
-        "switchovers",
-        20,
-        "run --release --package duke-bench --locked -- switchover --rounds 500",
-    )
-    .long(),
+    check("switchovers", 40, "testbed switchovers").long(),
     check("release", 90, "testbed release --twice").long(),
     cluster("cluster", 37, "--test-threads=2"),
     cluster("stories-long", 180, "--test-threads=2 --include-ignored")

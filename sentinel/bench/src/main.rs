@@ -1,6 +1,6 @@
 //! Duke and a stock sentinel side by side, on this machine, in one run: what each takes for the same.
 //!
-//! Every table is Markdown, ready for `docs/measurements.md`. Nothing here judges; a number that is
+//! Every table is Markdown, ready for `docs/measurements.md`. Nothing here judges unless it is given a bound; a number that is
 //! worse than stock's is printed like any other.
 
 mod failover;
@@ -89,6 +89,12 @@ pub(crate) struct Switchover {
     /// In every tenth move the Duke that leads it is killed or frozen.
     #[arg(long)]
     trouble: bool,
+    /// Fail if the median gap of a row is longer than this, in milliseconds.
+    #[arg(long)]
+    p50: Option<u64>,
+    /// The same for the 99th percentile.
+    #[arg(long)]
+    p99: Option<u64>,
 }
 
 /// Which failovers are measured.

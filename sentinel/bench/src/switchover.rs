@@ -57,7 +57,7 @@ struct Seen {
 /// Moves the master again and again, with each server, and prints the table.
 ///
 /// # Errors
-/// When a group does not come up, a move does not end, or an acknowledged write is lost.
+/// When a group does not come up, a move does not end, an acknowledged write is lost, or gaps are beyond a bound.
 pub(crate) async fn run(programs: &Programs, wanted: &Switchover) -> Result<()> {
     let (rounds, writers) = (wanted.rounds, wanted.writers);
     let trouble = if wanted.trouble {
@@ -84,24 +84,35 @@ pub(crate) async fn run(programs: &Programs, wanted: &Switchover) -> Result<()> 
     let table = Table::new(&title, &head);
     let own = [programs.server().to_owned()];
     let all = [Rules::Closed, Rules::Open];
+    let mut beyond = 0;
     for rules in all
         .into_iter()
         .filter(|rules| wanted.only.is_none_or(|only| only == *rules))
     {
         for server in own.iter().chain(&wanted.server) {
-            measure(programs, wanted, &table, (rules, server)).await?;
+            let gaps = measure(programs, wanted, &table, (rules, server)).await?;
+            beyond += usize::from(!is_within(&gaps, [(50, wanted.p50), (99, wanted.p99)]));
         }
     }
     say("");
+    ensure!(beyond == 0, "the gaps of {beyond} rows are beyond a bound");
     Ok(())
 }
 
+/// Whether each percentile is within its bound of milliseconds, if it has one.
+fn is_within(gaps: &[Duration], bounds: [(usize, Option<u64>); 2]) -> bool {
+    bounds.into_iter().all(|(percent, bound)| {
+        bound.is_none_or(|bound| share(gaps, percent) <= Some(Duration::from_millis(bound)))
+    })
+}
+
+/// Prints a row, and returns the gaps.
 async fn measure(
     programs: &Programs,
     wanted: &Switchover,
     table: &Table,
     (rules, server): (Rules, &Path),
-) -> Result<()> {
+) -> Result<Vec<Duration>> {
     let (group, mut dukes) = Trio::start(rules, programs.sentinel(Kind::Duke), server).await?;
     let seen = Arc::new(Seen::default());
     let clients: Vec<JoinHandle<Account>> = (0..wanted.writers)
@@ -149,7 +160,7 @@ async fn measure(
         seen.nobody.load(Ordering::Relaxed).to_string(),
     ]);
     ensure!(lost == 0, "{lost} acknowledged writes were lost");
-    Ok(())
+    Ok(gaps)
 }
 
 /// `Redis 7.0.15`

@@ -61,6 +61,13 @@ impl History {
         writeln!(events, "{at:>7.3} {what}").ok();
     }
 
+    /// How often the processes have said something.
+    pub(super) fn count_in_logs(&self, words: &str) -> Result<usize> {
+        let files = fs::read_dir(&self.folder).context("reading a history")?;
+        let texts = files.filter_map(|file| fs::read_to_string(file.ok()?.path()).ok());
+        Ok(texts.map(|text| text.matches(words).count()).sum())
+    }
+
     /// Leaves the writes of a client.
     pub(super) fn leave_writes(&self, client: usize, writes: &[Write]) -> Result<()> {
         let lines = writes.iter().map(|write| {

@@ -50,6 +50,11 @@ const ACCOUNT: Duration = Duration::from_secs(20);
 const COPY: Duration = Duration::from_secs(20);
 /// Of a client's writes, in milliseconds.
 const PERIOD: &str = "4";
+/// The same under steady trouble, which lasts for too long to keep so many.
+const STEADY_PERIOD: &str = "100";
+
+/// What an agent logs when its lease has run out.
+const HOLD: &str = "clients' writes wait";
 
 /// What a run is told.
 #[derive(Debug, Clone, Args)]
@@ -108,6 +113,10 @@ pub async fn run(case: Case) -> Result<()> {
         }
     };
     outcome.rest_ms = rest_ms;
+    let holds = history.count_in_logs(HOLD)?;
+    if schedule.scope == Scope::Steady && holds > 0 {
+        outcome.breaks(format!("writes were held {holds} times without need"));
+    }
     outcome.broken.iter().for_each(|what| history.note(what));
     progress::print(&serde_json::to_string(&outcome)?);
     Ok(())
@@ -141,9 +150,23 @@ fn confirmations(schedule: &Schedule, client: usize) -> usize {
 async fn start_writer(group: &Group, schedule: &Schedule, number: usize) -> Result<Writer> {
     let mut command: Command = group.client(number)?.command(place::program()?);
     let dukes = format!("{SERVICE}:{DUKE_PORT}");
+    let last = schedule
+        .strikes
+        .last()
+        .map_or(0, |strike| strike.at.as_secs());
+    let period = if schedule.scope == Scope::Steady {
+        STEADY_PERIOD
+    } else {
+        PERIOD
+    };
     command
         .args(["probe", "--list-writes", "--sentinel", &dukes])
-        .args(["--seconds", "600", "--period-ms", PERIOD]);
+        .args([
+            "--seconds",
+            &(last + 600).to_string(),
+            "--period-ms",
+            period,
+        ]);
     let confirmations = confirmations(schedule, number);
     command.args(["--confirmations", &confirmations.to_string()]);
     if confirmations > 0 && schedule.durability == Durability::AckedDurable {

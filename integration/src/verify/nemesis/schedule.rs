@@ -9,6 +9,8 @@ use clap::Args;
 use pipeline_operator::api::Durability;
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
+mod steady;
+
 /// The servers that a run may have; the first is the machine's own.
 pub(super) const SERVERS: [&str; 4] = ["redis-7.0", "redis-8.0", "valkey-8.1", "valkey-9.1"];
 /// The only one that cannot confirm that a write is on disks.
@@ -42,6 +44,9 @@ pub(super) struct Choice {
     /// Only with trouble that goes so far.
     #[arg(long)]
     pub(super) scope: Option<Scope>,
+    /// For so many minutes, if the trouble is steady.
+    #[arg(long, default_value_t = 3)]
+    pub(super) minutes: u32,
 }
 
 fn read_class(text: &str) -> Result<Durability> {
@@ -55,6 +60,9 @@ pub(super) enum Scope {
     Planned,
     /// Everybody but the master has trouble, and too few Dukes lose sight of it: it stays master, and no write is lost.
     Beside,
+    /// The master's cable is bad and it stalls, a Duke starves, for long: it stays master, and no write is lost or held. Never
+    /// drawn.
+    Steady,
     /// Anybody has any trouble.
     Anything,
 }
@@ -64,6 +72,7 @@ impl fmt::Display for Scope {
         f.write_str(match self {
             Self::Planned => "planned",
             Self::Beside => "beside",
+            Self::Steady => "steady",
             Self::Anything => "anything",
         })
     }
@@ -194,6 +203,9 @@ impl Schedule {
                 fault: Draw(&mut rng, pods).fault(scope),
             })
             .collect();
+        if scope == Scope::Steady {
+            strikes = steady::strikes(choice.minutes);
+        }
         strikes.sort_by_key(|strike| strike.at);
         Self {
             seed,
@@ -269,7 +281,7 @@ impl Draw<'_> {
     fn fault(&mut self, scope: Scope) -> Fault {
         match scope {
             Scope::Planned => self.planned(),
-            Scope::Beside => self.beside(),
+            Scope::Beside | Scope::Steady => self.beside(),
             Scope::Anything => self.anything(),
         }
     }

@@ -160,7 +160,7 @@ impl Outcome {
                 first.write.master
             ));
         }
-        if schedule.scope == Scope::Beside && outcome.changes > 0 {
+        if matches!(schedule.scope, Scope::Beside | Scope::Steady) && outcome.changes > 0 {
             outcome.breaks("the master was replaced without need".to_owned());
         }
         if schedule.durability != Durability::Async {
