@@ -129,8 +129,8 @@ impl Pass<'_> {
         self.announce(&plan).await
     }
 
-    /// Writes slices, status and labels at the same time: each is right by itself. The slice begins, since it leads clients
-    /// to the new master. Events wait for all of them.
+    /// Writes slices and status at the same time, then labels: each is right by itself. The slice begins, since it leads clients
+    /// to the new master. Labels and events set others to work, who would keep the API server from the first two.
     async fn announce(&self, plan: &Plan) -> Result<(), Error> {
         let executor = self.executor(None);
         let is_label = |step: &Step| step.action.name() == "LabelPod";
@@ -140,11 +140,11 @@ impl Pass<'_> {
         let memory = || self.group.memory().clone();
         let (mut one, mut other) = (memory(), memory());
         let at = Instant::now();
-        let (written, reported, labelled) = futures::join!(
+        let (written, reported) = futures::join!(
             executor.execute(&slices, &mut one, at),
             self.write_status(&executor, plan),
-            executor.execute(&labels, &mut other, at),
         );
+        let labelled = executor.execute(&labels, &mut other, at).await;
         let mut errors = written.errors;
         errors.extend(labelled.errors);
         reported?;
