@@ -1,16 +1,16 @@
 //! How long after a switch the new master stands in labels, slices and status.
 //!
 //! Listens at every Duke for `+switch-master`, and watches the objects as any client of the API server
-//! does. All clocks are the machine's.
+//! does. All clocks are the machine's. What comes is read only afterwards: to read a large object takes this program milliseconds.
 
 use std::{process::Stdio, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result};
-use futures::{StreamExt, TryStreamExt};
+use futures::{AsyncBufReadExt as _, TryStreamExt as _};
 use kube::{
     Api,
-    api::DynamicObject,
-    runtime::{WatchStreamExt, watcher},
+    api::{DynamicObject, WatchEvent, WatchParams},
+    core::Request,
 };
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
@@ -34,12 +34,25 @@ enum Place {
     Status,
 }
 
-/// A pod was seen as the master somewhere.
+/// An object was seen to change.
 #[derive(Debug, Clone)]
 struct Sight {
     at_us: u64,
     place: Place,
-    master: String,
+    /// The line of the watch.
+    event: String,
+}
+
+impl Sight {
+    /// Whether it shows this pod as the master.
+    fn shows(&self, master: &str) -> bool {
+        let Ok(WatchEvent::Added(object) | WatchEvent::Modified(object)) =
+            serde_json::from_str(&self.event)
+        else {
+            return false;
+        };
+        masters(self.place, &object).iter().any(|one| one == master)
+    }
 }
 
 /// What all the tasks find.
@@ -91,7 +104,9 @@ impl Recorder {
                 Place::Slice => ("discovery.k8s.io", "v1", "EndpointSlice"),
                 Place::Status => ("kubernetes.lol", "v1", "Pipeline"),
             };
-            recorder.watch(place, scene.kind(group, version, kind).await?);
+            recorder
+                .watch(place, scene.kind(group, version, kind).await?)
+                .await?;
         }
         Ok(recorder)
     }
@@ -116,24 +131,23 @@ impl Recorder {
         Ok(())
     }
 
-    fn watch(&mut self, place: Place, api: Api<DynamicObject>) {
+    async fn watch(&mut self, place: Place, api: Api<DynamicObject>) -> Result<()> {
+        let request = Request::new(api.resource_url()).watch(&WatchParams::default(), "0")?;
+        let mut events = Box::pin(api.into_client().request_stream(request).await?.lines());
         let found = Arc::clone(&self.found);
         self.tasks.spawn(async move {
-            let stream = watcher(api, watcher::Config::default()).applied_objects();
-            let mut stream = stream.boxed();
-            while let Some(object) = stream.try_next().await? {
+            while let Some(event) = events.try_next().await? {
                 let at_us = now_us();
-                for master in masters(place, &object) {
-                    let sight = Sight {
-                        at_us,
-                        place,
-                        master,
-                    };
-                    found.lock().await.sights.push(sight);
-                }
+                let sight = Sight {
+                    at_us,
+                    place,
+                    event,
+                };
+                found.lock().await.sights.push(sight);
             }
             Ok(())
         });
+        Ok(())
     }
 
     /// How long after the first switch `master` was to be seen.
@@ -148,7 +162,7 @@ impl Recorder {
         let first = |place: Place| -> Result<Duration> {
             let sights = found.sights.iter();
             let at_us = sights
-                .filter(|sight| sight.place == place && sight.master == master)
+                .filter(|sight| sight.place == place && sight.shows(master))
                 .map(|sight| sight.at_us)
                 .min()
                 .with_context(|| format!("{master} was never to be seen in its {place:?}"))?;
