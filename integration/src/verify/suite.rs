@@ -149,6 +149,12 @@ pub(super) const SUITES: &[Suite] = &[
     )
     .long(),
     tests(
+        "nemesis-cuts",
+        20,
+        "testbed nemesis --runs 60 --scope cut-off --durability Bounded",
+    )
+    .long(),
+    tests(
         "nemesis-hour",
         70,
         "testbed nemesis --runs 1 --scope steady --durability Bounded --pods 3 --minutes 60",
@@ -157,6 +163,12 @@ pub(super) const SUITES: &[Suite] = &[
     tests("clients", 20, "testbed clients").long(),
     tests("clients-long", 40, "testbed clients --long").long(),
     tests("clients-tls", 20, "testbed clients --tls").long(),
+    tests(
+        "attack-release",
+        30,
+        "test --release --package duke --locked --test attack",
+    )
+    .long(),
     check("switchovers", 40, "testbed switchovers").long(),
     check("release", 90, "testbed release --twice").long(),
     cluster("cluster", 37, "--test-threads=2"),

@@ -63,6 +63,8 @@ pub(super) enum Scope {
     /// The master's cable is bad and it stalls, a Duke starves, for long: it stays master, and no write is lost or held. Never
     /// drawn.
     Steady,
+    /// The master is cut off, with a client and perhaps a Duke and a replica: it takes writes for 0.7 s at most. Never drawn.
+    CutOff,
     /// Anybody has any trouble.
     Anything,
 }
@@ -73,6 +75,7 @@ impl fmt::Display for Scope {
             Self::Planned => "planned",
             Self::Beside => "beside",
             Self::Steady => "steady",
+            Self::CutOff => "cut-off",
             Self::Anything => "anything",
         })
     }
@@ -205,6 +208,9 @@ impl Schedule {
             .collect();
         if scope == Scope::Steady {
             strikes = steady::strikes(choice.minutes);
+        } else if scope == Scope::CutOff {
+            strikes.truncate(1);
+            strikes[0].lasts = Duration::from_secs(3);
         }
         strikes.sort_by_key(|strike| strike.at);
         Self {
@@ -282,8 +288,16 @@ impl Draw<'_> {
         match scope {
             Scope::Planned => self.planned(),
             Scope::Beside | Scope::Steady => self.beside(),
+            Scope::CutOff => self.cut_off(),
             Scope::Anything => self.anything(),
         }
+    }
+
+    fn cut_off(&mut self) -> Fault {
+        let mut side = vec![self.duke(), self.replica()];
+        side.retain(|_| self.0.random_bool(0.5));
+        side.extend([Host::Master, Host::Client(0)]);
+        Fault::Split(side)
     }
 
     fn planned(&mut self) -> Fault {

@@ -8,8 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::schedule::{Schedule, Scope};
 use crate::client::probe::Write;
 
-/// For how long a master that is cut off takes writes at most, where that is bounded.
+/// For how long a master takes writes in vain at most, where that is bounded, whatever goes wrong.
 const BOUND: Duration = Duration::from_secs(2);
+/// The same if nothing goes wrong but that it is cut off: its agent's lease.
+const LEASE: Duration = Duration::from_millis(700);
 
 /// Clients may find a new master so long before it is seen to be named, in microseconds.
 const UNSEEN_US: u64 = 1_000_000;
@@ -150,7 +152,7 @@ impl Outcome {
                 outcome.lost_confirmed
             ));
         }
-        if schedule.scope != Scope::Anything
+        if !matches!(schedule.scope, Scope::CutOff | Scope::Anything)
             && let Some(first) = lost.first()
         {
             outcome.breaks(format!(
@@ -164,7 +166,12 @@ impl Outcome {
             outcome.breaks("the master was replaced without need".to_owned());
         }
         if schedule.durability != Durability::Async {
-            outcome.check_bound(BOUND + schedule.without_agents());
+            let bound = if schedule.scope == Scope::CutOff {
+                LEASE
+            } else {
+                BOUND
+            };
+            outcome.check_bound(bound + schedule.without_agents());
         }
         outcome
     }
@@ -232,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_master_that_is_cut_off_may_take_writes_for_two_seconds() {
+    fn a_master_in_any_trouble_may_take_writes_in_vain_for_two_seconds() {
         let writes = |end| {
             let last = (end, "a", true);
             [(0, "a", false), (100, "a", true), (1_200, "b", false), last]
@@ -253,6 +260,13 @@ mod tests {
             &reigns,
         );
         assert_eq!(long.broken.len(), 1, "{long:?}");
+        let cut = judged(
+            Durability::Bounded,
+            Scope::CutOff,
+            &writes(801),
+            &[(0, "a")],
+        );
+        assert_eq!((cut.vain_ms, cut.broken.len()), (701, 1));
         let unbounded = judged(Durability::Async, Scope::Anything, &writes(9_000), &reigns);
         assert_eq!(unbounded.broken.len(), 0);
     }
