@@ -32,13 +32,13 @@ pub mod status;
 pub use crd::crd_yaml;
 pub use spec::{
     DataSpec, DukeSpec, Durability, ExporterSpec, Pipeline, PipelineSpec, PullPolicy,
-    auth::{AuthSpec, Discovery, PasswordSecret},
+    auth::{AuthSpec, Discovery},
     binding::BindingSpec,
     monitoring::MonitoringSpec,
     network::{ClientPods, NetworkPolicySpec, NetworkingSpec},
     storage::{ClaimMetadata, ClaimTemplate, StorageSpec},
     tls::{ClientAuth, IssuerRef, Plaintext, TlsSpec},
-    user::{UserChannels, UserCommands, UserKeys, UserSpec},
+    user::{PasswordSecret, UserChannels, UserCommands, UserKeys, UserSpec},
 };
 pub use status::{
     BindingReference, DataNode, Failover, FailoverKind, LastMaster, Node, Phase, PipelineStatus,

@@ -39,6 +39,7 @@ mod history;
 mod import;
 mod kubectl;
 mod order;
+mod remedy;
 mod report;
 mod screen;
 mod table;

@@ -135,7 +135,12 @@ pub fn objects(
         duke_policy: access.map(|access| hash::stamp(network_policy::duke(resolved, access))),
         stateful_set: hash::stamp(stateful_set::stateful_set(resolved)),
         deployment: hash::stamp(deployment::deployment(resolved)),
-        client: is_generated.then(|| hash::stamp(client::secret(resolved, passwords))),
+        client: is_generated.then(|| {
+            hash::stamp(client::secret(
+                resolved,
+                passwords.of(user::Identity::Client),
+            ))
+        }),
         binding: None,
         pod_monitor: monitoring::pod_monitor(resolved).map(hash::stamp),
         prometheus_rule: monitoring::prometheus_rule(resolved).map(hash::stamp),

@@ -321,7 +321,7 @@ impl Cluster {
                 .map(drop)
         })
         .await?;
-        image::load(&machine, archives).await?;
+        node::load(&machine, archives).await?;
         self.await_api().await?;
         self.launch(&format!("kubelet-{number}"), node.kubelet())?;
         self.launch(&format!("proxy-{number}"), node.proxy())

@@ -3,20 +3,15 @@
 //! Decides what is in them: Debian's packages with the user, paths and entrypoint habits of the real images, a pause
 //! program, and the project's own binaries. Every archive lies in the cache under the hash of what it is made from.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::PathBuf};
 
 use anyhow::{Context, Result};
 use sha2::{Digest, Sha256};
-use tokio::process::Command;
 
 use crate::{
     build::{Programs, short},
-    cluster::Machine,
     debian::pick::{self, Selection},
-    place, process, progress,
+    place, progress,
 };
 
 pub(crate) mod archive;
@@ -32,8 +27,6 @@ use archive::{Config, Layer};
 pub(crate) const PAUSE: &str = "registry.k8s.io/pause:3.10";
 /// Changes whenever what this module puts into images does.
 const FORMAT: u32 = 1;
-/// containerd's socket inside a node.
-const SOCKET: &str = "/run/containerd/containerd.sock";
 
 /// Small programs that tests and preStop scripts may use in a data pod.
 const SHELL: &[&str] = &[
@@ -265,29 +258,4 @@ fn located(tag: &str, parts: &[&[u8]]) -> Result<Archive> {
         tag: tag.to_owned(),
         path,
     })
-}
-
-/// Brings images onto a node.
-pub(crate) async fn load(machine: &Machine, archives: &[Archive]) -> Result<()> {
-    for archive in archives {
-        load_one(machine, &archive.path)
-            .await
-            .with_context(|| format!("bringing {} onto {}", archive.tag, machine.namespace))?;
-    }
-    Ok(())
-}
-
-async fn load_one(machine: &Machine, path: &Path) -> Result<()> {
-    let mut command: Command = machine.command("ctr");
-    command
-        .args([
-            "--address",
-            SOCKET,
-            "--namespace",
-            "k8s.io",
-            "images",
-            "import",
-        ])
-        .arg(path);
-    process::run(&mut command).await.map(drop)
 }

@@ -4,6 +4,7 @@ pub(crate) mod client;
 pub(crate) mod link;
 pub(crate) mod listener;
 pub(crate) mod outbox;
+pub(crate) mod places;
 pub(crate) mod shared;
 pub(crate) mod tls;
 

@@ -24,6 +24,8 @@ use crate::errand::Errands;
 use crate::ready::Ready;
 use crate::store::{Store, Written};
 
+/// Events that may wait for the driver from each side before their senders do.
+pub(crate) const EVENTS_MAX: usize = 1024;
 /// How long a connection attempt may take; a lost first packet alone costs a second.
 const CONNECT_PATIENCE: Duration = Duration::from_millis(1500);
 /// Events of links in a row after which a client has its turn.

@@ -8,6 +8,7 @@ pub mod argument;
 mod connection;
 mod daemon;
 mod errand;
+mod error;
 mod event_loop;
 pub mod log;
 mod metrics;
@@ -18,4 +19,5 @@ pub mod secret;
 pub mod store;
 
 pub use connection::{ListenError, LocalError, TlsError};
-pub use run::{RunError, run};
+pub use error::RunError;
+pub use run::run;

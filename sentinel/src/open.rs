@@ -16,14 +16,15 @@ use tracing::info;
 
 use crate::connection::client::accept;
 use crate::connection::listener::{Listener, listen, listen_locally};
+use crate::connection::places::places;
 use crate::connection::shared::Shared;
 use crate::connection::tls::{Source, Tls, Watch};
 use crate::daemon::{self, Place};
 use crate::errand::{Errands, Scripts, is_executable, read_text};
-use crate::event_loop::{Ended, EventLoop, Links, Sources};
+use crate::error::RunError;
+use crate::event_loop::{EVENTS_MAX, Ended, EventLoop, Links, Sources};
 use crate::log::{self, LogFile};
 use crate::ready::Ready;
-use crate::run::{EVENTS_MAX, RunError, places};
 use crate::store::{Form, Store, recover};
 
 /// Where the process's number is written if it goes to the background and nobody said where. Redis: the same.

@@ -5,17 +5,14 @@
 //! busy port thus ends without having touched a thing.
 
 use std::fs;
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use duke_core::conf::{self, ConfError};
-use duke_core::config::{self, ConfigError, Settings, TlsSettings};
+use duke_core::conf;
+use duke_core::config::{self, Settings, TlsSettings};
 use duke_core::driver::{Driver, Limits};
-use duke_core::{Durable, DurableError, Engine, Time};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use thiserror::Error;
+use duke_core::{Durable, Engine, Time};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
@@ -23,104 +20,22 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::connection::client::accept;
-use crate::connection::listener::{ListenError, Listener, LocalError, listen};
+use crate::connection::listener::{Listener, listen};
+use crate::connection::places::places;
 use crate::connection::shared::Shared;
-use crate::connection::tls::{Source, Tls, TlsError, Watch};
+use crate::connection::tls::{Source, Tls, Watch};
 use crate::errand::Errands;
-use crate::event_loop::{Ended, EventLoop, Links, Sources};
+use crate::error::RunError;
+use crate::event_loop::{EVENTS_MAX, Ended, EventLoop, Links, Sources};
 use crate::ready::Ready;
-use crate::secret::{self, SecretError};
-use crate::store::{self, Form, Store, StoreError};
+use crate::secret;
+use crate::store::{self, Form, Store};
 use crate::{daemon, log, metrics, open};
 
-/// Events that may wait for the driver from each side before their senders do.
-pub(crate) const EVENTS_MAX: usize = 1024;
-/// Files Duke needs besides those of its clients and of its masters: state, log, listeners, scripts.
-const RESERVED_FILES: usize = 64;
 /// Places for a closed group's other Dukes, agents and operator that strangers cannot take.
 const RESERVED_PLACES: usize = 64;
-/// Files for each master: two links to it and to every replica, one to every other sentinel.
-const FILES_PER_MASTER: usize = 16;
 /// How long scripts that run may keep Duke from ending. Stock leaves them behind at once.
 const SCRIPTS_PATIENCE: Duration = Duration::from_secs(2);
-
-/// Why Duke could not start.
-#[derive(Debug, Error)]
-pub enum RunError {
-    /// No second process can be started.
-    #[error("cannot go to the background")]
-    Background(#[source] io::Error),
-    /// A line of the configuration that cannot be obeyed; told as the stock server tells it.
-    #[error("{}", fatal(.0))]
-    Config(ConfigError),
-    /// A line of a sentinel.conf that cannot be obeyed.
-    #[error("{}", fatal_line(.0.line, &.0.text, &.0.reason))]
-    Conf(ConfError),
-    /// The folder to work in cannot be entered.
-    #[error("Can't chdir to '{dir}'")]
-    Dir {
-        /// The folder.
-        dir: String,
-        /// What the operating system said.
-        source: io::Error,
-    },
-    /// An address that cannot be listened on.
-    #[error("Failed listening on port {port} (TCP), aborting")]
-    Listen {
-        /// The port.
-        port: u16,
-        /// Which address, and what the operating system said.
-        source: ListenError,
-    },
-    /// A socket in the file system that cannot be listened on.
-    #[error("Failed opening Unix socket, aborting")]
-    Local(#[source] LocalError),
-    /// What is wrong was said already: in the log file, or by the process that was to go to the background.
-    #[error("it was said already why Duke could not start")]
-    Told,
-    /// The log file cannot be written.
-    #[error("Can't open the log file")]
-    Log(#[source] io::Error),
-    /// A sentinel.conf that cannot be rewritten.
-    #[error("Sentinel config file {} is not writable: {source}. Exiting...", path.display())]
-    NotWritable {
-        /// The file.
-        path: PathBuf,
-        /// What the operating system said.
-        source: io::Error,
-    },
-    /// The signals of the operating system cannot be heard.
-    #[error("cannot listen to signals")]
-    Signal(#[source] io::Error),
-    /// A password that cannot be read.
-    #[error(transparent)]
-    Secret(#[from] SecretError),
-    /// A state that is whole but makes no sense.
-    #[error("the state file {}", path.display())]
-    State {
-        /// The file.
-        path: PathBuf,
-        /// What makes no sense.
-        source: DurableError,
-    },
-    /// A state file that cannot be used.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// A directive that means something and that this Duke cannot do.
-    #[error("'{0}' is not supported; remove the line")]
-    Unsupported(String),
-    /// TLS that cannot be set up as configured.
-    #[error("Failed to configure TLS")]
-    Tls(#[source] TlsError),
-    /// The configuration file cannot be read.
-    #[error("Fatal error, can't open config file '{}'", path.display())]
-    Unreadable {
-        /// The file.
-        path: PathBuf,
-        /// What the operating system said.
-        source: io::Error,
-    },
-}
 
 /// Runs Duke with the configuration file at `config` and further `lines` of configuration.
 ///
@@ -197,23 +112,6 @@ fn configure(mut text: String, lines: &[String]) -> Result<Settings, RunError> {
         text.push_str(line);
     }
     config::parse(&text).map_err(RunError::Config)
-}
-
-const FATAL: &str = concat!(
-    "\n*** FATAL CONFIG FILE ERROR (Duke ",
-    env!("CARGO_PKG_VERSION"),
-    ") ***"
-);
-
-fn fatal(error: &ConfigError) -> String {
-    match error {
-        ConfigError::Line { line, text, reason } => fatal_line(*line, text, reason),
-        ConfigError::Missing { .. } => format!("{FATAL}\n{error}"),
-    }
-}
-
-fn fatal_line(line: usize, text: &str, reason: &str) -> String {
-    format!("{FATAL}\nReading the configuration file, at line {line}\n>>> '{text}'\n{reason}")
 }
 
 /// Opens every socket, then starts all tasks; the returned future is the driver.
@@ -311,47 +209,5 @@ fn limits(wanted: usize) -> Limits {
         clients_max,
         reserved: RESERVED_PLACES.min(places - clients_max),
         ..Limits::default()
-    }
-}
-
-/// How many clients there may be, given how many files the system lets us open.
-///
-/// Asks it for as many as `wanted` clients and the links of `masters` need. Clients get what is left
-/// beside the links, so that they can never take these from Duke; one at least.
-pub(crate) fn places(wanted: usize, masters: usize) -> usize {
-    let reserved = RESERVED_FILES.saturating_add(masters.saturating_mul(FILES_PER_MASTER));
-    let needed = wanted.saturating_add(reserved);
-    let files = allow_files(u64::try_from(needed).unwrap_or(u64::MAX));
-    let most = usize::try_from(files)
-        .unwrap_or(usize::MAX)
-        .saturating_sub(reserved)
-        .max(1);
-    if most < wanted {
-        warn!(
-            wanted,
-            most, files, reserved, "the limit of open files allows fewer clients than wanted"
-        );
-    }
-    wanted.min(most)
-}
-
-/// Raises the limit of open files to `needed` if it is lower; says what it is then.
-fn allow_files(needed: u64) -> u64 {
-    let limit = getrlimit(Resource::Nofile);
-    let current = limit.current.unwrap_or(u64::MAX);
-    if current >= needed {
-        return current;
-    }
-    let raised = needed.min(limit.maximum.unwrap_or(u64::MAX));
-    let wanted = Rlimit {
-        current: Some(raised),
-        maximum: limit.maximum,
-    };
-    match setrlimit(Resource::Nofile, wanted) {
-        Ok(()) => raised,
-        Err(error) => {
-            warn!(%error, "could not raise the limit of open files");
-            current
-        }
     }
 }

@@ -5,10 +5,8 @@
 use kube::CustomResource;
 use serde::{Deserialize, Serialize};
 
+pub use super::spec::tls::CERT_MANAGER as GROUP;
 use super::spec::tls::IssuerRef;
-
-/// cert-manager's API group.
-pub const GROUP: &str = "cert-manager.io";
 
 /// A certificate that cert-manager keeps in a Secret: `tls.crt`, `tls.key` and, of most issuers, `ca.crt`.
 #[derive(Clone, CustomResource, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]

@@ -11,13 +11,15 @@ use std::{
 
 use jiff::Timestamp;
 
+pub use self::unkept::Unkept;
 use super::{
     backoff::{Refusal, doubled},
     object::{Kind, ObjectId},
     observe::{Kubelet, Observation, warning::Warning},
-    report::Unkept,
 };
 use crate::{api::names::Names, redis_client::duke::Member};
+
+mod unkept;
 
 /// How long a data node is left alone that was told something about TLS: it may not have the files yet.
 const TLS_PAUSE: Duration = Duration::from_secs(5);

@@ -381,7 +381,7 @@ fn hold_back_dependents(
         // Applications are told a password when every server takes it.
         changes.hold_back(&secret(names.binding_secret()));
     }
-    if !credentials::may_write(now) {
+    if !credentials::secret::may_write(now) {
         for name in [names.users_secret(), names.auth_secret()] {
             changes.hold_back(&secret(name));
         }

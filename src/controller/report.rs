@@ -9,6 +9,7 @@ use tracing::{debug, info, warn};
 
 use super::{
     apply::{Error, Executor},
+    memory::Unkept,
     plan::{Plan, order::OrderAnswer, step::Step},
 };
 use crate::api::PipelineStatus;
@@ -28,23 +29,6 @@ impl std::fmt::Debug for EventSink<'_> {
         f.debug_struct("EventSink")
             .field("subject", &self.subject)
             .finish_non_exhaustive()
-    }
-}
-
-/// A status of which the API server kept less than was written: its definition of Pipelines is an older one. To write it
-/// again would change nothing.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Unkept {
-    written: PipelineStatus,
-    kept: PipelineStatus,
-}
-
-impl Unkept {
-    /// Compares what was written with what came back, as both are sent.
-    fn of(written: &PipelineStatus, kept: PipelineStatus) -> Option<Box<Self>> {
-        let [sent, returned] = [written, &kept].map(|status| serde_json::to_value(status).ok());
-        let written = written.clone();
-        (sent != returned).then(|| Box::new(Self { written, kept }))
     }
 }
 
@@ -70,7 +54,7 @@ pub async fn write_status(
     let before = before.unwrap_or(&nothing);
     let is_futile = unkept
         .as_ref()
-        .is_some_and(|known| known.written == *after && known.kept == *before);
+        .is_some_and(|known| known.is_repeated(before, after));
     if after != before && !is_futile {
         let written = executor
             .write_status("WriteStatus", after, resource_version)

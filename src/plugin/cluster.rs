@@ -31,7 +31,7 @@ use super::{
 use crate::{
     api::{Pipeline, label, names::Names},
     controller::report::event::SWITCHOVER_REFUSED,
-    render::agent::SOCKET,
+    render::tls::SOCKET,
 };
 
 /// The Pipelines of one namespace, and their pods.

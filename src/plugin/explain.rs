@@ -10,76 +10,14 @@ use serde::Serialize;
 
 use super::{
     cluster::told_at,
+    remedy::{advice, remedy},
     screen::{DUKE, Overview, PodLine},
     table::age,
 };
-use crate::{
-    api::condition::{ConditionType, Reason},
-    controller::report::event::OF_STEPS,
-};
+use crate::{api::condition::ConditionType, controller::report::event::OF_STEPS};
 
 /// How many of the last steps are told.
 const STEPS_MAX: usize = 10;
-
-/// What to do about a reason that does not pass by itself, and where its message does not say it. `{}` is the
-/// Pipeline's name.
-const REMEDIES: &[(Reason, &str)] = &[
-    (
-        Reason::InvalidSpec,
-        "correct what is named: kubectl edit pipeline {}",
-    ),
-    (
-        Reason::DirectiveRefused,
-        "correct what is named: kubectl edit pipeline {}",
-    ),
-    (
-        Reason::PodsStuck,
-        "mend what is named; the pod goes on by itself then",
-    ),
-    (
-        Reason::NeedsDecision,
-        "bring back what is missing, or choose whose data is kept: kubectl pipeline accept-data-loss {} POD",
-    ),
-    (
-        Reason::NoMaster,
-        "bring back what is missing; the group goes on by itself then",
-    ),
-    (
-        Reason::MasterUnreachable,
-        "see what it says: kubectl pipeline logs {} --data",
-    ),
-    (
-        Reason::NoMajority,
-        "see whether their nodes live, and what they say: kubectl pipeline logs {} --dukes",
-    ),
-    (
-        Reason::Blocked,
-        "mend what is named; it is tried again by itself",
-    ),
-    (
-        Reason::ForeignObject,
-        "delete or rename the other object, or give the Pipeline another name",
-    ),
-    (
-        Reason::Contested,
-        "stop whoever changes it; the operator puts it back by itself then",
-    ),
-];
-
-/// What passes without anybody's help, as long as an operator runs.
-const PASSING: &[Reason] = &[
-    Reason::Disagreement,
-    Reason::FailingOver,
-    Reason::NoMemory,
-    Reason::NotYet,
-    Reason::PodsStarting,
-    Reason::RestartPending,
-    Reason::RollingUpdate,
-    Reason::Scaling,
-    Reason::Seeding,
-    Reason::Syncing,
-    Reason::TooFewReplicas,
-];
 
 /// The explanation, for programs.
 #[derive(Debug, Serialize)]
@@ -187,21 +125,6 @@ fn condition(known: &Condition, name: &str, now: Timestamp) -> String {
     format!("{type_}: {what}{since} ({reason})\n  {message}\n{remedy}")
 }
 
-/// A line with what to do about a reason of the Pipeline `name`; empty if its message says that.
-pub(super) fn advice(reason: &str, name: &str) -> String {
-    let remedy = remedy(reason).map(|remedy| remedy.replace("{}", name));
-    remedy.map_or_else(String::new, |remedy| format!("  -> {remedy}\n"))
-}
-
-fn remedy(reason: &str) -> Option<&'static str> {
-    let mut known = REMEDIES.iter();
-    if let Some((_, remedy)) = known.find(|(known, _)| known.as_str() == reason) {
-        return Some(remedy);
-    }
-    let passes = PASSING.iter().any(|known| known.as_str() == reason);
-    passes.then_some("this passes by itself")
-}
-
 /// What a pod waits for; nothing for one that is ready.
 fn pod(line: &PodLine, now: Timestamp) -> Option<String> {
     let facts = &line.facts;
@@ -232,6 +155,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::plugin::remedy::{PASSING, REMEDIES};
 
     fn shown(status: &Value, pods: &Value) -> String {
         let pipeline = json!({

@@ -11,7 +11,7 @@ use kube::ResourceExt as _;
 use serde::Serialize;
 
 use super::{
-    explain::advice,
+    remedy::advice,
     table::{age, columns},
 };
 use crate::{

@@ -23,8 +23,7 @@ use k8s_openapi::{
 
 use super::{
     pod,
-    server_config::DATA_FOLDER,
-    stateful_set::data_folder,
+    server_config::{DATA_FOLDER, data_folder},
     tls,
     user::{Identity, USERS_ACL},
 };
@@ -40,8 +39,6 @@ pub const SHARED: &str = "launch";
 const SHARED_FOLDER: &str = "/launch";
 /// The file whose lock says whose the server's port is.
 const LOCK: &str = "/launch/port";
-/// Where a server listens for its agent if its ports may speak nothing but TLS.
-pub const SOCKET: &str = "/launch/server.sock";
 /// What the agent requests. It uses little of it, but is waited for when its node is busiest, and a busy node gives its
 /// time to programs in proportion to what they request.
 const CPU: &str = "50m";
@@ -58,7 +55,7 @@ pub fn container(resolved: &resolved::Resolved) -> Container {
     let data = &resolved.data;
     let plain = format!("127.0.0.1:{REDIS_PORT}");
     // Its ports may speak nothing but TLS.
-    let server = if data.speaks_tls { SOCKET } else { &plain };
+    let server = if data.speaks_tls { tls::SOCKET } else { &plain };
     let dukes = format!("{}:{DUKE_PORT}", resolved.names.duke());
     let (grace_period, port) = (data.grace_period.to_string(), AGENT_PORT.to_string());
     let first = [

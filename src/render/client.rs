@@ -5,11 +5,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use sha2::{Digest, Sha256};
 
-use super::{
-    hash::hex,
-    metadata,
-    user::{Identity, password::Passwords},
-};
+use super::{hash::hex, metadata};
 use crate::api::{
     access::{CLIENT_USER, ClientAccess},
     label::Component,
@@ -25,11 +21,8 @@ const TYPE: &str = "kubernetes.io/basic-auth";
 
 /// The Secret that tells clients their password.
 #[must_use]
-pub fn secret(resolved: &Resolved, passwords: &Passwords) -> Secret {
-    let data = [
-        (USERNAME, CLIENT_USER),
-        (PASSWORD, passwords.of(Identity::Client)),
-    ];
+pub fn secret(resolved: &Resolved, password: &str) -> Secret {
+    let data = [(USERNAME, CLIENT_USER), (PASSWORD, password)];
     let bytes = |(key, text): (&str, &str)| (key.to_owned(), ByteString(text.into()));
     Secret {
         data: Some(BTreeMap::from(data.map(bytes))),

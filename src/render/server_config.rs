@@ -10,15 +10,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::api::core::v1::{ConfigMap, VolumeMount};
 
-use super::{hash, metadata, tls};
+use super::{hash, metadata, pod, tls};
 use crate::api::{
     REDIS_PORT,
     directive::{self, value::OURS},
     label::{self, Component},
     names::Names,
-    resolved::{Data, Resolved},
+    resolved::{Data, Resolved, Storage},
 };
 
 /// The key of the text with which servers are known to start.
@@ -36,6 +36,15 @@ pub const DATA_FOLDER: &str = "/data";
 /// The directive that holds a text's name: a server that is no member of a cluster tells it and
 /// makes no other use of it, and nobody can change it while the server runs.
 pub const NAME_DIRECTIVE: &str = "cluster-config-file";
+
+/// Where server and agent have the data.
+pub(super) fn data_folder(storage: &Storage) -> VolumeMount {
+    let volume = match storage {
+        Storage::EmptyDir(_) => "data",
+        Storage::Claim(claim) => &claim.name,
+    };
+    pod::mount(volume, DATA_FOLDER, false)
+}
 
 /// What the data pods start with.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -129,15 +129,6 @@ fn template(resolved: &Resolved) -> PodTemplateSpec {
     }
 }
 
-/// Where server and agent have the data.
-pub(super) fn data_folder(storage: &Storage) -> VolumeMount {
-    let volume = match storage {
-        Storage::EmptyDir(_) => "data",
-        Storage::Claim(claim) => &claim.name,
-    };
-    pod::mount(volume, server_config::DATA_FOLDER, false)
-}
-
 fn server(resolved: &Resolved) -> Container {
     let data = &resolved.data;
     let mut container = pod::container(Component::Data.as_str(), &data.container);
@@ -162,7 +153,7 @@ fn server(resolved: &Resolved) -> Container {
         pod::mount("config", server_config::CONFIG_FOLDER, true),
         own_file(),
         pod::mount("users", server_config::USERS_FOLDER, true),
-        data_folder(&data.storage),
+        server_config::data_folder(&data.storage),
         agent::shared(),
     ];
     if data.speaks_tls {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use duke_core::config::Encryption;
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 
-use super::{agent, hash, metadata};
+use super::{hash, metadata};
 use crate::{
     api::{ClientAuth, REDIS_PORT, REDIS_TLS_PORT, label::Component, resolved::Resolved},
     certificate::{Authority, Certificate, split},
@@ -37,6 +37,8 @@ pub const AUTHORITY: &str = "ca.crt";
 pub const EXPIRES: &str = "expires";
 /// The directives for data servers.
 const SERVER_CONF: &str = "server.conf";
+/// Where a server listens for its agent if its ports may speak nothing but TLS.
+pub const SOCKET: &str = "/launch/server.sock";
 /// The directives for Dukes.
 const DUKE_CONF: &str = "duke.conf";
 /// The names of which a server's or Duke's certificate has to hold one, for agents, and for Dukes, who look for them
@@ -121,7 +123,7 @@ impl Bundle {
             std::iter::once(HEAD.to_owned()).chain(lines).collect()
         };
         let files = self.files();
-        let socket = [("unixsocket", agent::SOCKET.to_owned())];
+        let socket = [("unixsocket", SOCKET.to_owned())];
         let server = lines(&[&files[..], &self.switches()[..], &socket].concat());
         let asks = [("tls-auth-clients", self.asks().to_owned())];
         let duke = lines(&[&files[..], &asks].concat());

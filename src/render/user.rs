@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 
-pub use self::password::Identity;
+pub use self::identity::Identity;
 
 use self::{
     application::ApplicationUser,
@@ -24,6 +24,7 @@ use crate::api::{
 };
 
 pub mod application;
+mod identity;
 pub mod password;
 pub mod rotation;
 

@@ -16,7 +16,10 @@ use pipeline_operator::{
     certificate::Authority,
     controller::resolve::{Defaults, resolve},
     redis_client::{Connection, Credentials, Error, Tls, node},
-    render::{self, agent::SOCKET, tls::Bundle, tls::FOLDER},
+    render::{
+        self,
+        tls::{Bundle, FOLDER, SOCKET},
+    },
 };
 use redis::cmd;
 

@@ -1,6 +1,6 @@
 //! The programs of a node, their arguments and their configuration files.
 //!
-//! Pure but for writing those files. Kubelet and containerd keep their default paths: the machine's mount
+//! Pure but for writing those files, and loading images. Kubelet and containerd keep their default paths: the machine's mount
 //! namespace makes them the node's own.
 
 use std::{fs, path::Path};
@@ -12,10 +12,15 @@ use super::{
     cgroup,
     control::CLUSTER_RANGE,
     credential::Credentials,
+    machine::Machine,
     manifest::Daemon,
     name::{self, ClusterName, HOST_ADDRESS},
 };
-use crate::{build::Programs, image};
+use crate::{
+    build::Programs,
+    image::{self, Archive},
+    process,
+};
 
 /// containerd's socket, as seen inside the machine.
 pub(crate) const SOCKET: &str = "/run/containerd/containerd.sock";
@@ -210,4 +215,16 @@ state = "/run/containerd"
 
 fn pretty(value: &Value) -> Result<String> {
     serde_json::to_string_pretty(value).context("writing a configuration down")
+}
+
+/// Brings images onto a node.
+pub(super) async fn load(machine: &Machine, archives: &[Archive]) -> Result<()> {
+    for archive in archives {
+        let mut command = machine.command("ctr");
+        command.args(["--address", SOCKET, "--namespace", "k8s.io"]);
+        process::run(command.args(["images", "import"]).arg(&archive.path))
+            .await
+            .with_context(|| format!("bringing {} onto {}", archive.tag, machine.namespace))?;
+    }
+    Ok(())
 }

@@ -10,10 +10,10 @@ use kube::{
 };
 use tokio::process::Command;
 
-use super::{Cluster, ClusterName, Daemon, Machine, name, network};
+use super::{Cluster, ClusterName, Daemon, Machine, name, network, node};
 use crate::{
     build::Programs,
-    image::{self, Archive},
+    image::Archive,
     process::{self, Identity},
     progress,
 };
@@ -73,7 +73,7 @@ impl Cluster {
         let nodes = (1..=self.nodes()).map(|number| {
             let machine = self.machine(&name::node(number));
             let new = &new;
-            async move { image::load(&machine?, new).await }
+            async move { node::load(&machine?, new).await }
         });
         progress::step(
             &format!("loading {}", names.join(", ")),

@@ -9,6 +9,7 @@ use std::{
 };
 
 mod documentation;
+mod imports;
 mod ownership;
 
 /// The longest a source file may be, tests included.

@@ -245,7 +245,7 @@ impl Lease {
         let mut ticks = interval_at(Instant::now() + TICK, TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for _ in 0..TICKS {
-            // A server that does not answer takes no writes either, and cannot tell who follows it.
+            // A server that does not answer is most likely stalled for its clients, too, and cannot tell who follows it.
             while self.line.order(&["PING"]).await.is_err() {
                 sleep(TICK).await;
             }

@@ -20,10 +20,12 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::launch::reading::{SNAPSHOT, stream};
+use self::snapshot::{SNAPSHOT, stream};
 use crate::monitor::Monitor;
 use crate::settings::Settings;
 use crate::wire::line::Line;
+
+pub(crate) mod snapshot;
 
 /// From one look at the server to the next while its role stays as it is.
 const PERIOD: Duration = Duration::from_secs(5);

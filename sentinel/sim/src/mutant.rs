@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt, str::FromStr};
 
 use duke_core::{DriverMutant, Mutant};
 
-use crate::options::Group;
+use crate::options::group::Group;
 
 /// A broken rule.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

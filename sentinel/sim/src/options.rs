@@ -3,26 +3,19 @@
 //! Each run has some kinds of faults and not others, so that rare combinations are not drowned by
 //! the usual ones.
 
+pub(crate) mod group;
+
 use std::{fmt, ops::RangeInclusive};
 
 use rand::{Rng, RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
+pub use self::group::Group;
 use crate::{
     fault::Kind,
     mutant::Mutation,
     queue::{MILLI, Micros, SECOND},
     server::Persistence,
 };
-
-/// Which of Duke's two sets of rules a group goes by.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum Group {
-    /// An operator tells the Dukes who belongs to it.
-    #[default]
-    Closed,
-    /// The Dukes find each other and the servers, as stock Sentinels do.
-    Open,
-}
 
 /// Everything a run is made from.
 #[derive(Clone, Debug, Eq, PartialEq)]

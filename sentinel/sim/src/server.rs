@@ -20,7 +20,7 @@ use duke_resp::{Bytes, Frame};
 use crate::{
     history::{History, Place},
     network::{ConnectionId, Host},
-    options::Group,
+    options::group::Group,
     queue::{Micros, SECOND},
 };
 

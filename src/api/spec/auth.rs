@@ -4,8 +4,10 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{is_default, user::UserSpec};
-use crate::api::rule;
+use super::{
+    is_default,
+    user::{PasswordSecret, UserSpec},
+};
 
 /// Who has the passwords of ordinary clients. `{}` makes one, in the Secret `pipeline-<NAME>-auth`
 /// with the keys `username` and `password`.
@@ -37,24 +39,4 @@ pub enum Discovery {
     Open,
     /// Who has logged in with a password of the user `default`.
     Password,
-}
-
-/// A Secret of the Pipeline's namespace, and which of its keys hold passwords.
-#[derive(Clone, Debug, Deserialize, Eq, KubeSchema, PartialEq, Serialize)]
-#[serde(rename_all = "camelCase")]
-#[x_kube(validation = rule::password_secret())]
-pub struct PasswordSecret {
-    /// Its name.
-    #[schemars(length(max = 253))]
-    pub name: String,
-
-    /// The keys that hold passwords, `password` alone unless given. Each of these passwords is valid,
-    /// so that a new one can be in force before the old one is taken away.
-    #[schemars(length(max = 16), inner(length(max = 253)))]
-    #[serde(default = "password_key")]
-    pub keys: Vec<String>,
-}
-
-fn password_key() -> Vec<String> {
-    vec!["password".to_owned()]
 }

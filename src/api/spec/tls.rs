@@ -5,7 +5,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::is_default;
-use crate::api::{cert_manager, names::Names, rule};
+use crate::api::{names::Names, rule};
+
+/// cert-manager's API group.
+pub const CERT_MANAGER: &str = "cert-manager.io";
 
 /// How the group is encrypted. `{}` has the operator keep an authority for it, in the Secret
 /// `pipeline-<NAME>-ca`, and renew its certificate.
@@ -65,7 +68,7 @@ fn issuer() -> String {
 }
 
 fn cert_manager() -> String {
-    cert_manager::GROUP.to_owned()
+    CERT_MANAGER.to_owned()
 }
 
 /// Whether clients show a certificate.

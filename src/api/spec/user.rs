@@ -4,7 +4,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{auth::PasswordSecret, is_default};
+use super::is_default;
 use crate::api::rule;
 
 /// A user of an application: its passwords and what it may do. What is not granted is denied.
@@ -88,4 +88,24 @@ pub struct UserChannels {
     #[schemars(length(max = 32), inner(length(max = 256)))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patterns: Vec<String>,
+}
+
+/// A Secret of the Pipeline's namespace, and which of its keys hold passwords.
+#[derive(Clone, Debug, Deserialize, Eq, KubeSchema, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = rule::password_secret())]
+pub struct PasswordSecret {
+    /// Its name.
+    #[schemars(length(max = 253))]
+    pub name: String,
+
+    /// The keys that hold passwords, `password` alone unless given. Each of these passwords is valid,
+    /// so that a new one can be in force before the old one is taken away.
+    #[schemars(length(max = 16), inner(length(max = 253)))]
+    #[serde(default = "password_key")]
+    pub keys: Vec<String>,
+}
+
+fn password_key() -> Vec<String> {
+    vec!["password".to_owned()]
 }

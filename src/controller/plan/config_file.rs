@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{settings::Settings, situation::Situation};
+use super::{settings::outcome::Settings, situation::Situation};
 use crate::{
     api::condition::Reason,
     controller::{

@@ -1,11 +1,11 @@
-//! What the status says of the users' passwords, and whether their Secret may be written. Pure.
+//! What the status says of the users' passwords. Pure.
 //!
 //! Servers read their users when they start. So the passwords with which they were started are kept in
 //! use whatever happens to the Secret: a changed one is put back. When nobody knows them any more, new
 //! ones would only lock out whoever starts next; then the Secret is left as it is until a person has
 //! decided.
 
-use self::application::Users;
+use self::{application::Users, secret::anyone_runs};
 use super::{
     order::rotation::{self, Rotation},
     situation::Situation,
@@ -13,12 +13,13 @@ use super::{
 };
 use crate::{
     api::condition::{ConditionStatus, ConditionType, Reason, Verdict},
-    controller::observe::{Answer, PodFacts},
+    controller::observe::Answer,
     render::Passwords,
 };
 
 pub mod application;
 pub mod client;
+pub mod secret;
 
 /// What is known of the passwords.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -42,20 +43,6 @@ impl Default for PasswordStatus {
             in_force: Passwords::default(),
         }
     }
-}
-
-/// Whether the Secret may be written: not with new passwords while servers run with others, and not
-/// from a password of which it is not known whether a server knows it.
-#[must_use]
-pub fn may_write(now: &Situation<'_>) -> bool {
-    let knowledge = &now.wanted.passwords;
-    knowledge.doubtful.is_empty() && (knowledge.is_known || !anyone_runs(now))
-}
-
-fn anyone_runs(now: &Situation<'_>) -> bool {
-    let data = now.seen.data.iter().map(|pod| &pod.facts);
-    let dukes = now.seen.dukes.iter().map(|pod| &pod.facts);
-    data.chain(dukes).any(PodFacts::is_living)
 }
 
 /// What to tell servers about those who may log in; `users` is what was decided about applications.

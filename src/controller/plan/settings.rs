@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use duke_core::config::WITNESSES;
 
+pub use self::outcome::Settings;
 use super::{
     config_file,
     seeding::confirmed,
@@ -20,19 +21,7 @@ use crate::{
 };
 
 pub mod encryption;
-
-/// The steps, and what servers refused.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Settings {
-    /// What to send.
-    pub steps: Vec<Step>,
-    /// What was refused, as sentences.
-    pub refused: Vec<String>,
-    /// Why servers that took a value do not live by it yet, as sentences.
-    pub unfinished: Vec<String>,
-    /// Whether a server that answers has another value than wanted, or does not live by it yet.
-    pub differs: bool,
-}
+pub mod outcome;
 
 /// Compares what servers say with what is wanted.
 #[must_use]

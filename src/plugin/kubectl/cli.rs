@@ -13,7 +13,7 @@ use k8s_openapi::{
 
 use crate::{
     api::{image, label::Component},
-    render::agent,
+    render::tls,
 };
 
 /// Takes a password from the standard input into a new file.
@@ -128,7 +128,7 @@ impl Place {
         words.push(self.program.to_owned());
         if login.is_encrypted {
             // The way within the pod, which needs no certificate and outlives one.
-            words.extend(["-s", agent::SOCKET].map(str::to_owned));
+            words.extend(["-s", tls::SOCKET].map(str::to_owned));
         }
         if let (Some(user), Some(_)) = (&login.user, file) {
             words.extend(["--user".to_owned(), user.clone()]);

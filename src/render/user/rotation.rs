@@ -20,7 +20,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use serde::{Deserialize, Serialize};
 
-use super::password::{Identity, plain};
+use super::{Identity, password::written::plain};
 
 /// Key of the Secret: how far the change is. Nobody mounts it. There is none before the first change.
 pub const ROTATION_JSON: &str = "rotation.json";

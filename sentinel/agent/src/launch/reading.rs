@@ -13,26 +13,20 @@
 //! | any other log beside a snapshot | the snapshot |
 //! | nothing, or a log of long ago alone | what its configuration says |
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read as _};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::lineage::Lineage;
+use crate::lineage::snapshot::{SNAPSHOT, begun};
 
-/// The file with all data that a server saved last. The operator lets nobody name this and the others otherwise.
-pub(crate) const SNAPSHOT: &str = "dump.rdb";
 /// The log: a folder with a list of what belongs to it, and a part that does not yet.
 const LOG: &str = "appendonlydir";
 const LIST: &str = "appendonly.aof.manifest";
 const UNFINISHED: &str = "temp-appendonly.aof.incr";
 /// The log of servers before 7.0.
 const OLDER_LOG: &str = "appendonly.aof";
-/// What comes before a snapshot's time and its stream, and how far from the beginning they stand at most.
-const TIME: &[u8] = b"\x05ctime\xc2";
-const STREAM: &[u8] = b"\x07repl-id\x28";
-const STREAM_LENGTH: usize = 40;
-const HEAD: u64 = 1024;
 /// For how many seconds a log that was switched off may be all that there is. Later somebody does without both.
 const RECENT: u64 = 3600;
 
@@ -94,40 +88,14 @@ fn last_logged(folder: &Path) -> io::Result<Option<u64>> {
     Ok(last)
 }
 
-/// When a server began to write a snapshot: what was written later is not in it.
-fn begun(snapshot: &Path) -> Option<u64> {
-    let time = after(&head(snapshot)?, TIME, 4)?;
-    Some(u32::from_le_bytes(time.try_into().ok()?).into())
-}
-
-/// The stream of writes that a snapshot belongs to, if it names one.
-pub(crate) fn stream(snapshot: &Path) -> Option<String> {
-    String::from_utf8(after(&head(snapshot)?, STREAM, STREAM_LENGTH)?).ok()
-}
-
-fn head(file: &Path) -> Option<Vec<u8>> {
-    let mut head = Vec::new();
-    File::open(file)
-        .ok()?
-        .take(HEAD)
-        .read_to_end(&mut head)
-        .ok()?;
-    Some(head)
-}
-
-/// So many bytes behind a mark.
-fn after(head: &[u8], mark: &[u8], length: usize) -> Option<Vec<u8>> {
-    let at = head.windows(mark.len()).position(|bytes| bytes == mark)?;
-    let behind = head.get(at.checked_add(mark.len())?..)?;
-    behind.get(..length).map(<[u8]>::to_vec)
-}
-
 #[cfg(test)]
 mod tests {
     use std::env;
+    use std::fs::File;
     use std::time::Duration;
 
     use super::*;
+    use crate::lineage::snapshot::TIME;
 
     /// Writes a file as it was at this second.
     fn put(folder: &Path, name: &str, text: &[u8], second: u64) {

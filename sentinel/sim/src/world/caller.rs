@@ -9,16 +9,21 @@ use duke_core::{
     ClientId, LinkError,
     driver::{Driver, Event as Happening, Received, Wake, Work},
 };
-use duke_proof::{Exchange, Party, User};
+use duke_proof::{Exchange, Nonce, Party, User};
 use duke_resp::{Bytes, BytesMut, Frame, ReplyDecoder, ReplyLimit, encode_command};
 
-use super::{
-    Message, World,
-    duke::{AGENT, DUKE, SECRETS},
-    stranger::{exchange, party},
+use super::{Message, World};
+use crate::{
+    network::{ConnectionId, Segment},
+    server::PASSWORD,
 };
-use crate::network::{ConnectionId, Segment};
 
+/// Passwords of the group.
+pub(super) const SECRETS: [&str; 4] = [PASSWORD, "admin", "peer", "agent"];
+/// The one among them that Dukes have to know.
+pub(super) const DUKE: usize = 2;
+/// The one by which the agents beside the data servers are known.
+pub(super) const AGENT: usize = 3;
 /// Strangers that connect to a Duke which they crowd: more than it has places.
 const CROWD: usize = 40;
 /// Room for the commands that Dukes send each other all the time.
@@ -378,4 +383,20 @@ fn asks_for_vote(words: &[Bytes]) -> Option<u64> {
         && &candidate[..] != b"*";
     let epoch = std::str::from_utf8(epoch).ok()?.parse().ok()?;
     asks.then_some(epoch)
+}
+
+/// What somebody says of itself who does not care for nonces.
+pub(super) fn party(name: &str) -> Party {
+    let (name, nonce) = (name.to_owned(), Nonce(7));
+    Party { name, nonce }
+}
+
+/// An exchange between two Dukes of the group.
+pub(super) fn exchange(initiator: Party, responder: Party) -> Exchange {
+    Exchange {
+        group: "mymaster".to_owned(),
+        user: User::Duke,
+        initiator,
+        responder,
+    }
 }

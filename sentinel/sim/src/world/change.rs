@@ -3,22 +3,11 @@
 
 use rand::RngExt as _;
 
-use super::{Event, World, operator::Operator};
+use super::{Event, World, operator::Operator, roster::Place};
 use crate::{fault::Undo, network::Host, queue::Micros};
 
 /// So many Dukes more or less than at first.
 const STEPS_MAX: usize = 2;
-
-/// Who is at a Duke's place.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Place {
-    /// Nobody.
-    Free,
-    /// A Duke that is wanted.
-    Wanted,
-    /// One that is not wanted any more, and lives.
-    Former,
-}
 
 impl Operator {
     /// The places of the Dukes that are wanted.

@@ -18,14 +18,16 @@ use duke_core::{
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
 use self::clock::Clock;
-use super::{Event, World, caller::Callers};
+use super::{
+    Event, World,
+    caller::{Callers, SECRETS},
+};
 use crate::{
     disk::{Disk, MASTER},
     mutant::Mutation,
     network::{ConnectionId, Host, Kind},
     options::{Group, Options},
     queue::Micros,
-    server::PASSWORD,
 };
 
 /// What strangers may take of a Duke here: little, so that it is used up.
@@ -35,13 +37,6 @@ const LIMITS: Limits = Limits {
     buffer_bytes_max: 4096,
     held_max: 256,
 };
-
-/// Passwords of the group.
-pub(super) const SECRETS: [&str; 4] = [PASSWORD, "admin", "peer", "agent"];
-/// The one among them that Dukes have to know.
-pub(super) const DUKE: usize = 2;
-/// The one by which the agents beside the data servers are known.
-pub(super) const AGENT: usize = 3;
 
 /// One Duke.
 #[derive(Debug)]

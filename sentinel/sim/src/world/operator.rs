@@ -6,7 +6,10 @@ use std::collections::VecDeque;
 
 use duke_resp::Frame;
 
-use super::{World, change::Place, roster::list};
+use super::{
+    World,
+    roster::{Place, list},
+};
 use crate::{
     queue::{MILLI, SECOND},
     server::{Change, Role, Server, nowhere},

@@ -7,7 +7,18 @@ use std::collections::BTreeSet;
 
 use duke_core::{Members, Roster, Version};
 
-use super::{World, change::Place};
+use super::World;
+
+/// Who is at a Duke's place.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Place {
+    /// Nobody.
+    Free,
+    /// A Duke that is wanted.
+    Wanted,
+    /// One that is not wanted any more, and lives.
+    Former,
+}
 
 /// A list of Dukes with its quorum.
 type List = (Version, Members, u32);

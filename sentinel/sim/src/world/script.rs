@@ -8,7 +8,8 @@ use duke_resp::Frame;
 
 use super::{
     Event, World,
-    duke::{AGENT, DUKE, Duke},
+    caller::{AGENT, DUKE},
+    duke::Duke,
     node::WRITE_BYTES,
     operator::OPERATOR,
 };

@@ -2,12 +2,12 @@
 //! who pretends to be a Duke where one was.
 
 use duke_core::{LinkError, RequestId, Roster, Version};
-use duke_proof::{Exchange, Nonce, Party, User};
 use duke_resp::{Bytes, Frame};
 
 use super::{
     Event, Message, World,
-    duke::{DUKE, Duke, SECRETS},
+    caller::{DUKE, SECRETS, exchange, party},
+    duke::Duke,
     trouble::pick,
 };
 use crate::{
@@ -271,22 +271,6 @@ impl World {
             let what = format!("d{} believed {hello}", duke + 1);
             self.oracle.fail(what);
         }
-    }
-}
-
-/// What somebody says of itself who does not care for nonces.
-pub(super) fn party(name: &str) -> Party {
-    let (name, nonce) = (name.to_owned(), Nonce(7));
-    Party { name, nonce }
-}
-
-/// An exchange between two Dukes of the group.
-pub(super) fn exchange(initiator: Party, responder: Party) -> Exchange {
-    Exchange {
-        group: "mymaster".to_owned(),
-        user: User::Duke,
-        initiator,
-        responder,
     }
 }
 

@@ -20,7 +20,7 @@ use crate::{
     controller::{
         observe::{Answer, DataPod, DukePod, PodFacts},
         plan::{
-            credentials,
+            credentials::{client::shortcoming, secret::may_write},
             situation::Situation,
             step::{Action, Step},
         },
@@ -135,7 +135,7 @@ fn answer(order: &str, granted: bool, note: String) -> OrderAnswer {
 fn is_on(now: &Situation<'_>) -> bool {
     let passwords = &now.wanted.passwords.in_force;
     let is_under_way = now.seen.rotation.is_some() || !passwords.are_at_rest();
-    is_under_way && credentials::may_write(now)
+    is_under_way && may_write(now)
 }
 
 /// What to tell servers so that everybody goes by the Secret.
@@ -182,7 +182,7 @@ fn behind(now: &Situation<'_>) -> Option<(Reason, String)> {
     if !now.wanted.passwords.changed.is_empty() {
         return Some((Reason::NotYet, "the Secret is put back first".to_owned()));
     }
-    let clients = credentials::client::shortcoming(now);
+    let clients = shortcoming(now);
     let clients = clients.filter(|_| passwords.rotation().is_for_clients());
     if let Some((reason @ Reason::NotYet, why)) = clients {
         return Some((reason, why));

@@ -1,0 +1,111 @@
+//! Imports run one way: no file leads back to itself by what it uses. Only a module and those inside it may use each other.
+//!
+//! Goes by the `use` lines at the top of files, without those of tests.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{assert_none, sources};
+
+/// A module: the folder of its crate, and its path there.
+type Module = Vec<String>;
+
+/// The module that a file is; nothing for tests, and outside of `src`.
+fn module(path: &str) -> Option<Module> {
+    let (home, inside) = path.strip_suffix(".rs")?.split_once("src/")?;
+    let parts = inside.split('/').filter(|part| *part != "lib");
+    let module: Module = [home].into_iter().chain(parts).map(str::to_owned).collect();
+    (!module.iter().any(|part| part == "tests")).then_some(module)
+}
+
+/// The paths that one `use` names: `a::{b, c::d}` has `a::b` and `a::c::d`.
+fn paths(tree: &str) -> Vec<String> {
+    let (mut all, mut begun, mut path) = (Vec::new(), Vec::new(), String::new());
+    for piece in tree.split_inclusive(['{', ',', '}']) {
+        let name = piece.split(['{', ',', '}']).next().unwrap_or_default();
+        let name = name.split_whitespace().next().unwrap_or_default();
+        if piece.ends_with('{') {
+            begun.push(path.len());
+            path.push_str(name);
+        } else if !name.is_empty() {
+            all.push(format!("{path}{name}"));
+        }
+        if piece.ends_with('}') {
+            path.truncate(begun.pop().unwrap_or(0));
+        }
+    }
+    all
+}
+
+/// The file to which a path leads from a module; nothing for other crates.
+fn target(from: &Module, path: &str, known: &BTreeMap<Module, String>) -> Option<Module> {
+    let mut at = from.clone();
+    for (index, part) in path.split("::").enumerate() {
+        let inner = [&at[..], &[part.to_owned()]].concat();
+        match part {
+            "crate" => at.truncate(1),
+            "super" => drop(at.pop()),
+            "self" => {}
+            _ if index == 0 => return None,
+            _ if known.contains_key(&inner) => at = inner,
+            _ => break,
+        }
+    }
+    Some(at)
+}
+
+/// The files that each one uses, but for those around it and inside it.
+fn imports(known: &BTreeMap<Module, String>) -> BTreeMap<&Module, BTreeSet<Module>> {
+    let of = |from: &Module, text: &str| {
+        let text = text.replace("#[cfg(test)]\nuse ", "");
+        let text = text.replace("\npub use ", "\nuse ");
+        let trees = text.split("\nuse ").skip(1);
+        let all = trees.flat_map(|rest| paths(rest.split(';').next().unwrap_or_default()));
+        let used = all.filter_map(|path| target(from, &path, known));
+        used.filter(|to| !to.starts_with(from) && !from.starts_with(to))
+            .collect()
+    };
+    known
+        .iter()
+        .map(|(from, text)| (from, of(from, text)))
+        .collect()
+}
+
+/// The files that lead back to themselves.
+fn circular(known: &BTreeMap<Module, String>) -> Vec<String> {
+    let imports = imports(known);
+    let leads_back = |start: &&Module| {
+        let (mut seen, mut open) = (BTreeSet::new(), vec![*start]);
+        while let Some(at) = open.pop() {
+            let next = imports.get(at).into_iter().flatten();
+            open.extend(next.filter(|to| seen.insert(*to)));
+        }
+        seen.contains(start)
+    };
+    known
+        .keys()
+        .filter(leads_back)
+        .map(|module| module.join(" "))
+        .collect()
+}
+
+#[test]
+fn no_file_leads_back_to_itself() {
+    let sources = sources().into_iter();
+    let known = sources.filter_map(|(path, text)| Some((module(path.to_str()?)?, text)));
+    assert_none(
+        &circular(&known.collect()),
+        "move what both need into a file of its own",
+    );
+}
+
+#[test]
+fn a_circle_is_found_wherever_it_runs() {
+    let files = [
+        ("src/a.rs", "\nuse crate::{b::{self, inner::Thing}, d};"),
+        ("src/b.rs", "\nuse self::inner::Thing;"),
+        ("src/b/inner.rs", "\nuse super::{super::a as first, Other};"),
+        ("src/d.rs", "\nuse std::a;\n#[cfg(test)]\nuse crate::a;"),
+    ];
+    let known = files.map(|(path, text)| (module(path).unwrap(), text.to_owned()));
+    assert_eq!(circular(&known.into()), [" a", " b inner"]);
+}
