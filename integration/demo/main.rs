@@ -51,6 +51,8 @@ fn main() -> io::Result<ExitCode> {
     if !status.success() {
         return Ok(ExitCode::FAILURE);
     }
+    let seconds = begun.elapsed().as_secs();
+    writeln!(io::stderr(), "compiling the testbed: {seconds} s")?;
     let words = env::args_os().skip(1);
     Err(cargo("run").args(["--", "demo"]).args(words).exec())
 }

@@ -68,7 +68,7 @@ pub fn print(line: &str) {
     writeln!(std::io::stdout().lock(), "{line}").ok();
 }
 
-/// Carries out one step and shows how long it takes, every ten seconds while it runs and at its end.
+/// Carries out one step and shows how long it takes, every eight seconds while it runs and at its end.
 pub async fn step<T>(what: &str, work: impl Future<Output = T>) -> T {
     let started = Instant::now();
     let mut reminder = tokio::time::interval_at(
