@@ -101,7 +101,9 @@ impl Closed {
                 // A master that made way is marked down after a while, although it answers and has all its data.
                 node.down.is_none() || self.reign.made_way().is_some()
             } else {
-                node.lacks.is_none() || node.down.is_some()
+                // Out of sight it may have caught up, unless it was seen to lack something when the master was down already.
+                let unseen = |since| self.master_down().is_none_or(|lost| since <= lost);
+                node.lacks.is_none() || node.down.is_some_and(unseen)
             }
         };
         let needed = usize::try_from(self.master_settings().witnesses).unwrap_or(usize::MAX);

@@ -96,7 +96,7 @@ impl World {
         let cuts: Vec<_> = cuts.collect();
         let is_server = |host: Host| self.nodes.iter().any(|server| server.host == host);
         if cuts.iter().any(|(from, _)| is_server(*from)) {
-            self.oracle.disturbed();
+            self.disturb_until(end);
         }
         self.cut(cuts, end);
     }

@@ -124,8 +124,11 @@ impl World {
         let majority = wanted.len() / 2 + 1;
         let brainless = self.is_brainless(unreached);
         let now = self.now;
-        let since = self.operator.stuck.filter(|_| stuck >= majority);
-        self.operator.stuck = (stuck >= majority).then(|| since.unwrap_or(now));
+        // Under a high quorum fewer than a majority who find nobody fit keep the group without a master.
+        let is_stuck =
+            stuck >= majority || (stuck > 0 && wanted.len() - stuck < self.options.quorum);
+        let since = self.operator.stuck.filter(|_| is_stuck);
+        self.operator.stuck = is_stuck.then(|| since.unwrap_or(now));
         let accepted = since.is_some_and(|since| now - since > ACCEPTED_LOSS);
         if (brainless || accepted || self.is_orphaned()) && reached.len() >= majority {
             self.seed(&wanted, &reached, accepted);

@@ -160,7 +160,7 @@ impl World {
     }
 
     /// Servers or the network have trouble until `end`, and what comes of it for a while longer.
-    fn disturb_until(&mut self, end: Micros) {
+    pub(super) fn disturb_until(&mut self, end: Micros) {
         self.oracle.disturbed();
         let after = AFTERMATH + self.options.loading + self.options.copying;
         self.disturbed = self.disturbed.max(end + after);
