@@ -210,6 +210,8 @@ impl Schedule {
             strikes = steady::strikes(choice.minutes);
         } else if scope == Scope::CutOff {
             strikes.truncate(1);
+            // For up to a second after its first copy a server sends a replica nothing: that would be lost, too.
+            strikes[0].at += Duration::from_millis(1_500);
             strikes[0].lasts = Duration::from_secs(3);
         }
         strikes.sort_by_key(|strike| strike.at);

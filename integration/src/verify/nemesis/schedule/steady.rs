@@ -8,14 +8,15 @@ use super::{DUKES, Fault, Host, Strike};
 const EPISODE: Duration = Duration::from_secs(30);
 
 /// One Duke after the other has a twentieth of a processor. Meanwhile, in turns, the master's cable loses five packets of a
-/// hundred or takes 200 ms there and back, another Duke is cut off from it in one direction, or it stands still for two seconds.
+/// hundred, another Duke is 200 ms away there and back or cut off from it in one direction, or it stands still for two seconds.
 pub(super) fn strikes(minutes: u32) -> Vec<Strike> {
     let episodes = (0..minutes * 2).zip(0_usize..);
     let strikes = episodes.flat_map(|(episode, turn)| {
         let [starved, blind] = [turn, turn + 1].map(|duke| Host::Duke(duke % DUKES));
         let (fault, seconds) = match turn % 5 {
             0 => (Fault::Lose(Host::Master, 5), 25),
-            1 => (Fault::Lag(Host::Master, 100), 25),
+            // Not the master's: to put a longer cable in cuts a machine off for up to a second.
+            1 => (Fault::Lag(blind, 100), 25),
             2 => (Fault::CutOneWay(blind, Host::Master), 25),
             3 => (Fault::CutOneWay(Host::Master, blind), 25),
             _ => (Fault::FreezeServer(Host::Master), 2),

@@ -14,6 +14,7 @@ use crate::{
         Group,
         group::CLIENTS,
         libraries::{Libraries, Manner},
+        nothing_lost,
         rotation::{
             EFFECT, are_refused, authority, done, is_under_way, nothing_failed, order, passwords,
             renew, with_own_certificate,
@@ -98,8 +99,11 @@ async fn again_and_again(namespace: &str, trouble: Trouble) -> Result<()> {
         clients.were_served(begun, &what).await?;
         let report = newcomer.stop().await?;
         was_served(&what, &report)?;
-        if trouble != Trouble::MasterKilled {
-            nothing_failed(&what, &report)?;
+        match trouble {
+            Trouble::Nothing | Trouble::OperatorsKilled => nothing_failed(&what, &report)?,
+            // It asks the Dukes' Service for each write, which leads to the one on that node, too, until Kubernetes notices.
+            Trouble::NodeCutOff => nothing_lost(&what, &report)?,
+            Trouble::MasterKilled => {}
         }
     }
     group.end().await
