@@ -172,13 +172,15 @@ fn endure(hours: u64, seed: u64, logs: bool) -> Result<ExitCode> {
             .clone()
             .unwrap_or_else(|| verdict.to_string());
         writeln!(out, "{hardship:?}: {said}")?;
-        failed += usize::from(verdict.broken.is_some());
+        failed += u64::from(verdict.broken.is_some());
     }
-    writeln!(
-        out,
-        "{} passed, {failed} failed",
-        Hardship::ALL.len() - failed
-    )?;
+    close(&mut out, Hardship::ALL.len() as u64 - failed, failed)
+}
+
+/// Ends with the closing line of a test runner, by which `cargo verify` counts.
+fn close(out: &mut impl io::Write, passed: u64, failed: u64) -> Result<ExitCode> {
+    let word = if failed == 0 { "ok" } else { "FAILED" };
+    writeln!(out, "test result: {word}. {passed} passed; {failed} failed")?;
     Ok(code(failed == 0))
 }
 
@@ -252,13 +254,7 @@ fn swarm(
         tally.slowest / 1_000,
         begin.elapsed().as_secs_f64()
     )?;
-    let word = if tally.failed == 0 { "ok" } else { "FAILED" };
-    writeln!(
-        out,
-        "test result: {word}. {} passed; {} failed",
-        tally.passed, tally.failed
-    )?;
-    Ok(code(tally.failed == 0))
+    close(&mut out, tally.passed, tally.failed)
 }
 
 fn work(

@@ -110,13 +110,7 @@ impl Enumerate {
             total.events,
             begin.elapsed().as_secs_f64()
         )?;
-        let word = if total.failed == 0 { "ok" } else { "FAILED" };
-        writeln!(
-            out,
-            "test result: {word}. {} passed; {} failed",
-            total.passed, total.failed
-        )?;
-        Ok(crate::code(total.failed == 0))
+        crate::close(&mut out, total.passed, total.failed)
     }
 }
 
