@@ -113,8 +113,9 @@ pub async fn run(case: Case) -> Result<()> {
         }
     };
     outcome.rest_ms = rest_ms;
-    let holds = history.count_in_logs(HOLD)?;
-    if schedule.scope == Scope::Steady && holds > 0 {
+    if schedule.scope == Scope::Steady
+        && let holds @ 1.. = history.count_in_logs(HOLD)?
+    {
         outcome.breaks(format!("writes were held {holds} times without need"));
     }
     outcome.broken.iter().for_each(|what| history.note(what));

@@ -232,10 +232,8 @@ impl Node {
 
     /// When it is next to be attended to.
     pub(crate) fn deadline(&self, patience: Patience) -> Option<Time> {
-        // One that is down for refusing connections may still become silent, which is stronger evidence.
-        let is_done = self.down.is_some() && !self.evidence.may_become_silence();
         let silence = self.link.silence_counts(self.allowance(patience));
-        let silence = silence.filter(|_| !is_done);
+        let silence = self.suspected().and(silence);
         let next_info = self.link.reached().map(|_| self.next_info);
         let next_cut = self.next_cut.filter(|_| self.link.up().is_some());
         earliest([self.link.deadline(), silence, next_info, next_cut])

@@ -17,8 +17,9 @@ use crate::{
 };
 
 impl Node {
-    /// Since when it has been silent, unless it was found down for that: no veto takes that back.
-    fn suspected(&self) -> Option<Time> {
+    /// Since when it has been silent, unless it was found down for that: no veto takes that back. One that is down for refusing
+    /// connections may still become silent, which is stronger evidence.
+    pub(super) fn suspected(&self) -> Option<Time> {
         let is_judged = self.down.is_some() && !self.evidence.may_become_silence();
         self.link.silent_since().filter(|_| !is_judged)
     }
