@@ -216,10 +216,16 @@ impl History {
                 lineage.novelty(former)
             }
         };
-        let newer = |known: &Lineage| {
-            let (one, other) = (novelty(lineage), novelty(known));
-            one > other || (one == other && later)
-        };
+        // Of two histories of one master the one that goes on from the other is the newer, whoever was heard last.
+        let newer =
+            |known: &Lineage| match (lineage.novelty(Some(known)), known.novelty(Some(lineage))) {
+                (Novelty::Successor, _) => true,
+                (_, Novelty::Successor) => false,
+                (_, _) => {
+                    let (one, other) = (novelty(lineage), novelty(known));
+                    one > other || (one == other && later)
+                }
+            };
         let known = self.known.as_ref();
         let believed = match self.source {
             Source::FormerMaster => true,

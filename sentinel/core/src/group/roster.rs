@@ -213,7 +213,8 @@ impl Roster {
 
     /// Where a Duke listens, or listened when it still belonged to the group.
     pub(crate) fn address_of(&self, own: &str) -> Option<SocketAddr> {
-        self.members.get(own).copied().or(self.left)
+        let listed = self.company().find(|(name, _)| *name == own);
+        listed.map(|(_, address)| *address).or(self.left)
     }
 
     /// The Dukes with whom this one is to be in touch: until it is known that a new version is in force those of the
