@@ -42,6 +42,8 @@ pub enum Mutant {
     LeaveFormerMasters,
     /// A new master is named to clients before it is on disk.
     NameEarly,
+    /// A replica is promoted beside a node that another leader has made master.
+    PassOverHeir,
     /// A living master is replaced without waiting for its last writes.
     PromoteAtOnce,
     /// A replica is promoted before the old master made way.

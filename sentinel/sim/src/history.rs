@@ -119,7 +119,7 @@ impl History {
     }
 
     /// Acknowledged writes that somebody at `place` holds.
-    #[cfg(test)]
+    #[must_use]
     pub(crate) fn held_writes(&self, place: Place) -> usize {
         let count = |(branch, origin): (Branch, &Origin)| {
             let held = self.held(place, branch).unwrap_or(0);
@@ -127,16 +127,6 @@ impl History {
             ends.filter(|end| **end <= held).count()
         };
         (0..).zip(&self.branches).map(count).sum()
-    }
-
-    /// Acknowledged writes that were given up, whoever holds them.
-    #[must_use]
-    pub(crate) fn given_up(&self) -> usize {
-        let count = |origin: &Origin| {
-            let ends = origin.acknowledged.iter();
-            ends.filter(|end| origin.is_excused(**end)).count()
-        };
-        self.branches.iter().map(count).sum()
     }
 
     /// Whether somebody at `witness` holds an acknowledged write, not given up before, that somebody

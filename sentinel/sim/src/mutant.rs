@@ -55,13 +55,14 @@ impl Mutation {
     pub const TOLD: [Self; 1] = [Self::Engine(Mutant::SteerAside)];
 
     /// Those of an open group.
-    pub const OPEN: [Self; 12] = [
+    pub const OPEN: [Self; 13] = [
         Self::Driver(DriverMutant::AcknowledgeEarly),
         Self::Driver(DriverMutant::ForgetEpochs),
         Self::Engine(Mutant::HearOlderMasters),
         Self::Engine(Mutant::LeadWithoutMajority),
         Self::Engine(Mutant::LeaveFormerMasters),
         Self::Engine(Mutant::NameEarly),
+        Self::Engine(Mutant::PassOverHeir),
         Self::Engine(Mutant::PromoteAtOnce),
         Self::Engine(Mutant::PromoteFirst),
         Self::Engine(Mutant::PromoteLowest),

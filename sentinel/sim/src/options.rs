@@ -84,13 +84,14 @@ pub struct Options {
 /// Seeds of closed groups in which only Dukes have trouble, by what is left of them: none of those that showed a bug
 /// before there were such runs.
 const CALM: [u64; 3] = [7, 14, 17];
-/// What may go wrong there, besides orders.
-const CALM_FAULTS: [Kind; 5] = [
+/// The same of open groups, which are given orders at any time and at any Duke.
+const SHAKEN: [u64; 12] = [5, 10, 17, 27, 36, 44, 52, 63, 65, 73, 86, 94];
+/// What may go wrong with a Duke there.
+const DUKE_FAULTS: [Kind; 4] = [
     Kind::KillDuke,
     Kind::FreezeDuke,
     Kind::JumpClock,
     Kind::SlowDisk,
-    Kind::Disobey,
 ];
 
 /// Seeds of closed groups whose Dukes are replaced, come and leave, by their last two digits: none of those that
@@ -125,7 +126,8 @@ impl Options {
             return if rejects { base.with_firewalls() } else { base };
         }
         let mut faults = vec![Kind::Order];
-        faults.extend(CALM_FAULTS.into_iter().filter(|_| rng.random_bool(0.4)));
+        let troubles = DUKE_FAULTS.into_iter().chain([Kind::Disobey]);
+        faults.extend(troubles.filter(|_| rng.random_bool(0.4)));
         Self {
             hands_over,
             faults,
@@ -265,16 +267,22 @@ impl Options {
         if calm || faults.is_empty() {
             faults = vec![Kind::Order];
         }
+        let is_shaken = SHAKEN.contains(&(seed % 100));
+        if is_shaken {
+            let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0xca1f);
+            faults = vec![Kind::Order, pick(&mut rng, &DUKE_FAULTS)];
+            faults.extend(DUKE_FAULTS.into_iter().filter(|_| rng.random_bool(0.4)));
+        }
         Self {
             group: Group::Open,
             dukes,
             nodes: base.nodes.max(2),
             quorum,
             down_after,
-            loss: if calm { 0 } else { base.loss },
+            loss: if calm || is_shaken { 0 } else { base.loss },
             hands_over: rng.random_bool(0.8),
             password: rng.random_bool(0.3),
-            core: base.core && faults != [Kind::Order],
+            core: base.core && faults != [Kind::Order] && !is_shaken,
             faults,
             ..base
         }
@@ -289,12 +297,19 @@ impl Options {
         }
     }
 
-    /// Whether nothing goes wrong but that a healthy master is to be replaced, by servers that can help and
-    /// are near enough for the time writes may stand still.
+    /// Whether nothing goes wrong but that a healthy master is to be replaced.
     #[must_use]
     pub fn is_calm(&self) -> bool {
+        self.faults == [Kind::Order] && self.must_keep_all()
+    }
+
+    /// Whether no acknowledged write may be lost: only Dukes have trouble, and the master is moved by servers that can help
+    /// and are near enough for the time writes may stand still.
+    #[must_use]
+    pub fn must_keep_all(&self) -> bool {
         let near = 24 * self.delay.1 < self.down_after * MILLI;
-        self.faults == [Kind::Order] && self.loss == 0 && self.hands_over && near
+        let is_harmless = |kind: &Kind| *kind == Kind::Order || DUKE_FAULTS.contains(kind);
+        self.faults.iter().all(is_harmless) && self.loss == 0 && self.hands_over && near
     }
 
     /// A healthy group of three Dukes and three nodes in a fast network, where nothing goes wrong.

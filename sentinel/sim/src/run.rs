@@ -64,11 +64,7 @@ pub(crate) fn conclude(mut world: World, mut broken: Option<String>, rest: Micro
         broken = settle(&mut world, PEACE, rest).err();
         settling = world.now.saturating_sub(peace + rest);
     }
-    let broken = broken.or_else(|| world.check_writes()).or_else(|| {
-        let lost = world.history.given_up();
-        let calm = world.options.group == Group::Open && world.options.is_calm() && lost > 0;
-        calm.then(|| format!("{lost} acknowledged writes were lost although nothing went wrong"))
-    });
+    let broken = broken.or_else(|| world.check_writes());
     Verdict {
         options: world.options.clone(),
         broken,

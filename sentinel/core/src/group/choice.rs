@@ -23,8 +23,8 @@ use crate::{
 pub(crate) enum Order<N> {
     /// By data, then by priority, because what only one node has would be lost; and by how the master holds its role.
     History(Reign),
-    /// By priority, then by data; and replicas before masters. Of these the one comes first that the lost one follows: a
-    /// leader made it master, and died before it could tell.
+    /// By priority, then by data; and replicas before masters, unless one of these has taken over already. Of masters the one
+    /// comes first that the lost one follows: a leader made it master, and has not told yet or died before it could.
     Stock(Option<N>),
 }
 
@@ -78,6 +78,10 @@ impl NodeView<'_> {
         }
     }
 
+    fn is_replica(&self) -> bool {
+        matches!(self.info.role, Role::Replica { .. })
+    }
+
     fn is_ready(&self) -> bool {
         self.is_fresh && !self.info.loading
     }
@@ -94,8 +98,10 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         let claims = nodes.filter_map(|(node, said)| Some((self.claim(*node, said)?, *node)));
         let (_, best) = claims.max()?;
         Some(match self.order {
-            Order::History(_) => self.heir(best),
-            Order::Stock(_) => best,
+            _ if self.broken.is(Mutant::PassOverHeir) => best,
+            Order::Stock(_) if !self.is_vacant() => best,
+            Order::Stock(Some(leader)) if self.heir(self.master) == leader => leader,
+            Order::Stock(_) | Order::History(_) => self.heir(best),
         })
     }
 
@@ -125,19 +131,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
                 let title = by_data.or_else(|| self.last_resort(node, said));
                 title.or_else(|| (careless && said.is_able()).then_some(Title::Stranger))?
             }
-            Order::Stock(leader) => by_data.and_then(|by_data| {
-                let is_replica =
-                    |said: &NodeView<'_>| matches!(said.info.role, Role::Replica { .. });
-                let own = self.nodes.get(&self.master);
-                let is_lost = own.is_none_or(|own| own.is_down || is_replica(own));
-                match (is_replica(said), is_itself) {
-                    (true, true) => Some(Title::Itself),
-                    (true, false) => Some(by_data),
-                    (false, false) if leader == Some(node) => is_lost.then_some(Title::Successor),
-                    (false, false) => is_lost.then_some(Title::Stranger),
-                    (false, true) => None,
-                }
-            })?,
+            Order::Stock(leader) => self.stock_title(node, said, by_data?, leader)?,
         };
         if self.broken.is(Mutant::PromoteLowest) {
             amount = u64::MAX.saturating_sub(amount);
@@ -153,6 +147,34 @@ impl<N: Copy + Ord> GroupView<'_, N> {
             weights,
             name: Reverse((info.run_id.is_empty(), &info.run_id)),
         })
+    }
+
+    /// How a node of an open group comes to the master's place; `leader` is whom the master follows.
+    fn stock_title(
+        &self,
+        node: N,
+        said: &NodeView<'_>,
+        by_data: Title,
+        leader: Option<N>,
+    ) -> Option<Title> {
+        // A master that made way has all that it acknowledged. Offsets go on from one master to the next.
+        let is_behind = |own: &Info| own.role.is_blank() && own.offset > said.info.offset;
+        match (said.is_replica(), node == self.master) {
+            (true, true) => Some(Title::Itself),
+            (true, false) if self.fresh(&self.master).is_some_and(is_behind) => {
+                Some(Title::Stranger)
+            }
+            (true, false) => Some(by_data),
+            (false, false) if leader == Some(node) => self.is_vacant().then_some(Title::Successor),
+            (false, false) => self.is_vacant().then_some(Title::Stranger),
+            (false, true) => None,
+        }
+    }
+
+    /// Whether the master takes no writes, as far as is known.
+    fn is_vacant(&self) -> bool {
+        let master = self.nodes.get(&self.master);
+        master.is_none_or(|master| master.is_down || master.is_replica())
     }
 
     /// The master itself, if it is back from a restart with a part of the present history. Another one that has as much
@@ -226,231 +248,4 @@ impl<N: Copy + Ord> GroupView<'_, N> {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-    use crate::{group::ballot::Electorate, mutation::Broken, time::Time};
-
-    const LOST: Order<u64> = Order::History(Reign::Lost);
-    const MADE_WAY: Order<u64> = Order::History(Reign::MadeWay(Time::from_millis(1)));
-    const STOCK: Order<u64> = Order::Stock(None);
-
-    /// A server with that much of the history `history`, and no key if that is nothing.
-    fn server(role: &str, history: &str, offset: u64) -> Info {
-        let mut info = crate::info::read(format!("role:{role}\r\n").as_bytes());
-        history.clone_into(&mut info.lineage.now);
-        (info.offset, info.keys) = (offset, offset.min(1));
-        info
-    }
-
-    fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
-        let said = NodeView {
-            info,
-            is_fresh: true,
-            is_down: false,
-            is_spared: false,
-            kept: None,
-            data: data(info.offset),
-        };
-        (at, said)
-    }
-
-    fn useless(_: u64) -> Data {
-        Data::Useless("has data of another history")
-    }
-
-    /// A master and others, none of which has data that is gone by.
-    fn all_useless<'a>(infos: &[&'a Info]) -> Vec<(u64, NodeView<'a>)> {
-        let nodes = (0..).zip(infos);
-        nodes.map(|(at, info)| node(at, info, useless)).collect()
-    }
-
-    /// Whom a group chooses whose master is number 0.
-    fn choose(order: Order<u64>, nodes: &[(u64, NodeView<'_>)]) -> Option<u64> {
-        let group = GroupView {
-            master: 0,
-            nodes: nodes.iter().copied().collect(),
-            electorate: Electorate {
-                id: "",
-                needed: 1,
-                others: Vec::new(),
-            },
-            agreed_down: true,
-            needed_witnesses: 0,
-            durable: 0,
-            disk_fails: false,
-            terms: Terms {
-                hold: Duration::ZERO,
-                catch_up: Duration::ZERO,
-                promotion: Duration::ZERO,
-                insists: false,
-                holds: false,
-                proves: false,
-            },
-            order,
-            broken: Broken::default(),
-        };
-        group.best()
-    }
-
-    #[test]
-    fn a_closed_group_goes_by_history_then_by_data_then_by_priority() {
-        let [less, more] = [7, 9].map(|offset| server("slave", "a", offset));
-        let preferred = Info {
-            priority: 1,
-            ..less.clone()
-        };
-        let never = Info {
-            priority: 0,
-            ..more.clone()
-        };
-        let order = Order::History(Reign::Holds);
-        let sure = |at, info| (at, node(at, info, Data::Sure).1.weighed(true, true));
-        let cases = [
-            (vec![sure(1, &less), sure(2, &more)], Some(2)),
-            (vec![sure(1, &preferred), sure(2, &more)], Some(2)),
-            (vec![sure(1, &less), sure(2, &preferred)], Some(2)),
-            (
-                vec![sure(1, &less), node(2, &more, Data::Doubtful)],
-                Some(1),
-            ),
-            (
-                vec![node(1, &less, Data::Doubtful), node(2, &more, useless)],
-                Some(1),
-            ),
-            (vec![sure(1, &less), sure(2, &never)], Some(1)),
-            (vec![node(2, &more, useless)], None),
-        ];
-        for (nodes, chosen) in cases {
-            assert_eq!(choose(order, &nodes), chosen, "{nodes:?}");
-        }
-    }
-
-    #[test]
-    fn a_master_that_made_way_gets_its_role_back_unless_somebody_has_as_much() {
-        let [less, all] = [7, 9].map(|offset| server("slave", "a", offset));
-        let master = node(0, &all, Data::Sure);
-        for (other, chosen) in [(&less, 0), (&all, 1)] {
-            let nodes = [master, node(1, other, Data::Sure)];
-            assert_eq!(choose(MADE_WAY, &nodes), Some(chosen));
-        }
-    }
-
-    #[test]
-    fn whoever_was_made_master_already_and_has_all_data_goes_on() {
-        let replica = server("slave", "a", 9);
-        let stranger = server("master", "b", 12);
-        let mut successor = stranger.clone();
-        "a".clone_into(&mut successor.lineage.before);
-        successor.lineage.left = 9;
-        for (master, chosen) in [(&stranger, 1), (&successor, 2)] {
-            let nodes = [
-                node(1, &replica, Data::Sure),
-                node(2, master, Data::Doubtful),
-            ];
-            assert_eq!(choose(LOST, &nodes), Some(chosen));
-        }
-    }
-
-    #[test]
-    fn a_master_that_is_back_with_more_than_its_replicas_goes_on() {
-        let [empty, less, more] = [0, 7, 9].map(|offset| server("slave", "a", offset));
-        let withheld = |_| Data::Withheld("is out of reach");
-        let sure = |at, info| node(at, info, Data::Sure);
-        let cases = [
-            (vec![sure(0, &more), sure(1, &less)], Some(0)),
-            (vec![sure(0, &more), sure(1, &more)], Some(1)),
-            (vec![sure(0, &less), sure(1, &more)], Some(1)),
-            (vec![sure(0, &empty), sure(1, &less)], Some(1)),
-            (
-                vec![sure(0, &more), sure(1, &less), node(2, &more, withheld)],
-                Some(0),
-            ),
-            (vec![sure(0, &less), node(1, &more, withheld)], None),
-            (vec![sure(0, &more), node(1, &less, withheld)], Some(0)),
-        ];
-        for (nodes, chosen) in cases {
-            assert_eq!(choose(LOST, &nodes), chosen, "{nodes:?}");
-        }
-    }
-
-    #[test]
-    fn a_master_that_restarted_goes_on_only_if_nobody_may_have_more() {
-        let [empty, old, new] = [0, 7, 9].map(|offset| server("slave", "a", offset));
-        let foreign = server("slave", "b", 99);
-        let cases = [
-            (all_useless(&[&new, &old, &foreign]), Some(0)),
-            (all_useless(&[&old, &new, &foreign]), Some(1)),
-            (all_useless(&[&empty, &empty]), Some(0)),
-            (all_useless(&[&empty, &old, &new]), Some(2)),
-            (all_useless(&[&empty, &new, &foreign]), None),
-            (all_useless(&[&old]), Some(0)),
-            (vec![node(1, &new, useless)], None),
-        ];
-        for (nodes, chosen) in cases {
-            assert_eq!(choose(LOST, &nodes), chosen, "{nodes:?}");
-        }
-    }
-
-    #[test]
-    fn nobody_takes_the_place_of_whoever_may_have_more_than_it_shows() {
-        let [empty, old] = [0, 7].map(|offset| server("slave", "a", offset));
-        let (master, (_, other)) = (node(0, &old, useless), node(1, &empty, useless));
-        let loading = Info {
-            loading: true,
-            ..empty.clone()
-        };
-        let never = Info {
-            priority: 0,
-            ..old.clone()
-        };
-        let cases = [
-            (other.weighed(false, true), None),
-            (other.weighed(false, false), Some(0)),
-            (node(1, &loading, useless).1.weighed(true, true), None),
-            (node(1, &loading, useless).1.weighed(true, false), Some(0)),
-            (node(1, &never, useless).1.weighed(true, true), Some(0)),
-            (node(1, &never, Data::Sure).1.weighed(true, true), None),
-        ];
-        for (said, chosen) in cases {
-            assert_eq!(choose(LOST, &[master, (1, said)]), chosen, "{said:?}");
-        }
-    }
-
-    #[test]
-    fn an_open_group_chooses_as_stock_does() {
-        let [less, more] = [7, 9].map(|offset| server("slave", "a", offset));
-        let preferred = Info {
-            priority: 1,
-            ..less.clone()
-        };
-        let master = server("master", "b", 99);
-        let mut down = node(0, &master, Data::Sure);
-        down.1.is_down = true;
-        let made = Order::Stock(Some(2));
-        let sure = |at, info| node(at, info, Data::Sure);
-        let unsynced = |at, info| node(at, info, Data::Doubtful);
-        let cases = [
-            (STOCK, vec![sure(1, &less), sure(2, &more)], Some(2)),
-            (STOCK, vec![sure(1, &preferred), sure(2, &more)], Some(1)),
-            (
-                STOCK,
-                vec![unsynced(1, &preferred), sure(2, &more)],
-                Some(2),
-            ),
-            (STOCK, vec![sure(0, &more), unsynced(1, &less)], Some(1)),
-            (STOCK, vec![sure(0, &less), sure(1, &master)], Some(0)),
-            (STOCK, vec![down, sure(1, &master)], Some(1)),
-            (STOCK, vec![sure(0, &master), sure(1, &master)], None),
-            (
-                made,
-                vec![sure(0, &less), sure(1, &master), sure(2, &master)],
-                Some(2),
-            ),
-        ];
-        for (order, nodes, chosen) in cases {
-            assert_eq!(choose(order, &nodes), chosen, "{order:?} {nodes:?}");
-        }
-    }
-}
+mod tests;

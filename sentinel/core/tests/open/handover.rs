@@ -227,21 +227,18 @@ fn a_replica_that_has_not_everything_in_half_a_pause_gets_another_one() {
 }
 
 #[test]
-fn a_replica_that_never_catches_up_is_promoted_only_by_the_plain_order() {
-    for (order, promoted) in [(PLAIN, true), (COORDINATED, false)] {
+fn a_replica_that_never_catches_up_is_not_promoted() {
+    for order in [PLAIN, COORDINATED] {
         let mut pool = Pool::new(order);
         pool.pass(4_300);
-        assert_eq!(pool.promotes(), promoted, "{order}");
+        assert!(!pool.promotes(), "{order}");
         let told = format!("{:?}", pool.stage.answers());
-        let called_off = told.contains("master pool 10.0.0.1 6379");
-        assert_eq!(called_off, !promoted, "{order}");
-        let told = if promoted {
-            vec![AWAY, "UNPAUSE"]
-        } else {
-            vec![]
-        };
+        assert!(
+            told.contains("master pool 10.0.0.1 6379"),
+            "{order}: it is called off"
+        );
         assert_eq!(
-            pool.told, told,
+            pool.told, [""; 0],
             "{order}: writes did not stand still for it"
         );
     }

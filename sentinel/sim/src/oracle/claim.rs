@@ -7,7 +7,8 @@
 //! hold.
 //!
 //! Whom the group's master is in touch with as its own master may be promoted whatever others have: a leader made it
-//! master before, or the group's master was never one.
+//! master before, or the group's master was never one. Whoever takes writes already, or made way, goes before those
+//! that have no more than a part of its data; and nobody has a claim who has less than a master that made way.
 //!
 //! The bound that is checked: when a leader decides, no *eligible* server has, by its own words in the
 //! same election, the better claim. Eligible is whoever answered this leader in this election, does not
@@ -20,8 +21,9 @@ use std::{cmp::Reverse, net::SocketAddr};
 
 use super::{Belief, Oracle};
 use crate::{
+    history::History,
     queue::{Micros, SECOND},
-    server::{Server, Witness},
+    server::{Server, Witness, nowhere},
 };
 
 /// For so long a leader leaves a server alone that did not become master, with what clocks may add.
@@ -51,7 +53,7 @@ impl Oracle {
         now: Micros,
         belief: &Belief,
         target: SocketAddr,
-        nodes: &[Server],
+        (nodes, history): (&[Server], &History),
     ) {
         let Some(chosen) = Self::host(nodes, target).map(|server| server.host) else {
             return self.fail(format!("d{} promotes {target}, which is no node", duke + 1));
@@ -66,14 +68,26 @@ impl Oracle {
             .and_then(|master| watch.said.get(&master.host));
         let followed = master.and_then(|master| master.follows);
         let claim = |witness: &Witness| claim(witness, followed.map(|(address, _)| address));
+        let made_way = master.filter(|_| followed.is_some_and(|(whom, _)| whom == nowhere()));
+        let made_way = made_way.map(|master| master.place.offset);
+        let inherits = |other: &Witness| {
+            watch.said.get(&chosen).is_some_and(|last| {
+                let leads = last.follows.is_none_or(|(master, _)| master == nowhere());
+                let held = history.held(last.place, other.place.branch);
+                let is_its_own = last.place.branch == other.place.branch;
+                leads && (is_its_own || held.is_some_and(|held| held >= other.place.offset))
+            })
+        };
         let better = watch
             .witnesses
             .iter()
             .filter(|(asked, witness)| witness.node != chosen && now - asked < self.trust)
             .map(|(_, witness)| witness)
-            .filter(|witness| claim(witness) < claim(own))
+            .filter(|witness| claim(witness) < claim(own) && !inherits(witness))
+            .filter(|witness| made_way.is_none_or(|end| witness.place.offset >= end))
             .find(|witness| self.is_candidate(duke, now, belief, witness))
-            .filter(|_| followed != Some((target, true)));
+            .filter(|_| followed != Some((target, true)))
+            .filter(|_| followed != Some((target, false)) || !master.is_some_and(inherits));
         if let Some(better) = better {
             let (better, own) = (claim(better), claim(own));
             self.fail(format!(

@@ -77,7 +77,7 @@ impl Oracle {
             && !gives_back
             && let Some(target) = next.target
         {
-            self.check_claim(duke, now, &next, target, nodes);
+            self.check_claim(duke, now, &next, target, (nodes, history));
         }
     }
 

@@ -91,6 +91,12 @@ impl World {
                 "{address}, which ends at {place:?}, lacks {write:?}, which was confirmed"
             ));
         }
+        let lost = self.history.acknowledged() - self.history.held_writes(master.place);
+        if self.is_open() && self.options.must_keep_all() && lost > 0 {
+            return Some(format!(
+                "{lost} acknowledged writes were lost although only Dukes had trouble"
+            ));
+        }
         let write = self.history.missing(master.place)?;
         Some(format!(
             "{}, which ends at {:?}, lacks the acknowledged write {write:?}, and nobody had to lose it",

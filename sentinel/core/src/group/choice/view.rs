@@ -21,7 +21,7 @@ pub(crate) struct Terms {
     pub(crate) catch_up: Duration,
     /// How long a node may take to become master.
     pub(crate) promotion: Duration,
-    /// An order that need not be coordinated promises a new master, with or without the old one's help. Stock:
+    /// An order that need not be coordinated replaces a master that does not answer, whatever other Dukes find. Stock:
     /// `SENTINEL FAILOVER`.
     pub(crate) insists: bool,
     /// A living master is moved only while it holds its clients' writes.
@@ -90,6 +90,12 @@ impl<'a, N: Ord> GroupView<'a, N> {
     pub(crate) fn is_taken(&self, node: &N, epoch: u64) -> bool {
         let said = self.fresh(node);
         said.is_some_and(|info| info.role.is_aside_after(epoch))
+    }
+
+    /// Whether the master follows nothing, and not yet for so long that it is found down.
+    pub(crate) fn is_being_moved(&self) -> bool {
+        let master = self.nodes.get(&self.master);
+        master.is_some_and(|said| said.is_fresh && !said.is_down && said.info.role.is_blank())
     }
 
     /// Whether the master answers, as far as is known, and has not made way already. A connection that was cut off

@@ -122,7 +122,8 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             return self.ask_all(now, epoch, own, round.saturating_add(1));
         }
         self.publish("+selected-slave", Some(target));
-        let insists = self.cause == Cause::Order && group.terms.insists;
+        // A master that has just made way did so for another leader, whom no election has excluded.
+        let insists = self.cause == Cause::Order && group.terms.insists && !group.is_being_moved();
         match (group.nodes.get(&group.master), group.nodes.get(&target)) {
             (Some(old), Some(new)) if alive => {
                 let terms = group.terms;
@@ -327,12 +328,16 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         };
         let (epoch, target, old) = (it.epoch, it.target, it.old.clone());
         let proved = old.as_ref().filter(|_| it.answer == Answer::Proving);
-        // Nobody heard of it as a master.
-        let last = proved.map_or(Step::Withdraw(target), |old| Step::Follow {
-            node: target,
-            master: old.at,
-        });
+        let proved = proved.map(|old| old.at);
         self.undo(now, group, epoch, target, old);
+        // Nobody heard of it as a master. But it stays one unless the old one gets its role back.
+        let last = match proved.filter(|_| self.is_on()) {
+            Some(master) => Step::Follow {
+                node: target,
+                master,
+            },
+            None => Step::Withdraw(target),
+        };
         self.request([last]);
     }
 

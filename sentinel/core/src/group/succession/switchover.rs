@@ -134,7 +134,7 @@ pub(super) struct Switchover {
     strict: bool,
     /// Whether writes must be held.
     holds: bool,
-    /// Whether the target is promoted in the end, with or without the master's help.
+    /// Whether the target is promoted without the master's help, if that does not answer.
     insists: bool,
     /// Until when the target may catch up.
     limit: Time,
@@ -235,7 +235,7 @@ impl Switchover {
             }
             Step::Resting { .. } => Next::Wait,
             Step::Demoting { end, held, until } => self.wait_demoted(now, pair, (end, held, until)),
-            Step::Draining { end, held, until } => self.drain(now, pair, (end, held, until)),
+            Step::Draining { end, until, .. } => self.drain(now, pair, end, until),
         }
     }
 
@@ -326,7 +326,7 @@ impl Switchover {
                 let end = if pair.careless { end } else { master.offset };
                 let until = now.after(DRAIN_PATIENCE);
                 self.step = Step::Draining { end, held, until };
-                self.drain(now, pair, (end, held, until))
+                self.drain(now, pair, end, until)
             }
             None if pair.master_down && self.insists => Next::Promote,
             None if now < until => Next::Wait,
@@ -335,7 +335,7 @@ impl Switchover {
         }
     }
 
-    fn drain(&mut self, now: Time, pair: Pair<'_>, (end, held, until): (u64, bool, Time)) -> Next {
+    fn drain(&mut self, now: Time, pair: Pair<'_>, end: u64, until: Time) -> Next {
         let target = pair.target;
         let same = target.is_none_or(|target| target.run_id == self.processes[1]);
         if !same {
@@ -346,7 +346,7 @@ impl Switchover {
         }
         // Whose connection ended has read everything there was.
         let drained = target.is_some_and(|target| !target.role.is_in_touch());
-        match held {
+        match self.hold.is_some() {
             false if drained || now >= until => {
                 let lacks = end.saturating_sub(target.map_or(0, |target| target.offset));
                 tracing::warn!(
@@ -405,9 +405,9 @@ impl Switchover {
         }
     }
 
-    /// There is no time left.
+    /// There is no time left. Nobody insists on a target that lags: what it lacks would be lost.
     fn exhausted(&mut self, now: Time, why: Why) -> Next {
-        if self.insists {
+        if self.insists && why == Why::Master {
             self.demote(now, 0, false)
         } else {
             Next::Abandon(why)
