@@ -272,7 +272,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
 
     fn remember(&self, object: K) {
         let written = OwnWrite {
-            object: Arc::new(object),
+            object: Arc::new(lean(object)),
             at: Instant::now(),
         };
         self.written().insert(key(written.object.as_ref()), written);
@@ -305,8 +305,18 @@ pub(in crate::controller) fn is_refusal(error: &watcher::Error) -> bool {
     answer(error).is_some_and(|status| status.code == 403)
 }
 
+/// An object without the record of who manages its fields: that is a third of it, and only the API server reads it.
+fn lean<K: Resource>(mut object: K) -> K {
+    object.meta_mut().managed_fields = None;
+    object
+}
+
 /// What `keep` leaves of an event.
-fn kept<K>(event: watcher::Event<K>, keep: fn(K) -> Option<K>) -> Option<watcher::Event<K>> {
+fn kept<K: Resource>(
+    event: watcher::Event<K>,
+    keep: fn(K) -> Option<K>,
+) -> Option<watcher::Event<K>> {
+    let keep = |object| keep(lean(object));
     Some(match event {
         watcher::Event::Apply(object) => watcher::Event::Apply(keep(object)?),
         watcher::Event::Delete(object) => watcher::Event::Delete(keep(object)?),

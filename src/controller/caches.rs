@@ -251,7 +251,6 @@ async fn has_group(client: &Client, group: &str) -> bool {
 fn claim(mut claim: Claim) -> Option<Claim> {
     claim.metadata.name.as_ref()?.contains(CLAIMS).then(|| {
         claim.metadata.annotations = None;
-        claim.metadata.managed_fields = None;
         claim
     })
 }

@@ -16,7 +16,7 @@ use super::{
     group,
     memory::Inquiry,
     observe::{self, warning},
-    plan::{self, Halt, Plan, step::Step},
+    plan::{self, Halt, Plan},
     report::{self, EventSink},
 };
 use crate::{
@@ -129,24 +129,16 @@ impl Pass<'_> {
         self.announce(&plan).await
     }
 
-    /// Writes slices and status at the same time, then labels: each is right by itself. The slice begins, since it leads clients
-    /// to the new master. Labels and events set others to work, who would keep the API server from the first two.
+    /// Writes the slices and then the labels, and beside them the status: each is right by itself. Slices lead clients to the new
+    /// master; labels and events set others to work, who would keep the API server from them.
     async fn announce(&self, plan: &Plan) -> Result<(), Error> {
         let executor = self.executor(None);
-        let is_label = |step: &Step| step.action.name() == "LabelPod";
-        let (labels, slices): (Vec<Step>, Vec<Step>) =
-            plan.steps.iter().cloned().partition(is_label);
-        // What they learn is forgotten: the pass that follows asks for the same and learns it again.
-        let memory = || self.group.memory().clone();
-        let (mut one, mut other) = (memory(), memory());
-        let at = Instant::now();
-        let (written, reported) = futures::join!(
-            executor.execute(&slices, &mut one, at),
+        // What it learns is forgotten: the pass that follows asks for the same and learns it again.
+        let mut memory = self.group.memory().clone();
+        let (Execution { errors, .. }, reported) = futures::join!(
+            executor.execute(&plan.steps, &mut memory, Instant::now()),
             self.write_status(&executor, plan),
         );
-        let labelled = executor.execute(&labels, &mut other, at).await;
-        let mut errors = written.errors;
-        errors.extend(labelled.errors);
         reported?;
         self.publish_changes(plan).await;
         complete(plan, errors)

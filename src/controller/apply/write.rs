@@ -364,7 +364,6 @@ impl Executor<'_> {
         // What has left the cache is gone or has changed: the API server says which.
         let mut whole = known.unwrap_or_else(|| Pipeline::new(self.name, PipelineSpec::default()));
         whole.metadata.resource_version = Some(resource_version.to_owned());
-        whole.metadata.managed_fields = None;
         whole.status = Some(status.clone());
         let parameters = PostParams {
             field_manager: Some(FIELD_MANAGER.to_owned()),
