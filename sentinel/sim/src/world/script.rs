@@ -204,7 +204,7 @@ impl World {
         };
         let orders = words
             .iter()
-            .any(|word| matches!(*word, "FAILOVER" | "HANDOVER"));
+            .any(|word| matches!(*word, "FAILOVER" | "HANDOVER" | "SWITCHOVER"));
         if orders && user.is_some() {
             self.oracle.ordered_failover(duke);
         }

@@ -49,13 +49,14 @@ impl Closed {
             ("roster", 6..) => self.take_dukes(words),
             ("seed", 8..) => self.take_seed(words),
             ("status", 2) => self.status(),
+            ("switchover", 2 | 4) => self.order_switchover(words),
             (
                 "challenge" | "forget" | "handover" | "nodes" | "prove" | "recover" | "roster"
-                | "seed" | "status",
+                | "seed" | "status" | "switchover",
                 _,
             ) => wrong_arity(&format!("duke|{sub}")),
             (_, _) => Frame::error(format!(
-                "ERR unknown subcommand '{}'. Try DUKE FORGET, HANDOVER, NODES, ROSTER, SEED or STATUS.",
+                "ERR unknown subcommand '{}'. Try DUKE FORGET, HANDOVER, NODES, ROSTER, SEED, STATUS or SWITCHOVER.",
                 shortened(words.text(1))
             )),
         }

@@ -1,6 +1,6 @@
-//! Orders to move the master to another node: `SENTINEL FAILOVER` and `DUKE HANDOVER`.
+//! Orders to move the master to another node: `SENTINEL FAILOVER`, `DUKE SWITCHOVER` and `DUKE HANDOVER`.
 //!
-//! Decides what is answered, and whether this Duke begins. Both begin the same switchover; they differ in who may
+//! Decides what is answered, and whether this Duke begins. All begin the same switchover; they differ in who may
 //! ask, and in what is answered when it is under way already.
 
 use std::net::{IpAddr, SocketAddr};
@@ -27,24 +27,34 @@ impl Closed {
         self.begin_order(cause, None)
     }
 
-    /// `DUKE HANDOVER ip port [ip port]`: moves the master away from this node, and to the second one if there is one. May
-    /// be asked of every Duke, again and again.
+    /// `DUKE SWITCHOVER [ip port]`: moves the master, wherever it is, and to this node if one is named.
+    pub(super) fn order_switchover(&mut self, words: Words<'_>) -> Frame {
+        match node_at(words, 2) {
+            Ok(to) => self.order_move(None, to),
+            Err(error) => Frame::error(error),
+        }
+    }
+
+    /// `DUKE HANDOVER ip port [ip port]`: the same, only if the master is the first node. So programs may ask it of every Duke,
+    /// again and again, and the master moves once.
     pub(super) fn order_handover(&mut self, words: Words<'_>) -> Frame {
-        let to = (words.len() > 4).then(|| node_at(words, 4)).transpose();
-        let (node, to) = match (node_at(words, 2), to) {
-            (Ok(node), Ok(to)) => (node, to),
-            (Err(error), _) | (_, Err(error)) => return Frame::error(error),
-        };
+        match (node_at(words, 2), node_at(words, 4)) {
+            (Ok(from), Ok(to)) => self.order_move(from, to),
+            (Err(error), _) | (_, Err(error)) => Frame::error(error),
+        }
+    }
+
+    fn order_move(&mut self, from: Option<SocketAddr>, to: Option<SocketAddr>) -> Frame {
         let Some(master) = self.durable.master.filter(|_| self.durable.memory) else {
             return Frame::error(
                 "NOMAJORITY this Duke does not know its group's master yet: ask another one, or again",
             );
         };
-        if master != node {
+        if from.is_some_and(|from| from != master) {
             return Frame::error(format!("NOTMASTER {master} is the master"));
         }
         let target = self.succession.target();
-        if target == Some(node) {
+        if target == Some(master) {
             // It gets its own place again: after that it may be moved.
             return Frame::error("INPROG the master is being made anew in its place: ask again");
         }
@@ -104,18 +114,21 @@ impl Closed {
     }
 }
 
-/// The node whose address and port begin at this word.
+/// The node whose address and port begin at this word, if there are so many.
 ///
 /// # Errors
 /// What is to be written instead.
-fn node_at(words: Words<'_>, index: usize) -> Result<SocketAddr, String> {
+fn node_at(words: Words<'_>, index: usize) -> Result<Option<SocketAddr>, String> {
+    if words.len() <= index {
+        return Ok(None);
+    }
     let ip = words.text(index).parse::<IpAddr>();
     let port = words.text(index.saturating_add(1)).parse::<u16>();
     let (Ok(ip), Ok(port)) = (ip, port) else {
         let word = shortened(words.text(index));
         return Err(format!(
-            "ERR '{word}' is no node: write DUKE HANDOVER <ip> <port> [<ip> <port>]"
+            "ERR '{word}' is no node: write DUKE SWITCHOVER [<ip> <port>], or DUKE HANDOVER <ip> <port> [<ip> <port>]"
         ));
     };
-    Ok(SocketAddr::new(ip, port))
+    Ok(Some(SocketAddr::new(ip, port)))
 }
