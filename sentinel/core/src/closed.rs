@@ -375,13 +375,4 @@ impl Closed {
     pub(crate) fn is_durable(&self, sequence: u64) -> bool {
         self.outbox.is_durable(sequence)
     }
-
-    /// A number below `below`, 0 if that is 0.
-    pub(crate) fn random_below(&mut self, below: u64) -> u64 {
-        if below == 0 {
-            0
-        } else {
-            self.rng.random_range(0..below)
-        }
-    }
 }

@@ -61,6 +61,8 @@ pub enum Mutant {
     RelyOnFailingDisk,
     /// A candidacy does not begin an epoch of its own.
     StandAgainInEpoch,
+    /// A Duke takes its turn to stand for election three seconds late.
+    StandLate,
     /// Nodes that an election has set aside are told to follow the master of before.
     SteerAside,
     /// Orders are given whether or not a majority believes in the master.

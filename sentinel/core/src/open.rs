@@ -407,15 +407,6 @@ impl Open {
     pub(crate) fn tell(&mut self, output: Output) {
         self.outbox.free(output);
     }
-
-    /// A number below `below`, 0 if that is 0.
-    pub(crate) fn random_below(&mut self, below: u64) -> u64 {
-        if below == 0 {
-            0
-        } else {
-            self.rng.random_range(0..below)
-        }
-    }
 }
 
 /// Forty hexadecimal digits.

@@ -1,34 +1,49 @@
-//! Elections in a closed group: when this Duke stands and for whom it votes.
+//! Elections in a closed group: who takes part, how quick they are, and what is written down and said of them.
 //!
 //! A Duke without memory, or whose disk takes nothing, neither stands nor votes. Whoever asks must belong to the group,
 //! and hold the same list of Dukes ([`crate::group::roster`]).
 
-use std::time::Duration;
+use std::{net::SocketAddr, time::Duration};
 
 use crate::{
     closed::{Closed, node::Node},
     group::{
-        ballot::{Electorate, NOBODY_FIT, RANK_JITTER_MS, Voter},
+        ballot::{Electorate, NOBODY_FIT, Voter},
+        leadership::{Leadership, Pace, Prospect, Turn, VoteRequest},
         roster::Version,
-        succession::{Cause, SELECTION_PATIENCE},
+        succession::Cause,
     },
     mutation::Mutant,
     time::Time,
 };
 
-/// How long a candidate waits for votes in the first election; twice as long in every one after it.
+/// How long a candidate waits for votes in the first election.
 const ELECTION_PATIENCE: Duration = Duration::from_millis(500);
-/// How long who voted for another waits for it to finish before standing itself, growing likewise:
-/// longer than a leader may take from its candidacy to its order.
-const VOTER_PATIENCE: Duration = Duration::from_secs(1);
-/// The most that chance adds to that, in milliseconds.
-const VOTER_JITTER_MS: u64 = 200;
 /// How long an election that has set replicas aside is given to come to its end.
 pub(super) const UNFINISHED: Duration = Duration::from_secs(1);
-/// The longest pause behind an election that was lost, in milliseconds, but for what is always waited.
-const RETRY_MAX_MS: u64 = 950;
 
 impl Closed {
+    pub(super) fn leadership(&mut self) -> Leadership<'_, SocketAddr> {
+        Leadership {
+            now: self.now,
+            pace: Pace {
+                election: ELECTION_PATIENCE,
+                coordination: ELECTION_PATIENCE,
+                election_max: Duration::MAX,
+                selection_max: self.master_settings().down_after,
+                // Longer than a leader may take from its candidacy to its order.
+                voter: Duration::from_secs(1),
+                voter_jitter_ms: 200,
+                retry_max_ms: 950,
+            },
+            ballot: &mut self.ballot,
+            succession: &mut self.succession,
+            tenure: &mut self.tenure,
+            rng: &mut self.rng,
+            broken: self.broken,
+        }
+    }
+
     pub(crate) fn candidacy_deadline(&self) -> Option<Time> {
         let due = self.ballot.due();
         due.filter(|_| self.cause().is_some() && !self.succession.is_on())
@@ -47,37 +62,24 @@ impl Closed {
 
     /// Stands for election when there has to be one and it is this Duke's turn.
     pub(crate) fn elect(&mut self) {
-        let Some(cause) = self.cause() else {
-            return self.ballot.rest();
-        };
-        if !self.durable.memory || !self.is_writing() || !self.may_stand() {
-            return self.ballot.abstain();
-        }
-        if self.succession.is_on() {
-            return;
-        }
-        if self.ballot.due().is_none() {
-            self.take_turn();
-        }
-        if self.ballot.due().is_some_and(|due| due > self.now) {
-            return;
-        }
-        let Some(master) = self.durable.master else {
+        let cause = self.cause();
+        let is_able =
+            cause.is_some() && self.durable.memory && self.is_writing() && self.may_stand();
+        let is_called = self.leadership().is_called(cause.is_some(), is_able);
+        let (Some(cause), Some(master), true) = (cause, self.durable.master, is_called) else {
             return;
         };
-        let Some(obstacle) = self.group_view(master).obstacle() else {
-            if !self.is_durable(self.ballot.own_vote()) {
-                // Its disk has yet to take its vote of the last election, if it ever does. The others are not asked for theirs
-                // again: they would wait for this Duke instead of standing themselves.
-                return self.retry(false);
+        let group = self.group_view(master);
+        let prospect = Prospect::of(&group, self.master_down(), self.is_deserted());
+        match self.leadership().take_turn(prospect) {
+            Turn::Wait => {}
+            Turn::Stand => self.stand(cause),
+            Turn::Hindered(obstacle) => {
+                if obstacle == NOBODY_FIT {
+                    tracing::warn!(reason = %self.nobody_fit(), "the group stays without a master");
+                }
+                self.publish_master(obstacle, "");
             }
-            return self.stand(cause);
-        };
-        if self.ballot.is_hindered(self.now, obstacle) {
-            if obstacle == NOBODY_FIT {
-                tracing::warn!(reason = %self.nobody_fit(), "the group stays without a master");
-            }
-            self.publish_master(obstacle, "");
         }
     }
 
@@ -130,17 +132,10 @@ impl Closed {
         }
     }
 
-    fn take_turn(&mut self) {
-        let rank = self.electorate().rank(self.master_down());
-        let chance = self.random_below(RANK_JITTER_MS);
-        let gone = self.is_deserted();
-        self.ballot.take_turn(self.now, rank, chance, gone);
-    }
-
     /// Begins an election in a new epoch. The others are asked while the own vote is written.
     pub(crate) fn stand(&mut self, cause: Cause) {
-        let step = u64::from(!self.broken.is(Mutant::StandAgainInEpoch));
-        let epoch = self.highest_epoch().saturating_add(step);
+        let highest = self.highest_epoch();
+        let epoch = self.leadership().next_epoch(highest);
         let id = self.durable.id.clone();
         let unsaved = self.durable.change(|state| state.vote(epoch, &id));
         self.publish("+new-epoch", &epoch.to_string());
@@ -151,13 +146,8 @@ impl Closed {
             self.ask_opinion(id, Some(epoch));
         }
         let own = self.persist(unsaved);
-        self.ballot.vote_for_itself(own);
         self.open_account();
-        let until = self.now.after(self.ballot.stand(ELECTION_PATIENCE));
-        self.succession.stand(cause, epoch, own, until);
-        let most = self.master_settings().down_after;
-        let selection = self.ballot.selection(SELECTION_PATIENCE, most);
-        self.succession.select_within(selection);
+        self.leadership().stand(cause, epoch, own);
     }
 
     /// The highest epoch that this Duke was told of, or sees in use.
@@ -189,13 +179,6 @@ impl Closed {
         }
     }
 
-    /// Gives a succession up; another attempt follows, at once if it is to come `soon` and is the first.
-    pub(crate) fn retry(&mut self, soon: bool) {
-        self.succession.end();
-        let chance = self.random_below(self.ballot.retry_span_ms(RETRY_MAX_MS));
-        self.ballot.retry(self.now, chance, soon);
-    }
-
     /// Gives up what has changed nothing yet.
     pub(crate) fn yield_to_another(&mut self) {
         self.succession.yield_to_another();
@@ -212,24 +195,21 @@ impl Closed {
             || self.broken.is(Mutant::VoteWithoutMemory);
         let able = self.durable.memory && self.is_writing();
         let memory = able || self.broken.is(Mutant::VoteWithoutMemory);
-        let reasonable = self.is_reasonable(epoch);
-        if member && reasonable {
-            self.ballot.heard_candidate(epoch);
-        }
-        let free = self.succession.lets_others_lead() && !self.lacks_witnesses();
-        let unused = epoch > self.durable.leader_epoch || self.broken.is(Mutant::VoteTwice);
-        let later = unused && epoch >= self.durable.current_epoch;
-        if memory && member && agrees && reasonable && free && later {
+        let request = VoteRequest {
+            epoch,
+            voted: self.durable.leader_epoch,
+            oldest: self.durable.current_epoch,
+        };
+        let is_free = member && self.is_reasonable(epoch) && self.leadership().may_vote(request);
+        if is_free && memory && agrees && !self.lacks_witnesses() {
             if epoch > self.durable.current_epoch {
                 self.publish("+new-epoch", &epoch.to_string());
             }
             let unsaved = self.durable.change(|state| state.vote(epoch, candidate));
             self.publish("+vote-for-leader", &format!("{candidate} {epoch}"));
             self.persist(unsaved);
-            self.succession.stand_down();
-            self.yield_to_another();
-            let chance = self.random_below(VOTER_JITTER_MS);
-            self.ballot.voted(self.now, VOTER_PATIENCE, chance);
+            self.leadership().voted();
+            self.carry_out();
         }
         if self.durable.leader.is_empty() {
             return ("*".to_owned(), self.durable.leader_epoch);

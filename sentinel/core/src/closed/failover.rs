@@ -15,7 +15,6 @@ use crate::{
         node::{Arrival, Node},
     },
     group::{
-        ballot::NOBODY_FIT,
         choice::{GroupView, NodeView, Order, Terms},
         history::{Data, Kept, MasterData},
         ledger::Unsaved,
@@ -36,8 +35,6 @@ use crate::{
 const HOLD: Duration = Duration::from_millis(500);
 /// How long a node may take to become master.
 const PROMOTION_PATIENCE: Duration = Duration::from_secs(2);
-/// A node that did not become master when it was told to is not told again for this long.
-const UNFIT: Duration = Duration::from_secs(5);
 
 impl Closed {
     /// Goes on with a succession as far as it can go now.
@@ -117,7 +114,7 @@ impl Closed {
             info,
             is_fresh: node.is_known() && !self.has_displaced_master(node),
             is_down: node.down.is_some(),
-            is_spared: node.is_spared(self.now),
+            is_spared: self.tenure.is_spared(self.now, node.address, info),
             kept: self.kept(node, master, whole),
             data,
         };
@@ -186,7 +183,7 @@ impl Closed {
     /// Carries out what was decided; false if that was nothing.
     pub(crate) fn carry_out(&mut self) -> bool {
         let mut any = false;
-        while let Some(step) = self.succession.poll() {
+        while let Some(step) = self.leadership().poll() {
             any = true;
             self.take_step(step);
         }
@@ -212,8 +209,7 @@ impl Closed {
                 self.ask_node(master, Purpose::Hold(epoch), &words);
             }
             Step::Release { node, epoch } => {
-                let is_latest = self.ballot.is_latest(epoch);
-                if is_latest && epoch >= self.durable.current_epoch {
+                if epoch >= self.durable.current_epoch {
                     self.ask_node(node, Purpose::Part, &["CLIENT", "UNPAUSE"]);
                 }
             }
@@ -229,22 +225,13 @@ impl Closed {
                 self.give_role(node, [&ip, &port], Besides::default(), Purpose::Part);
             }
             Step::Publish(event, node) => self.report_progress(event, node),
-            Step::Spare(node) => {
-                if let Some(node) = self.nodes.get_mut(&node) {
-                    node.spare(self.now.after(UNFIT));
-                }
-            }
             Step::Withdraw(node) => self.withdraw(node),
-            Step::Retry { soon } => self.retry(soon),
             Step::Replace { by, epoch, old } => self.replace(by, epoch, old),
         }
     }
 
     fn report_progress(&mut self, event: &'static str, node: Option<SocketAddr>) {
         self.enter_in_account(event);
-        if event == NOBODY_FIT {
-            self.ballot.note_obstacle(event);
-        }
         match node {
             Some(node) => self.publish_node(event, node),
             None => self.publish_master(event, ""),
@@ -402,7 +389,8 @@ impl Closed {
             peer.opinion.forget();
         }
         let saved = self.persist(unsaved.and(changed));
-        self.tenure.begin(self.now, origin, saved);
+        self.tenure
+            .begin(self.now, origin, old != Some(address), saved);
         self.peers.hurry_hellos(self.now);
         self.publish_switch(old.unwrap_or(address), address);
         for replica in self.nodes.select(|node| node.address != address) {

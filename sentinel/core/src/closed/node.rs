@@ -80,8 +80,6 @@ pub(crate) struct Node {
     pub(crate) pointing: bool,
     /// When its clients are cut off once more, because it was the master.
     next_cut: Option<Time>,
-    /// It failed to become master and is not asked again before then.
-    unfit_until: Option<Time>,
 }
 
 /// The group around a node that answers INFO.
@@ -136,7 +134,6 @@ impl Node {
             follows_by_tls: false,
             pointing: false,
             next_cut: None,
-            unfit_until: None,
         }
     }
 
@@ -351,16 +348,6 @@ impl Node {
 
     // --- what it is told ---
 
-    /// Whether it is not to be promoted now, since it failed to be lately. It may have obeyed after all, too late.
-    pub(crate) fn is_spared(&self, now: Time) -> bool {
-        self.unfit_until.is_some_and(|until| until > now) && !self.is_master()
-    }
-
-    /// It failed to become master, and is not promoted before then.
-    pub(crate) fn spare(&mut self, until: Time) {
-        self.unfit_until = Some(until);
-    }
-
     /// Notes whether it follows the wrong master now.
     pub(crate) fn mark_stray(&mut self, now: Time, strays: bool) {
         self.stray = strays.then(|| self.stray.unwrap_or(now));
@@ -469,8 +456,6 @@ impl Nodes {
             node.vetoes.reset();
             node.arrival = Arrival::default();
             node.testimony = Testimony::None;
-            // A node that failed to take this very master's place is not tried again at once.
-            node.unfit_until = node.unfit_until.filter(|_| old == Some(new));
             node.next_info = now;
             if node.address == new {
                 (node.down, node.lacks, node.next_cut) = (None, None, None);

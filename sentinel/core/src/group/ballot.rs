@@ -1,4 +1,4 @@
-//! Who leads a succession: when this Duke stands for election, how long it waits, and whether it is elected.
+//! The record of this Duke's elections: when its turn is, how long it waits, and whether it is elected.
 //!
 //! A vote is given once per epoch, and durable before it is said. A candidate's own vote counts once it is durable, and
 //! nobody leads without it.
@@ -13,9 +13,6 @@ use crate::time::Time;
 pub(crate) const LAPSE: Duration = Duration::from_millis(100);
 /// Dukes that see the same death begin one after the other, so that one of them usually wins.
 const RANK_DELAY: Duration = Duration::from_millis(15);
-
-/// The most that chance adds to it, in milliseconds.
-pub(crate) const RANK_JITTER_MS: u64 = 10;
 /// Stock's word for it that there is nobody to promote.
 pub(crate) const NOBODY_FIT: &str = "-failover-abort-no-good-slave";
 /// How often a patience doubles: a group whose disks take eight seconds for a vote still elects.
@@ -104,6 +101,8 @@ pub(crate) struct Ballot {
     due: Option<Time>,
     /// Not before: another one that was voted for is given its time.
     not_before: Option<Time>,
+    /// The same once the master is back: then attempts that came to nothing no longer add to that time.
+    not_before_anew: Option<Time>,
     /// What kept it from standing, as it was told.
     obstacle: Option<&'static str>,
     /// Elections lost in a row.
@@ -136,7 +135,8 @@ impl Ballot {
     /// There is no reason for an election.
     pub(crate) fn rest(&mut self) {
         *self = Self {
-            not_before: self.not_before,
+            not_before: self.not_before_anew,
+            not_before_anew: self.not_before_anew,
             own_vote: self.own_vote,
             rival: self.rival,
             ..Self::default()
@@ -168,15 +168,11 @@ impl Ballot {
         self.obstacle
     }
 
-    /// Stands; says how long it waits for votes, if the first election takes `patience`.
-    pub(crate) fn stand(&mut self, patience: Duration) -> Duration {
-        self.due = None;
+    /// Stands, with a vote for itself that is durable with the sequence `own`. Says how long it waits for votes, if the first
+    /// election takes `patience`.
+    pub(crate) fn stand(&mut self, own: u64, patience: Duration) -> Duration {
+        (self.due, self.own_vote) = (None, own);
         growing(patience, self.lost)
-    }
-
-    /// It votes for itself, which is durable with this sequence.
-    pub(crate) fn vote_for_itself(&mut self, own: u64) {
-        self.own_vote = own;
     }
 
     /// The sequence with which its own last vote is durable.
@@ -212,11 +208,16 @@ impl Ballot {
 
     /// Voted for another one, which is given the time of an election and a promotion.
     pub(crate) fn voted(&mut self, now: Time, patience: Duration, chance: u64) {
-        let wait = growing(patience, self.given);
-        let earliest = now.after(wait).after(Duration::from_millis(chance));
+        let from = now.after(Duration::from_millis(chance));
+        let earliest = from.after(growing(patience, self.given));
         self.given = self.given.saturating_add(1);
-        self.not_before = Some(earliest);
+        (self.not_before, self.not_before_anew) = (Some(earliest), Some(from.after(patience)));
         self.due = self.due.map(|due| due.max(earliest));
+    }
+
+    /// Whoever was voted for has made its master, and is waited for no longer.
+    pub(crate) fn stop_waiting(&mut self) {
+        (self.not_before, self.not_before_anew) = (None, None);
     }
 
     /// Another member asked for a vote in this epoch.
@@ -301,16 +302,27 @@ mod tests {
     }
 
     #[test]
+    fn the_patience_that_one_outage_has_built_up_does_not_delay_the_next() {
+        let mut ballot = Ballot::default();
+        for _ in 0..3 {
+            ballot.voted(at(0), Duration::from_secs(1), 0);
+        }
+        assert!(ballot.waits_for_another(at(3_999)));
+        ballot.rest();
+        assert!(ballot.waits_for_another(at(999)) && !ballot.waits_for_another(at(1_000)));
+    }
+
+    #[test]
     fn attempts_that_come_to_nothing_take_ever_longer() {
         let second = Duration::from_secs(1);
         let mut ballot = Ballot::default();
-        assert_eq!(ballot.stand(second), second);
+        assert_eq!(ballot.stand(0, second), second);
         ballot.retry(at(0), 7, true);
         assert_eq!(ballot.due(), Some(at(0)), "the first time at once");
         ballot.retry(at(0), 7, true);
         assert_eq!(ballot.due(), Some(at(57)));
-        assert_eq!(ballot.stand(second), second * 4);
+        assert_eq!(ballot.stand(0, second), second * 4);
         ballot.rest();
-        assert_eq!(ballot.stand(second), second);
+        assert_eq!(ballot.stand(0, second), second);
     }
 }

@@ -94,13 +94,13 @@ impl NodeView<'_> {
 impl<N: Copy + Ord> GroupView<'_, N> {
     /// The node to promote, if there is one.
     pub(crate) fn best(&self) -> Option<N> {
-        let nodes = self.nodes.iter();
+        let nodes = self.nodes.iter().filter(|_| !self.may_overlook_heir());
         let claims = nodes.filter_map(|(node, said)| Some((self.claim(*node, said)?, *node)));
         let (_, best) = claims.max()?;
         Some(match self.order {
             _ if self.broken.is(Mutant::PassOverHeir) => best,
             Order::Stock(_) if !self.is_vacant() => best,
-            Order::Stock(Some(leader)) if self.heir(self.master) == leader => leader,
+            Order::Stock(Some(leader)) if self.has_taken_over(leader, best) => leader,
             Order::Stock(_) | Order::History(_) => self.heir(best),
         })
     }
@@ -157,18 +157,36 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         by_data: Title,
         leader: Option<N>,
     ) -> Option<Title> {
-        // A master that made way has all that it acknowledged. Offsets go on from one master to the next.
-        let is_behind = |own: &Info| own.role.is_blank() && own.offset > said.info.offset;
+        // A master that made way has all that it acknowledged, and goes before whoever has less.
+        let is_behind = self.nodes.get(&self.master).is_some_and(|own| {
+            let may_return = own.is_fresh && own.data.obstacle().is_none();
+            may_return && own.info.role.is_blank() && own.info.offset > said.info.offset
+        });
         match (said.is_replica(), node == self.master) {
             (true, true) => Some(Title::Itself),
-            (true, false) if self.fresh(&self.master).is_some_and(is_behind) => {
-                Some(Title::Stranger)
-            }
+            (true, false) if is_behind => None,
             (true, false) => Some(by_data),
             (false, false) if leader == Some(node) => self.is_vacant().then_some(Title::Successor),
             (false, false) => self.is_vacant().then_some(Title::Stranger),
             (false, true) => None,
         }
+    }
+
+    /// Whether the node that the master follows has all of its data, and no less than the `best` of the others: offsets go on
+    /// from one master to the next. What a master said before it was lost may be of the time before it was made one.
+    fn has_taken_over(&self, leader: N, best: N) -> bool {
+        let offset = |node| self.nodes.get(&node).map(|said| said.info.offset);
+        let has_all = self.fresh(&self.master).is_some() && self.heir(self.master) == leader;
+        has_all && offset(leader) >= offset(best)
+    }
+
+    /// Whether the master of an open group says that it is a replica, and somebody who is not down has not been heard: a leader
+    /// may just have promoted that one, which ends its connections.
+    fn may_overlook_heir(&self) -> bool {
+        let own = self.nodes.get(&self.master);
+        let made_way = own.is_some_and(|own| own.is_fresh && own.is_replica());
+        let is_unheard = |said: &NodeView<'_>| !said.is_fresh && !said.is_down;
+        matches!(self.order, Order::Stock(_)) && made_way && self.nodes.values().any(is_unheard)
     }
 
     /// Whether the master takes no writes, as far as is known.

@@ -33,7 +33,10 @@ use self::{
     notice::Notice,
     switchover::{Switchover, Why},
 };
-pub(crate) use self::{step::Step, switchover::POLL};
+pub(crate) use self::{
+    step::{Setback, Step},
+    switchover::POLL,
+};
 use crate::time::Time;
 
 /// How long nodes may take to say how much they have, at first.
@@ -168,6 +171,7 @@ pub(crate) struct Succession<N> {
     selection: Duration,
     state: State<N>,
     steps: VecDeque<Step<N>>,
+    setbacks: Vec<Setback<N>>,
 }
 
 impl<N> Default for Succession<N> {
@@ -178,6 +182,7 @@ impl<N> Default for Succession<N> {
             selection: SELECTION_PATIENCE,
             state: State::Idle,
             steps: VecDeque::new(),
+            setbacks: Vec::new(),
         }
     }
 }
@@ -303,6 +308,11 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         self.steps.pop_front()
     }
 
+    /// Something that the next attempt has to know.
+    pub(crate) fn take_setback(&mut self) -> Option<Setback<N>> {
+        self.setbacks.pop()
+    }
+
     // --- its beginning and its end ---
 
     /// Stands for election until then; the own vote is durable with sequence `own`.
@@ -421,10 +431,10 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         };
         self.publish(event, None);
         if let Some(target) = self.heir().filter(|_| why == Why::Target) {
-            self.steps.push_back(Step::Spare(target));
+            self.spare(target);
         }
         self.leave(None);
-        self.steps.push_back(Step::Retry { soon: false });
+        self.retry(false);
     }
 
     /// Ends. Clients' writes go on, and orders that are not obeyed yet, or were given in the name of another master
@@ -454,9 +464,13 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     }
 
     /// Ends with nothing to undo, and asks for another attempt.
-    fn retry(&mut self, soon: bool) {
+    fn retry(&mut self, retries_soon: bool) {
         self.end();
-        self.request([Step::Retry { soon }]);
+        self.setbacks.push(Setback::Failed { retries_soon });
+    }
+
+    fn spare(&mut self, node: N) {
+        self.setbacks.push(Setback::Unfit(node));
     }
 
     fn enter(&mut self, state: State<N>) {

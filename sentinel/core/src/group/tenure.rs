@@ -1,8 +1,16 @@
-//! The present master's time in office: when it began, whether the disk knows of it, and whether the clients of the
-//! master before it are still to be cut off.
+//! The present master's time in office: when it began, whether the disk knows of it, whether the clients of the
+//! master before it are still to be cut off, and who failed to take its place.
+
+use std::time::Duration;
 
 use super::succession::cut::{Cut, Old};
-use crate::time::Time;
+use crate::{
+    info::{Info, Role},
+    time::Time,
+};
+
+/// A node that did not become master when it was told to is not told again for this long.
+const UNFIT: Duration = Duration::from_secs(5);
 
 /// How this Duke came to know the present master.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -22,9 +30,11 @@ pub(crate) struct Tenure<N> {
     origin: Origin,
     saved: u64,
     cut: Option<Cut<N>>,
+    /// Nodes that are not promoted before then.
+    spared: Vec<(N, Time)>,
 }
 
-impl<N> Tenure<N> {
+impl<N: Copy + Eq> Tenure<N> {
     /// That of a master which is known from the start.
     pub(crate) fn new(now: Time) -> Self {
         Self {
@@ -32,17 +42,26 @@ impl<N> Tenure<N> {
             origin: Origin::Configured,
             saved: 0,
             cut: None,
+            spared: Vec::new(),
         }
     }
 
-    /// Another master's tenure begins; it is on disk once the sequence `saved` is durable.
-    pub(crate) fn begin(&mut self, now: Time, origin: Origin, saved: u64) {
-        *self = Self {
-            since: now,
-            origin,
-            saved,
-            cut: None,
-        };
+    /// Another tenure begins, of the same node unless the role has `moved`; it is on disk once the sequence `saved` is durable.
+    pub(crate) fn begin(&mut self, now: Time, origin: Origin, moved: bool, saved: u64) {
+        (self.since, self.origin, self.saved, self.cut) = (now, origin, saved, None);
+        self.spared.retain(|_| !moved);
+    }
+
+    /// A node failed to take the master's place: it is not tried again at once.
+    pub(crate) fn spare(&mut self, now: Time, node: N) {
+        self.spared.retain(|(_, until)| *until > now);
+        self.spared.push((node, now.after(UNFIT)));
+    }
+
+    /// Whether a node that says this of itself is not to be promoted now. It may have obeyed after all, too late.
+    pub(crate) fn is_spared(&self, now: Time, node: N, info: &Info) -> bool {
+        let mut spared = self.spared.iter();
+        info.role != Role::Master && spared.any(|(other, until)| *other == node && *until > now)
     }
 
     /// When this Duke learned of the master.

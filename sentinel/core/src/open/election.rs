@@ -1,32 +1,47 @@
-//! Elections in an open group: when this Duke stands and for whom it votes, on stock's wire.
-//!
-//! Who cannot reach a majority does not stand: it would only burn epochs.
+//! Elections in an open group, on stock's wire: who takes part, how quick they are, and what is written down and said of them.
 
 use std::time::Duration;
 
 use super::{Open, master::Master};
 use crate::{
     group::{
-        ballot::{Electorate, RANK_JITTER_MS, Voter},
+        ballot::{Electorate, Voter},
+        leadership::{Leadership, Pace, Prospect, Turn, VoteRequest},
         ledger::Unsaved,
-        succession::Cause,
+        succession::{Cause, SELECTION_PATIENCE},
     },
     mutation::Mutant,
     time::Time,
 };
 
-/// How long a candidate waits for votes in the first election after an outage. A stock voter writes its
-/// file twice before it answers. Twice as long in every one after it, as long as stock in the end:
-/// perhaps a vote takes longer than this to be durable.
+/// How long a candidate waits for votes in the first election after an outage. A stock voter writes its file twice before it
+/// answers.
 const ELECTION_PATIENCE: Duration = Duration::from_secs(1);
-/// The longest pause behind an election that was lost, in milliseconds, but for what is always waited.
-const RETRY_MAX_MS: u64 = 4_950;
-/// The most that chance adds to the time that is given to whoever was voted for, in milliseconds.
-const VOTER_JITTER_MS: u64 = 1_000;
 /// How far ahead of ours an epoch may be that anybody may tell of.
 const EPOCH_JUMP_MAX: u64 = 1 << 32;
 
 impl Open {
+    pub(super) fn leadership<'a>(&'a mut self, master: &'a mut Master) -> Leadership<'a, u64> {
+        let (stock, timeout) = (self.periods.election, master.conf.failover_timeout);
+        Leadership {
+            now: self.now,
+            pace: Pace {
+                election: ELECTION_PATIENCE,
+                coordination: stock,
+                election_max: stock.min(timeout),
+                selection_max: SELECTION_PATIENCE,
+                voter: stock.min(timeout.saturating_mul(2)),
+                voter_jitter_ms: 1_000,
+                retry_max_ms: 4_950,
+            },
+            ballot: &mut master.ballot,
+            succession: &mut master.succession,
+            tenure: &mut master.tenure,
+            rng: &mut self.rng,
+            broken: self.broken,
+        }
+    }
+
     pub(super) fn election_deadline(master: &Master) -> Option<Time> {
         let waits = master.agreement.is_reached() && !master.succession.is_on();
         master.ballot.due().filter(|_| waits)
@@ -34,34 +49,21 @@ impl Open {
 
     /// Stands for election when the master is down and it is this Duke's turn.
     pub(super) fn elect(&mut self, master: &mut Master) {
-        if !master.agreement.is_reached() {
-            return master.ballot.rest();
-        }
-        if master.succession.is_on() {
-            return;
-        }
-        if master.ballot.due().is_none() {
-            self.take_turn(master);
-        }
-        if master.ballot.due().is_some_and(|due| due > self.now) {
+        let is_needed = master.agreement.is_reached();
+        if !self.leadership(master).is_called(is_needed, true) {
             return;
         }
         if self.outbox.is_failing() {
             // Perhaps it can be written again.
             self.save();
         }
-        let Some(obstacle) = self.group_view(master, Cause::Outage).obstacle() else {
-            return self.stand(master, Cause::Outage);
-        };
-        if master.ballot.is_hindered(self.now, obstacle) {
-            self.master_event(master, obstacle);
+        let group = self.group_view(master, Cause::Outage);
+        let prospect = Prospect::of(&group, master.server.down, false);
+        match self.leadership(master).take_turn(prospect) {
+            Turn::Wait => {}
+            Turn::Stand => self.stand(master, Cause::Outage),
+            Turn::Hindered(obstacle) => self.master_event(master, obstacle),
         }
-    }
-
-    fn take_turn(&mut self, master: &mut Master) {
-        let rank = self.electorate(master).rank(master.server.down);
-        let chance = self.random_below(RANK_JITTER_MS);
-        master.ballot.take_turn(self.now, rank, chance, false);
     }
 
     /// Whether the connection to another sentinel stands.
@@ -72,8 +74,8 @@ impl Open {
 
     /// A new epoch, and the failover that begins in it. Nobody else gets this Duke's vote in the epoch it uses itself.
     pub(super) fn next_epoch(&mut self, master: &mut Master) -> (u64, Unsaved) {
-        let step = u64::from(!self.broken.is(Mutant::StandAgainInEpoch));
-        let epoch = self.current_epoch.saturating_add(step);
+        let highest = *self.current_epoch;
+        let epoch = self.leadership(master).next_epoch(highest);
         let begun = self.current_epoch.change(|current| *current = epoch);
         let id = &self.conf.sentinel.id;
         let voted = master.term.change(|term| term.vote(epoch, id));
@@ -96,14 +98,7 @@ impl Open {
             self.ask_opinion(master, peer, Some(epoch));
         }
         let own = self.persist(unsaved);
-        let patience = match cause {
-            Cause::Outage | Cause::Unfinished => master.ballot.stand(ELECTION_PATIENCE),
-            // Nobody is without a master meanwhile, and there is one election only.
-            Cause::Order | Cause::Coordination => self.periods.election,
-        };
-        let most = self.periods.election.min(master.conf.failover_timeout);
-        let until = self.now.after(patience.min(most));
-        master.succession.stand(cause, epoch, own, until);
+        self.leadership(master).stand(cause, epoch, own);
         self.run_queue.wake_master(&master.name);
     }
 
@@ -124,14 +119,6 @@ impl Open {
             needed,
             others: others.collect(),
         }
-    }
-
-    /// Gives a succession up; another attempt follows, at once if it is to come `soon` and is the first.
-    pub(super) fn retry(&mut self, master: &mut Master, soon: bool) {
-        master.succession.end();
-        let chance = self.random_below(master.ballot.retry_span_ms(RETRY_MAX_MS));
-        master.ballot.retry(self.now, chance, soon);
-        self.run_queue.wake_master(&master.name);
     }
 
     /// Takes an epoch somebody told of; false if it is beyond reason.
@@ -164,34 +151,23 @@ impl Open {
         if !self.hear_epoch(epoch) {
             return answer(master);
         }
-        master.ballot.heard_candidate(epoch);
-        let free = master.succession.lets_others_lead();
-        // Stock refuses whatever is behind its newest epoch, even that of another master: of many that
-        // fail at once only one is replaced at a time. What counts is what was voted on this one.
-        let fresh = epoch > master.term.leader_epoch
-            || (self.broken.is(Mutant::VoteTwice) && epoch == master.term.leader_epoch);
-        if free && fresh && epoch > master.term.config_epoch {
+        let request = VoteRequest {
+            epoch,
+            voted: master.term.leader_epoch,
+            // Stock refuses whatever is behind its newest epoch, even that of another master: of many that fail at once
+            // only one is replaced at a time. What counts is what was done about this one.
+            oldest: master.term.config_epoch.saturating_add(1),
+        };
+        if self.leadership(master).may_vote(request) {
             let unsaved = master.term.change(|term| term.vote(epoch, candidate));
             self.persist(unsaved);
             let payload = format!("{candidate} {epoch}");
             self.event(Some(master), "+vote-for-leader", &payload);
             if candidate != self.conf.sentinel.id {
-                self.make_way(master);
+                self.leadership(master).voted();
+                self.carry_out(master);
             }
         }
         answer(master)
-    }
-
-    /// Whoever was voted for is given the time of an election and a promotion.
-    fn make_way(&mut self, master: &mut Master) {
-        master.succession.stand_down();
-        master.succession.yield_to_another();
-        self.carry_out(master);
-        let patience = self
-            .periods
-            .election
-            .min(master.conf.failover_timeout.saturating_mul(2));
-        let chance = self.random_below(VOTER_JITTER_MS);
-        master.ballot.voted(self.now, patience, chance);
     }
 }

@@ -41,8 +41,6 @@ use crate::{
 const HOLD_MAX: Duration = Duration::from_secs(2);
 /// How long a server may take to become master before another one is told to.
 const PROMOTION_PATIENCE: Duration = Duration::from_secs(3);
-/// A server that did not become master when it was told to is not told again for this long.
-const UNFIT: Duration = Duration::from_secs(5);
 
 impl Open {
     pub(super) fn failover_deadline(&self, master: &Master) -> Option<Time> {
@@ -119,7 +117,7 @@ impl Open {
                 hold: hold.min(half),
                 catch_up,
                 promotion: PROMOTION_PATIENCE.min(timeout),
-                insists: true,
+                insists: !own.is_making_way(self.now),
                 holds: false,
                 proves: true,
             },
@@ -149,7 +147,7 @@ impl Open {
             info,
             is_fresh: server.is_known(),
             is_down: server.down.is_some(),
-            is_spared: server.unfit_until.is_some_and(|until| until > now),
+            is_spared: master.tenure.is_spared(now, server.id, info),
             kept: None,
             data: worth(info.offset),
         };
@@ -164,7 +162,7 @@ impl Open {
     /// Carries out what was decided; false if that was nothing.
     pub(crate) fn carry_out(&mut self, master: &mut Master) -> bool {
         let mut any = false;
-        while let Some(step) = master.succession.poll() {
+        while let Some(step) = self.leadership(master).poll() {
             any = true;
             self.take_step(master, step);
         }
@@ -188,11 +186,7 @@ impl Open {
                 span,
                 epoch,
             } => self.hold(master, id, span, epoch),
-            Step::Release { node, epoch } => {
-                if master.ballot.is_latest(epoch) {
-                    self.unpause(master, node);
-                }
-            }
+            Step::Release { node, epoch: _ } => self.unpause(master, node),
             Step::Order {
                 node,
                 role,
@@ -218,13 +212,7 @@ impl Open {
                 self.server_event(master, id, event);
             }
             Step::Publish(event, None) => self.master_event(master, event),
-            Step::Spare(id) => {
-                if let Some(server) = master.server_of_mut(id) {
-                    server.spare(self.now.after(UNFIT));
-                }
-            }
             Step::Withdraw(id) => self.withdraw_from(master, id),
-            Step::Retry { soon } => self.retry(master, soon),
             Step::Replace { by, epoch, old } => self.replace(master, by, epoch, old),
         }
     }

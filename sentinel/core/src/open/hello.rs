@@ -176,6 +176,9 @@ impl Open {
                 let unsaved = master.term.change(made);
                 self.persist(unsaved);
                 self.outdone(master);
+                if hello.config_epoch >= master.term.leader_epoch {
+                    master.ballot.stop_waiting();
+                }
                 // It was made master anew: what it said before is old.
                 master.server.invalidate_info(now);
             } else {

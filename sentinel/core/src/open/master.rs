@@ -241,7 +241,7 @@ impl Master {
     /// Another tenure begins, which is on disk with the sequence `saved`. Everybody is told at once.
     pub(crate) fn switch(&mut self, now: Time, origin: Origin, moved: bool, saved: u64) {
         for server in self.servers_mut() {
-            server.switch(now, moved);
+            server.switch(now);
             server.hello_at(now);
         }
         if origin != Origin::Promoted {
@@ -254,7 +254,7 @@ impl Master {
         }
         self.agreement.reset();
         self.ballot.reset();
-        self.tenure.begin(now, origin, saved);
+        self.tenure.begin(now, origin, moved, saved);
         self.was_made = true;
     }
 

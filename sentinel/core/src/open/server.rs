@@ -13,7 +13,7 @@ pub(crate) use self::reconf::Reconf;
 use super::{address::Address, link::purpose::Purpose, timer::Periods};
 use crate::{
     conf::MasterConf,
-    group::evidence::mark,
+    group::{evidence::mark, standing::Standing},
     id::RequestId,
     info::{self, Info, Role},
     link::{Lapse, Link, is_pong},
@@ -24,6 +24,8 @@ use crate::{
 pub(super) const INFO_UNSETTLED: Duration = Duration::from_secs(1);
 /// Between two orders to one server.
 const ORDER_PERIOD: Duration = Duration::from_secs(1);
+/// The longest that a leader takes from the moment a master made way until there is a master again.
+const MOVE: Duration = Duration::from_secs(2);
 /// For so long another address of a server is not taken for another server: it may lead to one in the end.
 const ALIAS_LIFE: Duration = Duration::from_mins(10);
 
@@ -66,16 +68,14 @@ pub(crate) struct Server {
     pub(crate) rebooted: Option<Time>,
     /// `SCRIPT KILL` was sent while it was down.
     pub(crate) script_kill_sent: bool,
-    /// It was master before the present one, and was neither told to follow nor seen following since.
-    pub(crate) former: bool,
+    /// A former master is one here only until it is told to follow, or seen following: stock goes by roles, not by data.
+    pub(crate) standing: Standing,
     pub(crate) reconf: Reconf,
     /// Since when it follows the wrong master.
     stray: Option<Time>,
     /// It is not given orders again before then.
     pub(crate) next_order: Time,
     pub(crate) order_log: OrderLog,
-    /// It did not become master when it was told to.
-    pub(crate) unfit_until: Option<Time>,
 }
 
 /// What is news in a server's INFO.
@@ -122,12 +122,11 @@ impl Server {
             last_down: None,
             rebooted: None,
             script_kill_sent: false,
-            former: false,
+            standing: Standing::Unseen,
             reconf: Reconf::None,
             stray: None,
             next_order: now,
             order_log: OrderLog::default(),
-            unfit_until: None,
         }
     }
 
@@ -150,6 +149,17 @@ impl Server {
         let (own, theirs) = (&self.info.lineage, &other.info.lineage);
         let shares = other.in_touch() && own.is_known() && own.now == theirs.now;
         self.info.role == Role::Master && (other.follows(&self.address) || shares)
+    }
+
+    /// Whether it has just been told to follow nothing: by a leader who may be about to promote another one, and whom no
+    /// election has excluded.
+    pub(crate) fn is_making_way(&self, now: Time) -> bool {
+        self.info.role.is_blank() && self.down.is_none() && now.since(self.role_since) < MOVE
+    }
+
+    /// Whether it was master before the present one, and may not know that it is none any more.
+    pub(crate) fn is_former(&self) -> bool {
+        self.standing == Standing::Former
     }
 
     /// Whether it is in touch with its master.
@@ -299,7 +309,9 @@ impl Server {
             }
         }
         self.role_lost.take_if(|_| !slave);
-        self.former &= !slave;
+        if slave {
+            self.standing = Standing::Unseen;
+        }
         Update {
             restarted,
             role_changed,
@@ -338,10 +350,10 @@ impl Server {
 
     // --- its place in the group ---
 
-    /// Notes whether it follows the wrong master now. Returns for how long it has.
-    pub(crate) fn mark_stray(&mut self, now: Time, strays: bool) -> Duration {
+    /// Notes whether it follows the wrong master now. Returns for how long, if it does.
+    pub(crate) fn mark_stray(&mut self, now: Time, strays: bool) -> Option<Duration> {
         self.stray = strays.then(|| self.stray.unwrap_or(now));
-        now.since(self.stray.unwrap_or(now))
+        self.stray.map(|since| now.since(since))
     }
 
     /// It was told to follow the master.
@@ -352,7 +364,7 @@ impl Server {
 
     /// It made way for the present master, and its clients were now cut off by the order to follow that one.
     pub(crate) fn cut_off(&mut self, now: Time) {
-        self.former = false;
+        self.standing = Standing::Unseen;
         self.next_order = now.after(ORDER_PERIOD);
         self.next_hello = now;
         self.reconf.begin(now);
@@ -362,29 +374,24 @@ impl Server {
     pub(crate) fn order_withdrawn(&mut self) {
         if matches!(self.reconf, Reconf::Sent(_)) {
             self.reconf.reset();
-            self.former |= !self.reports_slave;
+            if !self.reports_slave {
+                self.standing = Standing::Former;
+            }
         }
-    }
-
-    /// It failed to become master, and is not promoted before then.
-    pub(crate) fn spare(&mut self, until: Time) {
-        self.unfit_until = Some(until);
     }
 
     /// It was the master, and is listed among the replicas from now on. Others may have made it follow already.
     pub(crate) fn depose(&mut self, now: Time, by_name: bool) {
-        self.former = true;
+        self.standing = Standing::Former;
         self.name = self.address.joined(by_name);
         self.invalidate_info(now);
     }
 
-    /// Another master's tenure begins, which has `moved` to another server or not. Forgets what was about the last one.
-    pub(crate) fn switch(&mut self, now: Time, moved: bool) {
+    /// Another master's tenure begins. Forgets what was about the last one.
+    pub(crate) fn switch(&mut self, now: Time) {
         (self.down, self.last_down, self.stray) = (None, None, None);
         (self.rebooted, self.role_lost) = (None, None);
         self.reconf.reset();
-        // A server that failed to take this very master's place is not tried again at once.
-        self.unfit_until.take_if(|_| moved);
         (self.next_order, self.next_info, self.role_since) = (now, now, now);
     }
 }

@@ -1,4 +1,4 @@
-//! Who follows whom: points every node that goes astray at the master.
+//! Who follows whom in a closed group: points those at the master that [`steering`] finds due.
 //!
 //! Acts in the master's name only while a majority believes in it, and never during an election.
 
@@ -8,7 +8,11 @@ use duke_resp::Frame;
 
 use crate::{
     closed::{Closed, election::UNFINISHED, link::purpose::Purpose, node::Node},
-    group::{standing::Standing, succession::transaction::Besides},
+    group::{
+        standing::Standing,
+        steering::{self, Course, Patience, Stray},
+        succession::transaction::Besides,
+    },
     mutation::Mutant,
     time::Time,
 };
@@ -39,10 +43,7 @@ impl Closed {
             return;
         }
         let spared = self.spared_master(master);
-        let (leaves_masters, encrypts) = (
-            self.broken.is(Mutant::LeaveFormerMasters),
-            self.encrypts_links(),
-        );
+        let encrypts = self.encrypts_links();
         let listens = |node: &Node| {
             let busy = node.pointing || node.is_unresponsive() || node.info.loading;
             let waits = busy || spared == Some(node.address);
@@ -51,49 +52,54 @@ impl Closed {
         let mut strays = false;
         for node in self.nodes.values_mut().filter(|node| listens(node)) {
             let follows = node.info.role.follows(master) && !node.follows_wrong_port(encrypts);
-            node.mark_stray(self.now, !(follows || (leaves_masters && node.is_master())));
+            node.mark_stray(self.now, !follows);
             strays |= node.stray.is_some();
         }
         if !strays {
             return;
         }
-        let confirms = self.master_settings().witnesses > 0;
         let turn = STEER_DELAY.saturating_mul(self.steering_rank());
-        let mut places = self.places(master);
-        let mut due = Vec::new();
-        for node in self.nodes.values().filter(|node| listens(node)) {
-            let Some(since) = node.stray else { continue };
-            // Somebody may be about to take the master's place. Where nobody has to confirm writes any more that is soon over.
-            let is_awaited = confirms || self.now.since(since) < UNFINISHED;
-            if is_awaited && self.is_aside(&node.info) && !self.broken.is(Mutant::SteerAside) {
-                continue;
-            }
-            // Nobody reads from it, or it lacks next to nothing: it takes no place among those that are re-pointed in turn.
-            let is_former = node.standing == Standing::Former;
-            let useless = is_former || node.info.role.follows_nothing();
-            let behind = self.nodes.values().any(|other| {
-                other.standing == Standing::Former && node.info.role.follows(other.address)
-            });
-            let patience = if useless || behind {
-                turn
-            } else {
-                turn.saturating_add(STRAY_PATIENCE)
-            };
-            let confirmed = node.informed.is_some_and(|at| at.since(since) >= patience);
-            // It may be the group's master by now, in an epoch that this Duke has not heard of, or confirm writes to that one.
-            let may_know = node.is_master() || (confirms && !node.info.role.follows_nothing());
-            // Who follows the master before this one has only not been told yet.
-            let is_late = behind && self.now.since(self.tenure.since()) < UNFINISHED;
-            let since = if is_late { self.tenure.since() } else { since };
-            let confirmed = confirmed && (!may_know || is_former || self.is_confirmed_since(since));
-            if confirmed && (useless || places > 0) {
-                places = places.saturating_sub(usize::from(!useless));
-                due.push(node.address);
-            }
-        }
-        for address in due {
+        let patience = Patience {
+            former: turn,
+            idle: turn,
+            master: turn.saturating_add(STRAY_PATIENCE),
+            elsewhere: turn.saturating_add(STRAY_PATIENCE),
+        };
+        let nodes = self.nodes.values().filter(|node| listens(node));
+        let strays = nodes.filter_map(|node| self.stray(node));
+        for (address, event) in steering::due(strays, patience, self.places(master), self.broken) {
+            self.publish_node(event, address);
             self.point(address, master);
         }
+    }
+
+    /// How a node goes astray, if it does, and no election that this Duke has not heard of may need it where it is.
+    fn stray(&self, node: &Node) -> Option<Stray<SocketAddr>> {
+        let since = node.stray?;
+        let confirms = self.master_settings().witnesses > 0;
+        // Somebody may be about to take the master's place. Where nobody has to confirm writes any more that is soon over.
+        let is_awaited = confirms || self.now.since(since) < UNFINISHED;
+        if is_awaited && self.is_aside(&node.info) && !self.broken.is(Mutant::SteerAside) {
+            return None;
+        }
+        let mut formers = self
+            .nodes
+            .values()
+            .filter(|it| it.standing == Standing::Former);
+        let follows_former = formers.any(|former| node.info.role.follows(former.address));
+        let course = Course::of(&node.info, node.standing, follows_former);
+        // It may be the group's master by now, or confirm writes to that one.
+        let may_know = node.is_master() || (confirms && course != Course::Idle);
+        // Who follows the master before this one has only not been told yet.
+        let is_late = follows_former && self.now.since(self.tenure.since()) < UNFINISHED;
+        let doubted = if is_late { self.tenure.since() } else { since };
+        let is_sure = !may_know || course == Course::Former || self.is_confirmed_since(doubted);
+        is_sure.then_some(Stray {
+            node: node.address,
+            course,
+            takes_writes: node.is_master(),
+            seen_for: node.informed?.since(since),
+        })
     }
 
     /// Since when replicas have been left aside although the master is well: the election that did so came to nothing, or its
@@ -179,13 +185,6 @@ impl Closed {
     fn point(&mut self, address: SocketAddr, master: SocketAddr) {
         let reached = self.reach(master);
         let (ip, port) = (reached.ip().to_string(), reached.port().to_string());
-        let takes_writes = self.nodes.get(&address).is_some_and(Node::is_master);
-        let event = if takes_writes {
-            "+convert-to-slave"
-        } else {
-            "+fix-slave-config"
-        };
-        self.publish_node(event, address);
         let node = self.nodes.get(&address);
         let was_master = node.is_some_and(|node| node.standing == Standing::Former);
         let second_cut = was_master.then(|| self.now.after(SECOND_CUT));

@@ -260,3 +260,11 @@ fn an_open_group_goes_on_with_all_that_a_master_had_when_it_made_way() {
         assert_eq!(choose(order, &nodes), Some(chosen), "{order:?} {nodes:?}");
     }
 }
+
+#[test]
+fn a_master_that_came_back_with_little_is_no_heir_although_the_lost_one_follows_it() {
+    let (stale, copy) = (server("master", "old", 3), server("slave", "old", 3));
+    let replica = server("slave", "a", 9);
+    let nodes = [(0, &copy), (1, &replica), (2, &stale)].map(|(at, it)| node(at, it, Data::Sure));
+    assert_eq!(choose(Order::Stock(Some(2)), &nodes), Some(1));
+}

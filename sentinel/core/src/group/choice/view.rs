@@ -92,12 +92,6 @@ impl<'a, N: Ord> GroupView<'a, N> {
         said.is_some_and(|info| info.role.is_aside_after(epoch))
     }
 
-    /// Whether the master follows nothing, and not yet for so long that it is found down.
-    pub(crate) fn is_being_moved(&self) -> bool {
-        let master = self.nodes.get(&self.master);
-        master.is_some_and(|said| said.is_fresh && !said.is_down && said.info.role.is_blank())
-    }
-
     /// Whether the master answers, as far as is known, and has not made way already. A connection that was cut off
     /// with those of all clients is back in a moment; who never answered is not waited for.
     pub(crate) fn has_living_master(&self) -> bool {

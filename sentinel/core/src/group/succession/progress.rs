@@ -122,8 +122,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             return self.ask_all(now, epoch, own, round.saturating_add(1));
         }
         self.publish("+selected-slave", Some(target));
-        // A master that has just made way did so for another leader, whom no election has excluded.
-        let insists = self.cause == Cause::Order && group.terms.insists && !group.is_being_moved();
+        let insists = self.cause == Cause::Order && group.terms.insists;
         match (group.nodes.get(&group.master), group.nodes.get(&target)) {
             (Some(old), Some(new)) if alive => {
                 let terms = group.terms;
@@ -351,7 +350,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         old: Option<Old<N>>,
     ) {
         self.publish("-failover-abort-slave-timeout", None);
-        self.request([Step::Spare(target)]);
+        self.spare(target);
         // Who slept cannot know whether another leader has promoted somebody for whom the old master made way.
         let is_late = self
             .deadline()

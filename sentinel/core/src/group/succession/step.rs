@@ -1,4 +1,4 @@
-//! What a succession wants done.
+//! What a succession wants done, and what it has to tell the next one.
 
 use std::time::Duration;
 
@@ -22,8 +22,7 @@ pub(crate) enum Step<N> {
         span: Duration,
         epoch: u64,
     },
-    /// Have this node hold its clients' writes no longer, unless somebody else stood for election since this epoch: that
-    /// one may be holding writes by now, and a server has but one pause. It ends by itself.
+    /// Have this node hold its clients' writes no longer, which it does since this epoch.
     Release { node: N, epoch: u64 },
     /// Give this node another role, in one transaction. The epoch comes back with the answer.
     Order {
@@ -36,16 +35,21 @@ pub(crate) enum Step<N> {
     Follow { node: N, master: N },
     /// Publish an event about a node, or about the master.
     Publish(&'static str, Option<N>),
-    /// Do not promote this node for a while: it did not become master when it was to.
-    Spare(N),
     /// See that no order that was given to this node arrives late.
     Withdraw(N),
-    /// It came to nothing. Whom it chose cannot be promoted: then the next attempt may come at once.
-    Retry { soon: bool },
     /// This node is the master, in this epoch; the old one made way for it, or did not.
     Replace {
         by: N,
         epoch: u64,
         old: Option<Old<N>>,
     },
+}
+
+/// What the next attempt has to know.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Setback<N> {
+    /// This node did not become master when it was to.
+    Unfit(N),
+    /// It came to nothing. If that is because whom it chose cannot be promoted, the next one may come at once.
+    Failed { retries_soon: bool },
 }

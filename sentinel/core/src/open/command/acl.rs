@@ -3,6 +3,7 @@
 mod file;
 
 use duke_resp::Frame;
+use rand::RngExt as _;
 
 use super::Reply;
 use crate::{
@@ -201,7 +202,7 @@ impl Open {
             }
         };
         let digits = (0..bits.div_ceil(4)).map(|_| {
-            let digit = u32::try_from(self.random_below(16)).unwrap_or(0);
+            let digit = self.rng.random_range(0..16);
             char::from_digit(digit, 16).unwrap_or('0')
         });
         Frame::bulk(digits.collect::<String>())

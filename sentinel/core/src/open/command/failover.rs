@@ -31,7 +31,7 @@ impl Open {
 
     /// Why no failover can begin now, if none can.
     fn failover_fault(&self, master: &Master) -> Option<Frame> {
-        if master.succession.is_on() {
+        if master.succession.is_on() || master.server.is_making_way(self.now) {
             return Some(Frame::error("INPROG Failover already in progress"));
         }
         let nobody = self.candidate(master).is_none();

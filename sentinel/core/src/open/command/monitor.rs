@@ -67,7 +67,9 @@ impl Open {
         let sequence = self.save();
         self.with(&name, |open, master| {
             // Nobody is sent there before a crash could make us forget it.
-            master.tenure.begin(open.now, Origin::Configured, sequence);
+            master
+                .tenure
+                .begin(open.now, Origin::Configured, false, sequence);
             let payload = format!("{} quorum {quorum}", open.at_master(master));
             open.event(Some(master), "+monitor", &payload);
         });

@@ -53,7 +53,7 @@ impl Open {
             let spared = master.tenure.cut().is_some_and(|cut| cut.old.at == id);
             // Who has not said who it is may be the new master, by another address.
             let told = server.info_at.is_some();
-            let open = server.reconf == Reconf::None && !server.former && !spared && told;
+            let open = server.reconf == Reconf::None && !server.is_former() && !spared && told;
             if !open || server.command.up().is_none() || (busy(master) >= most && !timed_out) {
                 continue;
             }
@@ -69,7 +69,7 @@ impl Open {
             self.server_event(master, id, name);
         }
         let waits = |server: &Server| {
-            server.reconf != Reconf::Done && server.down.is_none() && !server.former
+            server.reconf != Reconf::Done && server.down.is_none() && !server.is_former()
         };
         let finished = !master.replicas.values().any(|server| waits(server));
         if finished || timed_out {

@@ -1,12 +1,13 @@
-//! Putting right who does not follow the master, and leaving alone who may have been told otherwise
-//! by a leader we have not heard of yet.
+//! Who follows whom in an open group: points those at the master that [`steering`] finds due, as patiently as stock does.
 
 use std::time::Duration;
 
 use crate::{
-    group::succession::transaction::Besides,
+    group::{
+        steering::{self, Course, Patience, Stray},
+        succession::transaction::Besides,
+    },
     link::SendOrder,
-    mutation::Mutant,
     open::{Open, link::purpose::Purpose, master::Master},
 };
 
@@ -23,40 +24,37 @@ impl Open {
         }
         let confirmed = self.is_confirmed(master);
         let calm = self.periods.publish.saturating_mul(4);
-        let to = master.server.address.clone();
-        let left_alone = self.broken.is(Mutant::LeaveFormerMasters);
-        let patience = if confirmed {
+        let astray = if confirmed {
             calm
         } else {
             master.conf.failover_timeout
         };
-        let mut orders = Vec::new();
-        let mut room = master.syncs_to_spare(now);
-        for server in master.replicas.values_mut() {
-            if server.informed.is_none() || server.command.up().is_none() || server.next_order > now
-            {
-                continue;
-            }
-            if !server.reports_slave && left_alone {
-                server.mark_stray(now, false);
-            } else if !server.reports_slave {
-                let waited = now.since(server.role_since) > calm && server.was_up_for(now, calm);
-                // Who was master before the present one, and comes back as such, knows less than a
-                // majority does: every write it takes is lost.
-                if waited || (server.former && confirmed) {
-                    orders.push((server.id, "+convert-to-slave"));
-                }
-            } else if server.follows(&to) || following {
-                server.mark_stray(now, false);
+        let patience = Patience {
+            // Who was master before the present one, and comes back as such, knows less than a majority does.
+            former: if confirmed { Duration::ZERO } else { calm },
+            idle: astray,
+            master: calm,
+            elsewhere: astray,
+        };
+        let places = master.syncs_to_spare(now);
+        let to = &master.server.address;
+        let servers = master.replicas.values_mut();
+        let listening = servers.filter(|server| server.is_known() && server.next_order <= now);
+        let strays = listening.filter_map(|server| {
+            let seen_for = if server.reports_slave {
+                server.mark_stray(now, !server.follows(to) && !following)?
             } else {
-                let astray = server.mark_stray(now, true);
-                if astray > patience && server.was_up_for(now, calm) && room > 0 {
-                    room = room.saturating_sub(1);
-                    orders.push((server.id, "+fix-slave-config"));
-                }
-            }
-        }
-        for (id, name) in orders {
+                now.since(server.role_since)
+            };
+            let is_steady = server.was_up_for(now, calm) || (server.is_former() && confirmed);
+            is_steady.then(|| Stray {
+                node: server.id,
+                course: Course::of(&server.info, server.standing, false),
+                takes_writes: !server.reports_slave,
+                seen_for,
+            })
+        });
+        for (id, name) in steering::due(strays, patience, places, self.broken) {
             self.point(master, id);
             self.server_event(master, id, name);
         }
