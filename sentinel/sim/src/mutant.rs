@@ -17,7 +17,7 @@ pub enum Mutation {
 
 impl Mutation {
     /// Those of a closed group.
-    pub const CLOSED: [Self; 28] = [
+    pub const CLOSED: [Self; 29] = [
         Self::Driver(DriverMutant::AcknowledgeEarly),
         Self::Driver(DriverMutant::ForgetEpochs),
         Self::Engine(Mutant::BelieveAbsurdEpochs),
@@ -42,6 +42,7 @@ impl Mutation {
         Self::Engine(Mutant::RecoverFromOne),
         Self::Engine(Mutant::RelyOnFailingDisk),
         Self::Engine(Mutant::StandAgainInEpoch),
+        Self::Engine(Mutant::StandLate),
         Self::Engine(Mutant::SteerInMinority),
         Self::Engine(Mutant::TrustFewerWitnesses),
         Self::Engine(Mutant::VoteTwice),
@@ -55,7 +56,7 @@ impl Mutation {
     pub const TOLD: [Self; 1] = [Self::Engine(Mutant::SteerAside)];
 
     /// Those of an open group.
-    pub const OPEN: [Self; 13] = [
+    pub const OPEN: [Self; 14] = [
         Self::Driver(DriverMutant::AcknowledgeEarly),
         Self::Driver(DriverMutant::ForgetEpochs),
         Self::Engine(Mutant::HearOlderMasters),
@@ -67,6 +68,7 @@ impl Mutation {
         Self::Engine(Mutant::PromoteFirst),
         Self::Engine(Mutant::PromoteLowest),
         Self::Engine(Mutant::StandAgainInEpoch),
+        Self::Engine(Mutant::StandLate),
         Self::Engine(Mutant::VoteEarly),
         Self::Engine(Mutant::VoteTwice),
     ];

@@ -96,6 +96,8 @@ struct Watch {
     best: BTreeMap<Host, Witness>,
     /// When a node was last told to become master.
     targets: BTreeMap<Host, Micros>,
+    /// When it last voted.
+    voted: Micros,
     /// When it came to believe in its master.
     switched: Micros,
     /// In which epoch it believed in the same master before, and since when, if it did.
@@ -144,6 +146,8 @@ pub(crate) struct Oracle {
     masters: BTreeMap<Epoch, SocketAddr>,
     /// Who led in which epoch.
     leaders: BTreeMap<Epoch, String>,
+    /// In which epoch an order to become master last left for each node, in a closed group.
+    promotions: BTreeMap<SocketAddr, Epoch>,
     /// Which vote a Duke gave in which epoch.
     votes: BTreeMap<(String, Epoch), String>,
     /// Moves that were ordered since nothing but Dukes has had trouble: they lose nothing.
@@ -186,6 +190,7 @@ impl Oracle {
             watches: (0..options.dukes).map(|_| Watch::default()).collect(),
             masters: BTreeMap::new(),
             leaders: BTreeMap::new(),
+            promotions: BTreeMap::new(),
             votes: BTreeMap::new(),
             orders: BTreeSet::new(),
             seeds: BTreeSet::new(),
@@ -214,6 +219,14 @@ impl Oracle {
     /// How often the master was made anew.
     pub(crate) fn switches(&self) -> usize {
         self.masters.len().saturating_sub(1)
+    }
+
+    /// When a Duke last voted in an election that has made no master.
+    pub(crate) fn last_vote_in_vain(&self) -> Option<Micros> {
+        let in_vain = |belief: &Belief| belief.leader_epoch > belief.config_epoch;
+        let watches = self.watches.iter();
+        let voters = watches.filter(|watch| watch.belief.as_ref().is_some_and(in_vain));
+        voters.map(|watch| watch.voted).max()
     }
 
     /// A Duke of a closed group starts, and knows these members.

@@ -52,19 +52,30 @@ pub fn run(options: &Options, logs: bool) -> Verdict {
         let end = world.now + options.chaos;
         world.run_until(end);
     }
-    conclude(world, broken, REST)
+    let (broken, settling) = calm_down(&mut world, broken, REST);
+    let broken = broken.or_else(|| world.miss_last_failover());
+    verdict(&world, broken, settling)
 }
 
-/// The faults of a run end, unless something was broken before: the group must settle, and stay so for `rest`.
-pub(crate) fn conclude(mut world: World, mut broken: Option<String>, rest: Micros) -> Verdict {
-    let mut settling = 0;
-    if broken.is_none() {
-        world.make_peace();
-        let peace = world.now;
-        broken = settle(&mut world, PEACE, rest).err();
-        settling = world.now.saturating_sub(peace + rest);
+/// What came of a run whose faults end now, unless something was broken before.
+pub(crate) fn conclude(mut world: World, broken: Option<String>, rest: Micros) -> Verdict {
+    let (broken, settling) = calm_down(&mut world, broken, rest);
+    verdict(&world, broken, settling)
+}
+
+/// The faults end: the group must settle, and stay so for `rest`. Returns the first broken promise, and how long that took.
+fn calm_down(world: &mut World, broken: Option<String>, rest: Micros) -> (Option<String>, Micros) {
+    if broken.is_some() {
+        return (broken, 0);
     }
-    let broken = broken.or_else(|| world.check_writes());
+    world.make_peace();
+    let peace = world.now;
+    let unsettled = settle(world, PEACE, rest).err();
+    let settling = world.now.saturating_sub(peace + rest);
+    (unsettled.or_else(|| world.check_writes()), settling)
+}
+
+fn verdict(world: &World, broken: Option<String>, settling: Micros) -> Verdict {
     Verdict {
         options: world.options.clone(),
         broken,

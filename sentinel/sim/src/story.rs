@@ -376,6 +376,7 @@ fn a_broken_rule_changes_the_story_it_is_about() {
         ("RecoverFromOne", "lost_memory"),
         ("RelyOnFailingDisk", "failing_disk"),
         ("StandAgainInEpoch", "split_vote"),
+        ("StandLate", "killed_master"),
         ("SteerAside", "set_aside_beside_the_master"),
         ("SteerInMinority", "cut_off_duke"),
         ("TrustFewerWitnesses", "too_few_witnesses"),

@@ -99,6 +99,9 @@ impl Oracle {
         nodes: &[Server],
         history: &mut History,
     ) {
+        if known.is_some_and(|known| known.leader_epoch != next.leader_epoch) {
+            self.watches[duke].voted = now;
+        }
         let Some(master) = next.master.filter(|_| next.memory) else {
             return;
         };
@@ -157,11 +160,21 @@ impl Oracle {
 
     /// A Duke's order made a server master. If it is the one they all believe in, which was started anew and
     /// gets its place again, it keeps it even if the leader dies before it can tell: what it lacks is lost
-    /// with this order. Whether that had to be was checked when the leader chose.
-    pub(crate) fn leads_by_order(&mut self, server: &Server, history: &mut History) {
+    /// with this order. Whether that had to be was checked when the leader chose. If the order was so long on its way that
+    /// a later leader has made another master, what this one takes is lost as on any former master.
+    pub(crate) fn leads_by_order(
+        &mut self,
+        server: &Server,
+        nodes: &[Server],
+        history: &mut History,
+    ) {
         let newest = self.masters.last_key_value().map(|(_, master)| *master);
         if newest == Some(server.address) {
             self.lost += history.give_up(server.place);
+        } else if let Some(epoch) = self.promotions.get(&server.address)
+            && let Some(newest) = self.newest_before(*epoch, nodes)
+        {
+            history.forsake(server.place.branch, newest);
         }
     }
 

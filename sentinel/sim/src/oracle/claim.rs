@@ -7,8 +7,8 @@
 //! hold.
 //!
 //! Whom the group's master is in touch with as its own master may be promoted whatever others have: a leader made it
-//! master before, or the group's master was never one. Whoever takes writes already, or made way, goes before those
-//! that have no more than a part of its data; and nobody has a claim who has less than a master that made way.
+//! master before, or the group's master was never one. Whoever takes writes already, or made way, goes before the best
+//! of the others if that has no more than a part of its data; and nobody is a rival who has less than a master that made way.
 //!
 //! The bound that is checked: when a leader decides, no *eligible* server has, by its own words in the
 //! same election, the better claim. Eligible is whoever answered this leader in this election, does not
@@ -26,8 +26,9 @@ use crate::{
     server::{Server, Witness, nowhere},
 };
 
-/// For so long a leader leaves a server alone that did not become master, with what clocks may add.
-const UNFIT: Micros = 8 * SECOND;
+/// For so long after it chose a server that did not become master a leader leaves it alone: three seconds for the promotion,
+/// five after that, and what clocks may add.
+const UNFIT: Micros = 9 * SECOND;
 
 impl Oracle {
     /// A server told a Duke what it has; `asked` is when it was asked for an election, if it was.
@@ -78,16 +79,25 @@ impl Oracle {
                 leads && (is_its_own || held.is_some_and(|held| held >= other.place.offset))
             })
         };
-        let better = watch
-            .witnesses
-            .iter()
+        let asked = watch.witnesses.iter();
+        let rivals = asked
             .filter(|(asked, witness)| witness.node != chosen && now - asked < self.trust)
             .map(|(_, witness)| witness)
-            .filter(|witness| claim(witness) < claim(own) && !inherits(witness))
             .filter(|witness| made_way.is_none_or(|end| witness.place.offset >= end))
-            .find(|witness| self.is_candidate(duke, now, belief, witness))
-            .filter(|_| followed != Some((target, true)))
-            .filter(|_| followed != Some((target, false)) || !master.is_some_and(inherits));
+            .filter(|witness| self.is_candidate(duke, now, belief, witness));
+        let best = rivals.min_by_key(|witness| claim(witness));
+        // The leader may have gone by somebody with as good a claim who is not eligible here.
+        let succeeds = |best: &Witness| {
+            let mut others = watch.said.values().filter(|other| other.node != chosen);
+            inherits(best) || others.any(|other| claim(other) <= claim(best) && inherits(other))
+        };
+        let chosen_end = watch.said.get(&chosen).map_or(0, |last| last.place.offset);
+        let has_more = best.is_some_and(|best| chosen_end >= best.place.offset);
+        let is_followed = followed.is_some_and(|(whom, is_in_touch)| {
+            whom == target && (is_in_touch || (has_more && master.is_some_and(inherits)))
+        });
+        let better =
+            best.filter(|best| claim(best) < claim(own) && !succeeds(best) && !is_followed);
         if let Some(better) = better {
             let (better, own) = (claim(better), claim(own));
             self.fail(format!(

@@ -216,14 +216,17 @@ impl Oracle {
     }
 
     /// The group's master started anew: what its disk had not kept is lost, unless it is replaced in time. One
-    /// that was made master after it may have been forgotten, if no Duke wrote it down; and in the epoch of an
+    /// that was made master after it may have been forgotten, if too few Dukes wrote it down; and in the epoch of an
     /// order there may be two.
     pub(crate) fn restarted(&mut self, server: &Server, history: &mut History) {
         let newest = self.masters.last_key_value();
         let written = self.written.map(|(_, master)| master);
         let twofold = newest.is_some_and(|(epoch, _)| epoch.1 > 0 && self.seeds.contains(epoch));
         let is_newest = newest.is_some_and(|(_, master)| *master == server.address);
-        if twofold || is_newest || written == Some(server.address) {
+        let is_unknown =
+            newest.is_some_and(|(epoch, _)| self.informed_files(*epoch) < self.majority);
+        let may_stay = is_unknown && self.masters.values().any(|it| *it == server.address);
+        if twofold || is_newest || may_stay || written == Some(server.address) {
             self.lost += history.give_up(server.place);
         }
     }

@@ -50,6 +50,9 @@ impl Oracle {
         let elected = belief
             .leads
             .is_some_and(|epoch| kept.has_voted(epoch, &belief.id));
+        if let (Order::Promote, Some(epoch)) = (order, belief.leads) {
+            self.promotions.insert(to, (belief.generation, epoch));
+        }
         let (known, follows) = match order {
             Order::MakeWay => (elected && belief.master == Some(to), false),
             Order::SetAside => (elected, false),

@@ -151,9 +151,10 @@ impl World {
         self.send(id, 0, Message::Reply(request, effect.reply, witness));
         if let Some(change) = effect.change {
             match change {
-                Change::Leads => self
-                    .oracle
-                    .leads_by_order(&self.nodes[node], &mut self.history),
+                Change::Leads => {
+                    self.oracle
+                        .leads_by_order(&self.nodes[node], &self.nodes, &mut self.history)
+                }
                 Change::Follows => {
                     self.makes_way(node);
                     let kept: Vec<_> = self

@@ -124,9 +124,9 @@ impl World {
         let majority = wanted.len() / 2 + 1;
         let brainless = self.is_brainless(unreached);
         let now = self.now;
-        // Under a high quorum fewer than a majority who find nobody fit keep the group without a master.
-        let is_stuck =
-            stuck >= majority || (stuck > 0 && wanted.len() - stuck < self.options.quorum);
+        // Fewer than a majority who find nobody fit keep the group without a master, if their votes are needed.
+        let needed = majority.max(self.options.quorum);
+        let is_stuck = stuck >= majority || (stuck > 0 && reached.len() - stuck < needed);
         let since = self.operator.stuck.filter(|_| is_stuck);
         self.operator.stuck = is_stuck.then(|| since.unwrap_or(now));
         let accepted = since.is_some_and(|since| now - since > ACCEPTED_LOSS);

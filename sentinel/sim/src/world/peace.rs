@@ -1,5 +1,7 @@
 //! Whether the group has settled: one master, whom all follow and all Dukes name, and who serves.
 
+mod last_death;
+
 use super::World;
 use crate::{queue::SECOND, server::Role};
 

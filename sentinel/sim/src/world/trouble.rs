@@ -399,8 +399,15 @@ impl World {
         }
         let master = self.believed_master();
         for node in 0..nodes {
-            if self.rng.random_bool(0.3) && master != Some(node) && master.is_some() {
-                self.lose(dukes + node);
+            let is_lost = self.rng.random_bool(0.3) && master != Some(node);
+            let Some(master) = master.filter(|_| is_lost) else {
+                continue;
+            };
+            self.lose(dukes + node);
+            if self.is_open() && self.nodes[node].role == Role::Master {
+                // An order at one Duke may have made it master, of which most have not heard.
+                let (lost, kept) = (self.nodes[node].place, self.nodes[master].place);
+                self.history.forsake(lost.branch, kept);
             }
         }
     }
