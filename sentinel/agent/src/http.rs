@@ -68,7 +68,6 @@ pub async fn serve(
     certificate: Option<Arc<dyn ResolvesServerCert>>,
     endpoints: Endpoints,
 ) -> ! {
-    let endpoints = Arc::new(endpoints);
     let listener = loop {
         match TcpListener::bind(address).await {
             Ok(listener) => break listener,
@@ -77,6 +76,16 @@ pub async fn serve(
         sleep(PAUSE).await;
     };
     info!(%address, "listens");
+    serve_at(listener, certificate, endpoints).await
+}
+
+/// The same at a port that is listened on already.
+pub async fn serve_at(
+    listener: TcpListener,
+    certificate: Option<Arc<dyn ResolvesServerCert>>,
+    endpoints: Endpoints,
+) -> ! {
+    let endpoints = Arc::new(endpoints);
     let patience = endpoints.grace_period + EXTRA;
     duke_http::serve(
         Port::new(listener, certificate),

@@ -1,6 +1,7 @@
 //! Whatever a stranger may send, tried by chance. A target takes any bytes and panics if something is
 //! wrong; the corpus below `corpus/` holds where chance begins, and every input that ever showed a bug.
 
+mod agent;
 mod codec;
 mod mutate;
 mod stage;
@@ -49,6 +50,10 @@ pub const TARGETS: &[Target] = &[
     Target {
         name: "closed-group",
         run: story::closed_group,
+    },
+    Target {
+        name: "agent-port",
+        run: agent::port,
     },
 ];
 
