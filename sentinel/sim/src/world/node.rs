@@ -153,7 +153,7 @@ impl World {
             match change {
                 Change::Leads => {
                     self.oracle
-                        .leads_by_order(&self.nodes[node], &self.nodes, &mut self.history)
+                        .leads_by_order(&self.nodes[node], &self.nodes, &mut self.history);
                 }
                 Change::Follows => {
                     self.makes_way(node);
