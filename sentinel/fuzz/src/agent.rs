@@ -35,17 +35,13 @@ pub(crate) fn port(bytes: &[u8]) {
     let Ok(address) = *PORT else {
         panic!("the agent did not start: {:?}", *PORT);
     };
-    for (request, expected) in [
-        (bytes, "HTTP/1."),
-        (b"GET /none HTTP/1.1\r\n\r\n", "HTTP/1.1 404"),
-    ] {
-        let is_noise = request == bytes;
-        let answer = ask(address, request, is_noise);
-        let is_right = answer.as_ref().is_ok_and(|answer| {
-            answer.starts_with(expected.as_bytes()) || (is_noise && answer.is_empty())
-        });
-        assert!(is_right, "{:?}", answer.map(String::from_utf8));
-    }
+    let answer =
+        ask(address, bytes, true).map(|answer| String::from_utf8_lossy(&answer).into_owned());
+    let is_http = |answer: &String| answer.is_empty() || answer.starts_with("HTTP/1.");
+    assert!(answer.as_ref().is_ok_and(is_http), "{answer:?}");
+    let next = ask(address, b"GET /none HTTP/1.1\r\n\r\n", false);
+    let is_served = |answer: &Vec<u8>| answer.starts_with(b"HTTP/1.1 404");
+    assert!(next.as_ref().is_ok_and(is_served), "{next:?}");
     assert!(!HAS_PANICKED.swap(false, Ordering::Relaxed), "it panicked");
 }
 
