@@ -181,11 +181,12 @@ impl<N: Copy + Ord> GroupView<'_, N> {
     }
 
     /// Whether the master of an open group says that it is a replica, and somebody who is not down has not been heard: a leader
-    /// may just have promoted that one, which ends its connections.
+    /// may just have promoted that one, which ends its connections. Who never said what it is may never, and is not waited for.
     fn may_overlook_heir(&self) -> bool {
         let own = self.nodes.get(&self.master);
         let made_way = own.is_some_and(|own| own.is_fresh && own.is_replica());
-        let is_unheard = |said: &NodeView<'_>| !said.is_fresh && !said.is_down;
+        let is_unheard =
+            |said: &NodeView<'_>| !said.is_fresh && !said.is_down && !said.info.run_id.is_empty();
         matches!(self.order, Order::Stock(_)) && made_way && self.nodes.values().any(is_unheard)
     }
 

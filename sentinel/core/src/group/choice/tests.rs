@@ -268,3 +268,19 @@ fn a_master_that_came_back_with_little_is_no_heir_although_the_lost_one_follows_
     let nodes = [(0, &copy), (1, &replica), (2, &stale)].map(|(at, it)| node(at, it, Data::Sure));
     assert_eq!(choose(Order::Stock(Some(2)), &nodes), Some(1));
 }
+
+#[test]
+fn an_open_group_waits_for_who_may_have_been_promoted_but_not_for_who_never_said_what_it_is() {
+    let replica = server("slave", "a", 9);
+    let known = Info {
+        run_id: "r".to_owned(),
+        ..replica.clone()
+    };
+    let unknown = Info::default();
+    for (info, chosen) in [(&known, None), (&unknown, Some(1))] {
+        let (at, mut unheard) = node(2, info, useless);
+        unheard.is_fresh = false;
+        let [master, other] = [0, 1].map(|at| node(at, &replica, Data::Sure));
+        assert_eq!(choose(STOCK, &[master, other, (at, unheard)]), chosen);
+    }
+}
