@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use duke_core::config::Encryption;
+use duke_core::settings::Encryption;
 use k8s_openapi::{
     api::{
         apps::v1::{Deployment, StatefulSet},

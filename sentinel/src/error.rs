@@ -4,8 +4,8 @@ use std::io;
 use std::path::PathBuf;
 
 use duke_core::DurableError;
-use duke_core::conf::ConfError;
-use duke_core::config::ConfigError;
+use duke_core::sentinel_conf::ConfError;
+use duke_core::settings::SettingsError;
 use thiserror::Error;
 
 use crate::connection::listener::{ListenError, LocalError};
@@ -27,7 +27,7 @@ pub enum RunError {
     Background(#[source] io::Error),
     /// A line of the configuration that cannot be obeyed; told as the stock server tells it.
     #[error("{}", fatal(.0))]
-    Config(ConfigError),
+    Config(SettingsError),
     /// A line of a sentinel.conf that cannot be obeyed.
     #[error("{}", fatal_line(.0.line, &.0.text, &.0.reason))]
     Conf(ConfError),
@@ -97,10 +97,10 @@ pub enum RunError {
     },
 }
 
-fn fatal(error: &ConfigError) -> String {
+fn fatal(error: &SettingsError) -> String {
     match error {
-        ConfigError::Line { line, text, reason } => fatal_line(*line, text, reason),
-        ConfigError::Missing { .. } => format!("{FATAL}\n{error}"),
+        SettingsError::Line { line, text, reason } => fatal_line(*line, text, reason),
+        SettingsError::Missing { .. } => format!("{FATAL}\n{error}"),
     }
 }
 

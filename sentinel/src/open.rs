@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use duke_core::conf::{Conf, ConfError, Included, ServerConf, decode};
 use duke_core::driver::{Driver, Limits};
+use duke_core::sentinel_conf::{Conf, ConfError, Included, ServerConf, decode};
 use duke_core::{Engine, ErrandInput, Time};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;

@@ -9,9 +9,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use duke_core::conf;
-use duke_core::config::{self, Settings, TlsSettings};
 use duke_core::driver::{Driver, Limits};
+use duke_core::sentinel_conf;
+use duke_core::settings::{self, Settings, TlsSettings};
 use duke_core::{Durable, Engine, Time};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -52,8 +52,8 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
         path: config.to_owned(),
         source,
     })?;
-    let text = conf::decode(&store::recover(bytes));
-    if conf::is_closed(&text) {
+    let text = sentinel_conf::decode(&store::recover(bytes));
+    if sentinel_conf::is_closed(&text) {
         log::start(None, None);
         let driver = assemble(configure(text, lines)?)?;
         tokio::select! {
@@ -111,7 +111,7 @@ fn configure(mut text: String, lines: &[String]) -> Result<Settings, RunError> {
         text.push('\n');
         text.push_str(line);
     }
-    config::parse(&text).map_err(RunError::Config)
+    settings::parse(&text).map_err(RunError::Config)
 }
 
 /// Opens every socket, then starts all tasks; the returned future is the driver.

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use duke_core::conf;
+use duke_core::sentinel_conf;
 use thiserror::Error;
 use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
@@ -167,7 +167,7 @@ async fn run(
         let (target, rewriter) = (path.clone(), Arc::clone(&rewriter));
         let begun = Instant::now();
         let written = spawn_blocking(move || match form {
-            Form::Plain => rewriter.write(&conf::encode(&text)),
+            Form::Plain => rewriter.write(&sentinel_conf::encode(&text)),
             Form::Sealed => rewrite::replace(&target, seal(&text).as_bytes()),
         })
         .await;

@@ -176,11 +176,11 @@ impl Durability {
 
     /// What becomes of writes at a master that is cut off.
     #[must_use]
-    pub fn when_cut_off(self) -> duke_core::config::Durability {
+    pub fn when_cut_off(self) -> duke_core::settings::Durability {
         match self {
-            Self::Async => duke_core::config::Durability::Async,
+            Self::Async => duke_core::settings::Durability::Async,
             Self::Bounded | Self::Acked | Self::AckedDurable => {
-                duke_core::config::Durability::Bounded
+                duke_core::settings::Durability::Bounded
             }
         }
     }

@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use duke_core::config;
+use duke_core::settings;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
 
@@ -246,7 +246,7 @@ fn wanted(resolved: &Resolved, live_before: &str, encryption: Option<Wish>) -> R
     let numbers = numbers.map(|(option, value)| ((*option).to_owned(), value.to_string()));
     // Not in their file, which a Duke of before may read when it starts again.
     let when_cut_off = resolved.durability.when_cut_off().as_str().to_owned();
-    let duke_settings = numbers.chain([(config::Durability::OPTION.to_owned(), when_cut_off)]);
+    let duke_settings = numbers.chain([(settings::Durability::OPTION.to_owned(), when_cut_off)]);
     let dukes = u32::from(duke.replicas);
     let quorum = u32::from(duke.quorum);
     Requirements {

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use duke_core::config::{Durability, Encryption, WITNESSES};
+use duke_core::settings::{Durability, Encryption, WITNESSES};
 use redis::{Value, cmd, from_redis_value_ref};
 
 use super::{Connection, Credentials, Error};

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use duke_core::config::Encryption;
+use duke_core::settings::Encryption;
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 

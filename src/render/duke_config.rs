@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use duke_core::config::{Encryption, WITNESSES};
+use duke_core::settings::{Encryption, WITNESSES};
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::{metadata, tls};

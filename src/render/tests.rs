@@ -305,7 +305,7 @@ fn a_duke_reads_what_is_rendered_for_it() {
     for (name, pipeline, _) in examples() {
         let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let settings =
-            duke_core::config::parse(&duke_config::text(&resolved.duke, 2, None)).unwrap();
+            duke_core::settings::parse(&duke_config::text(&resolved.duke, 2, None)).unwrap();
         assert_eq!(settings.group, crate::api::MASTER_NAME, "{name}");
         assert_eq!(settings.port, crate::api::DUKE_PORT, "{name}");
         assert_eq!(

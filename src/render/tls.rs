@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use duke_core::config::Encryption;
+use duke_core::settings::Encryption;
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 
 use super::{hash, metadata};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use duke_core::{Engine, Secrets, Time, config};
+use duke_core::{Engine, Secrets, Time, settings};
 use pipeline_operator::{
     api::PipelineStatus,
     controller::plan::status::figures::Figures,
@@ -76,7 +76,7 @@ fn of_operator() -> String {
 
 /// Everything that a Duke tells.
 fn of_duke() -> String {
-    let settings = config::parse("duke group mymaster\nduke state /data/duke.state\n");
+    let settings = settings::parse("duke group mymaster\nduke state /data/duke.state\n");
     let settings = settings.expect("the configuration is one");
     let duke = Engine::new(settings, Secrets::default(), None, 1, Time::default());
     duke.metrics()

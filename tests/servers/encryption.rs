@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use duke_core::config::Encryption;
+use duke_core::settings::Encryption;
 use jiff::Timestamp;
 use pipeline_operator::{
     api::{ClientAuth, Pipeline, PipelineSpec, access::ClientAccess, names::Names},

@@ -2,7 +2,6 @@
 //! their barrier, and wakes everything whose time has come. Decides nothing itself.
 
 mod command;
-pub mod config;
 mod directory;
 pub(crate) mod durable;
 mod election;
@@ -15,6 +14,7 @@ mod member;
 mod node;
 mod reason;
 mod session;
+pub mod settings;
 #[cfg(test)]
 mod tests;
 pub(crate) mod view;
@@ -24,7 +24,6 @@ use std::{collections::BTreeMap, net::SocketAddr};
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
 use self::{
-    config::{MasterSettings, Settings},
     directory::Directory,
     durable::Durable,
     failover::account::Accounts,
@@ -32,6 +31,7 @@ use self::{
     member::Peers,
     node::{Node, Nodes},
     session::{Session, Transport, stranger::Strangers},
+    settings::{MasterSettings, Settings},
     view::metrics::Tally,
 };
 use crate::{

@@ -4,13 +4,13 @@
 //! but hardly a decision: a closed group is told its members and servers, an open one finds them.
 
 use crate::{
-    closed::{Closed, config::Settings, durable::Durable, view::View},
-    conf::Conf,
+    closed::{Closed, durable::Durable, settings::Settings, view::View},
     id::ClientId,
     input::Input,
     open::{Open, OpenView},
     output::Output,
     secret::Secrets,
+    sentinel_conf::Conf,
     time::Time,
 };
 

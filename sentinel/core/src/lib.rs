@@ -21,9 +21,9 @@
 //!    next input that is about any client.
 //!
 //! ```
-//! use duke_core::{DiskInput, Durable, Engine, Input, Output, Secrets, Time, config};
+//! use duke_core::{DiskInput, Durable, Engine, Input, Output, Secrets, Time, settings};
 //!
-//! let settings = config::parse("duke group mymaster\nduke state /data/duke.state\n").unwrap();
+//! let settings = settings::parse("duke group mymaster\nduke state /data/duke.state\n").unwrap();
 //! let mut engine = Engine::new(settings, Secrets::default(), None::<Durable>, 42, Time::default());
 //! while let Some(output) = engine.poll() {
 //!     if let Output::Persist { sequence, text: _ } = output {
@@ -45,7 +45,6 @@
 mod acl;
 mod boundary;
 mod closed;
-pub mod conf;
 pub mod driver;
 mod engine;
 mod group;
@@ -54,6 +53,7 @@ mod link;
 mod mutation;
 mod open;
 mod outbox;
+pub mod sentinel_conf;
 mod session;
 mod words;
 
@@ -61,8 +61,8 @@ use boundary::{id, input, output, secret, time};
 use session::{pattern, question, subscription};
 
 pub use closed::{
-    config,
     durable::{Durable, DurableError},
+    settings,
     view::View,
 };
 pub use engine::Engine;

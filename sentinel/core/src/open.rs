@@ -41,7 +41,6 @@ use self::{
     timer::{Periods, RunQueue, Sleeper, Task, Timers, Turns},
 };
 use crate::{
-    conf::{Conf, MasterConf},
     group::ledger::Ledger,
     id::{ClientId, LinkId},
     input::{ClientInput, DiskInput, ErrandInput, Input, LinkInput},
@@ -49,6 +48,7 @@ use crate::{
     mutation::Broken,
     outbox::Outbox,
     output::{Control, Output},
+    sentinel_conf::{Conf, MasterConf},
     time::{Time, millis},
 };
 
@@ -58,7 +58,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Open {
     /// What it is told about itself; masters live in `masters` instead.
-    conf: Conf,
+    settings: Conf,
     /// The highest that was heard of.
     current_epoch: Ledger<u64>,
     periods: Periods,
@@ -93,13 +93,13 @@ pub(crate) struct Open {
 }
 
 impl Open {
-    pub(crate) fn new(conf: Conf, seed: u64, now: Time) -> Self {
+    pub(crate) fn new(settings: Conf, seed: u64, now: Time) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let run_id = identity(&mut rng);
         let mut open = Self {
-            users: Users::new(&conf.server),
-            current_epoch: Ledger::new(conf.sentinel.current_epoch),
-            conf,
+            users: Users::new(&settings.server),
+            current_epoch: Ledger::new(settings.sentinel.current_epoch),
+            settings,
             periods: Periods::default(),
             now,
             started: now,
@@ -131,12 +131,12 @@ impl Open {
     }
 
     fn begin(&mut self) {
-        let fresh = self.conf.sentinel.id.is_empty();
+        let fresh = self.settings.sentinel.id.is_empty();
         if fresh {
-            self.conf.set("myid", &identity(&mut self.rng));
+            self.settings.set("myid", &identity(&mut self.rng));
         }
-        for (name, conf) in self.conf.take_masters() {
-            self.watch(&name, conf);
+        for (name, settings) in self.settings.take_masters() {
+            self.watch(&name, settings);
         }
         if fresh {
             self.save();
@@ -144,7 +144,11 @@ impl Open {
         let names: Vec<String> = self.masters.keys().cloned().collect();
         for name in names {
             self.with(&name, |open, master| {
-                let payload = format!("{} quorum {}", open.at_master(master), master.conf.quorum);
+                let payload = format!(
+                    "{} quorum {}",
+                    open.at_master(master),
+                    master.settings.quorum
+                );
                 open.event(Some(master), "+monitor", &payload);
             });
         }
@@ -153,14 +157,14 @@ impl Open {
     }
 
     /// Begins to watch a master, with everything that is known of it.
-    pub(crate) fn watch(&mut self, name: &str, conf: MasterConf) {
-        let by_name = self.conf.sentinel.announce_hostnames;
-        let ip = self.resolve(&conf.place.host);
-        let address = Address::new(&conf.place.host, conf.place.port, ip);
+    pub(crate) fn watch(&mut self, name: &str, settings: MasterConf) {
+        let by_name = self.settings.sentinel.announce_hostnames;
+        let ip = self.resolve(&settings.place.host);
+        let address = Address::new(&settings.place.host, settings.place.port, ip);
         let turn = self.turns.take(self.now);
         let server = Server::new(turn, self.links.number(), address, by_name, false);
-        let mut master = Box::new(Master::new(self.now, name, conf, server));
-        let (replicas, sentinels) = master.conf.take_members();
+        let mut master = Box::new(Master::new(self.now, name, settings, server));
+        let (replicas, sentinels) = master.settings.take_members();
         for place in replicas {
             let ip = self.resolve(&place.host);
             let address = Address::new(&place.host, place.port, ip);
@@ -171,7 +175,7 @@ impl Open {
             }
         }
         for (id, place) in sentinels {
-            if id == self.conf.sentinel.id {
+            if id == self.settings.sentinel.id {
                 continue;
             }
             let ip = self.resolve(&place.host);

@@ -1,6 +1,6 @@
 //! Stories of both kinds of group: one line, one thing that happens.
 
-use duke_core::{Engine, Secrets, Time, conf::Conf, config};
+use duke_core::{Engine, Secrets, Time, sentinel_conf::Conf, settings};
 
 use crate::stage::{PEER_PASSWORD, Stage};
 
@@ -32,7 +32,7 @@ pub(crate) fn open_group(bytes: &[u8]) {
 }
 
 pub(crate) fn closed_group(bytes: &[u8]) {
-    let settings = config::parse(CLOSED);
+    let settings = settings::parse(CLOSED);
     let Ok(settings) = settings else {
         panic!("the group every story begins with: {settings:?}");
     };

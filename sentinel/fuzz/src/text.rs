@@ -2,7 +2,9 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use duke_core::{ClientId, ClientInput, Durable, Engine, Input, Output, Time, conf::Conf, config};
+use duke_core::{
+    ClientId, ClientInput, Durable, Engine, Input, Output, Time, sentinel_conf::Conf, settings,
+};
 use duke_resp::Bytes;
 
 /// What an engine of an open group writes when it starts, or when it is told to.
@@ -38,7 +40,7 @@ pub(crate) fn sentinel_conf(bytes: &[u8]) {
 pub(crate) fn duke_conf(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     // Any answer is right but a panic.
-    drop(config::parse(&text));
+    drop(settings::parse(&text));
 }
 
 pub(crate) fn state(bytes: &[u8]) {

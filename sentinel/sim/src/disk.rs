@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 
-use duke_core::{Durable, conf::Conf};
+use duke_core::{Durable, sentinel_conf::Conf};
 
 use crate::options::Group;
 

@@ -6,8 +6,8 @@
 //! a snapshot forgets them, a partial resynchronisation needs the right id and a backlog that goes
 //! back far enough.
 
+mod access;
 mod command;
-mod door;
 mod hold;
 mod info;
 mod lineage;
@@ -25,7 +25,7 @@ use crate::{
 };
 
 pub(crate) use self::{
-    door::{Door, PASSWORD, no_login, wrong_password},
+    access::{Access, PASSWORD, no_login, wrong_password},
     hold::{Hold, Postponed},
     lineage::Answer,
     open::Open,
@@ -197,9 +197,9 @@ pub(crate) struct Server {
     /// A server that is told to follow another one does not forget that, although it may never reach it.
     pub(crate) has_parted: bool,
     /// Whom it lets in.
-    pub(crate) door: Door,
+    pub(crate) access: Access,
     /// Somebody else's server is at its address; it is dead itself.
-    pub(crate) squatter: Option<Door>,
+    pub(crate) squatter: Option<Access>,
     /// Connections whose login it accepted.
     pub(crate) admitted: Vec<ConnectionId>,
     /// Whether it holds its clients' writes.
@@ -256,7 +256,7 @@ impl Server {
             heard: 0,
             apart_since: 0,
             has_parted: false,
-            door: Door::Ours,
+            access: Access::Ours,
             squatter: None,
             admitted: Vec::new(),
             hold: Hold::default(),

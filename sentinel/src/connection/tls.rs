@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use duke_certificate::ServerVerifier;
-use duke_core::conf::{ConfError, ServerConf};
+use duke_core::sentinel_conf::{ConfError, ServerConf};
 use duke_http::{Connections, Port};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};

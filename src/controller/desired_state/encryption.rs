@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeSet, fmt, net::IpAddr, sync::Arc};
 
-use duke_core::config::Encryption;
+use duke_core::settings::Encryption;
 use jiff::{Timestamp, ToSpan as _};
 use k8s_openapi::api::core::v1::{Pod, Secret};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use duke_core::config::Encryption;
+use duke_core::settings::Encryption;
 use jiff::Timestamp;
 use k8s_openapi::{
     ByteString,

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use duke_core::config::WITNESSES;
+use duke_core::settings::WITNESSES;
 
 pub use self::outcome::Settings;
 use super::{

@@ -63,13 +63,13 @@ struct Server {
 struct State {
     /// The address it follows; a master if none.
     follows: Option<(String, String)>,
-    subscribers: Vec<Weak<Voice>>,
+    subscribers: Vec<Weak<Connection>>,
 }
 
 /// One connection to a server, and what it could not be told yet. Whoever has something to say says it
 /// without waking the connection's task: the model is not to be the load that is measured.
 #[derive(Debug)]
-struct Voice {
+struct Connection {
     stream: TcpStream,
     waiting: Mutex<BytesMut>,
     woken: Notify,
@@ -239,14 +239,14 @@ impl Server {
         encode(&Frame::Push(words.to_vec()), Protocol::Resp2, &mut message);
         let subscribers = &mut self.lock().subscribers;
         subscribers.retain(|subscriber| {
-            let voice = subscriber.upgrade();
-            voice.is_some_and(|voice| voice.say(&message).is_ok())
+            let connection = subscriber.upgrade();
+            connection.is_some_and(|connection| connection.say(&message).is_ok())
         });
         i64::try_from(subscribers.len()).unwrap_or(0)
     }
 }
 
-impl Voice {
+impl Connection {
     /// Says it at once, as far as the socket takes it; the connection's task says the rest.
     fn say(&self, words: &[u8]) -> io::Result<()> {
         let mut waiting = self.lock();
@@ -342,7 +342,7 @@ async fn serve(stream: TcpStream, fleet: &Servers) -> Result<()> {
         .all
         .get(own)
         .context("there are not so many servers")?;
-    let voice = Arc::new(Voice {
+    let connection = Arc::new(Connection {
         stream,
         waiting: Mutex::default(),
         woken: Notify::new(),
@@ -353,13 +353,13 @@ async fn serve(stream: TcpStream, fleet: &Servers) -> Result<()> {
     loop {
         tokio::select! {
             biased;
-            readable = voice.stream.readable() => readable?,
-            () = voice.woken.notified() => {
-                voice.catch_up().await?;
+            readable = connection.stream.readable() => readable?,
+            () = connection.woken.notified() => {
+                connection.catch_up().await?;
                 continue;
             }
         }
-        if !voice.hear(&mut input)? {
+        if !connection.hear(&mut input)? {
             return Ok(());
         }
         if input[..] == *PING {
@@ -368,12 +368,12 @@ async fn serve(stream: TcpStream, fleet: &Servers) -> Result<()> {
             fleet.commands.fetch_add(1, Ordering::Relaxed);
         }
         while let Some(words) = decoder.decode(&mut input)? {
-            let reply = obey(fleet, own, &words, &mut queued, &voice);
+            let reply = obey(fleet, own, &words, &mut queued, &connection);
             encode(&reply, Protocol::Resp2, &mut output);
             fleet.commands.fetch_add(1, Ordering::Relaxed);
         }
         if !server.dead.load(Ordering::Relaxed) && !output.is_empty() {
-            voice.say(&output)?;
+            connection.say(&output)?;
         }
         output.clear();
     }
@@ -385,7 +385,7 @@ fn obey(
     own: usize,
     words: &[Bytes],
     queued: &mut Option<usize>,
-    voice: &Arc<Voice>,
+    connection: &Arc<Connection>,
 ) -> Frame {
     let name = words.first().map(|word| word.to_ascii_lowercase());
     let name = name.as_deref().unwrap_or_default();
@@ -407,7 +407,7 @@ fn obey(
             return Frame::Integer(heard);
         }
         (b"subscribe", [_, channel]) => {
-            server.lock().subscribers.push(Arc::downgrade(voice));
+            server.lock().subscribers.push(Arc::downgrade(connection));
             let channel = Frame::Bulk(channel.clone());
             return Frame::Push(vec![Frame::bulk("subscribe"), channel, Frame::Integer(1)]);
         }

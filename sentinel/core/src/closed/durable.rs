@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use thiserror::Error;
 
 use crate::{
-    closed::config::{self, MasterSettings},
+    closed::settings::{self, MasterSettings},
     group::roster::{Members, Roster},
 };
 
@@ -207,7 +207,7 @@ impl Durable {
             _ if self.roster.read_line(words).is_some() => {}
             ["sentinel", option, _, value] => {
                 let settings = self.settings.get_or_insert_default();
-                config::set(settings, option, value).ok()?;
+                settings::set(settings, option, value).ok()?;
             }
             _ => return None,
         }

@@ -251,7 +251,7 @@ impl Closed {
     pub(super) fn hear_roster(&mut self, hello: &Hello) {
         let ours = hello.said.name == self.settings.group && self.is_believable(hello);
         if ours && self.durable.memory {
-            let hear = |state: &mut Durable| state.roster.hear(&hello.said.id, hello.word);
+            let hear = |state: &mut Durable| state.roster.hear(&hello.said.id, hello.roster);
             self.durable.note(hear);
             self.settle_roster();
         }

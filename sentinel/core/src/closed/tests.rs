@@ -41,7 +41,7 @@ fn only_duke() -> (Closed, LinkId) {
         master: Some(address(1)),
         ..Durable::default()
     };
-    let settings = config::parse("duke group mymaster\nduke state /state\n").unwrap();
+    let settings = settings::parse("duke group mymaster\nduke state /state\n").unwrap();
     let mut duke = Closed::new(
         settings,
         Secrets::default(),

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use duke_resp::{Bytes, BytesMut, Frame};
 
 use super::*;
-use crate::{Secrets, conf::Conf, config};
+use crate::{Secrets, sentinel_conf::Conf, settings};
 
 const QUESTION: &str = "SENTINEL GET-MASTER-ADDR-BY-NAME lake";
 const LAKE: &str = "*2\r\n$9\r\n127.0.0.1\r\n$1\r\n7\r\n";
@@ -31,7 +31,7 @@ impl Scene {
     }
 
     fn closed(limits: Limits) -> Self {
-        let settings = config::parse("duke group lake\nduke state /state\n").unwrap();
+        let settings = settings::parse("duke group lake\nduke state /state\n").unwrap();
         let secrets = Secrets {
             admin: "secret".to_owned(),
             ..Secrets::default()

@@ -96,7 +96,7 @@ impl FromStr for Version {
 
 /// What a Duke with memory says of the lists it holds.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct Word {
+pub(crate) struct RosterReport {
     /// The one it votes by.
     pub(crate) holds: Version,
     /// The newest one that it knows to be in force: the same, or the one before.
@@ -147,7 +147,7 @@ pub struct Roster {
     nodes_version: u64,
     nodes: BTreeSet<SocketAddr>,
     /// What other Dukes said last, on the list or not.
-    said: BTreeMap<String, Word>,
+    said: BTreeMap<String, RosterReport>,
 }
 
 impl Roster {
@@ -227,8 +227,8 @@ impl Roster {
 
     /// Whether another Duke said last that it holds this version.
     pub(crate) fn is_held_by(&self, name: &str) -> bool {
-        let word = self.said.get(name);
-        word.is_some_and(|word| word.holds == self.version)
+        let report = self.said.get(name);
+        report.is_some_and(|report| report.holds == self.version)
     }
 
     /// Whether the Dukes that agree are a majority, also of those that may still elect by the version before.
@@ -242,9 +242,9 @@ impl Roster {
     }
 
     /// What this Duke, which has heard of `epoch`, says of it.
-    pub(crate) fn word(&self, epoch: u64) -> Word {
+    pub(crate) fn report(&self, epoch: u64) -> RosterReport {
         let former = self.former.as_ref();
-        Word {
+        RosterReport {
             holds: self.version,
             in_force: former.map_or(self.version, |(version, _)| *version),
             epoch,
@@ -290,9 +290,9 @@ impl Roster {
             return Err(Refusal::Stale(self.version));
         } else if follows && self.is_in_force() {
             (Some((self.version, self.members.clone())), 0)
-        } else if let Some(word) = self.holder(version, listed) {
+        } else if let Some(report) = self.holder(version, listed) {
             // Its Dukes are not known: others find out whether the offered one is in force.
-            (Some((word.in_force, Members::new())), word.epoch)
+            (Some((report.in_force, Members::new())), report.epoch)
         } else if follows {
             return Err(Refusal::Early(self.version));
         } else {
@@ -306,27 +306,27 @@ impl Roster {
 
     /// The epoch of one of these who says that a version is in force, if anybody does.
     fn proof(&self, version: Version, counts: impl Fn(&str) -> bool) -> Option<u64> {
-        let words = self.said.iter().filter(|(name, _)| counts(name));
-        let knows = words.filter(|(_, word)| word.in_force == version);
-        knows.map(|(_, word)| word.epoch).max()
+        let reports = self.said.iter().filter(|(name, _)| counts(name));
+        let knows = reports.filter(|(_, report)| report.in_force == version);
+        knows.map(|(_, report)| report.epoch).max()
     }
 
     /// What one of these says who holds a version.
-    fn holder(&self, version: Version, counts: impl Fn(&str) -> bool) -> Option<Word> {
-        let mut words = self.said.iter().filter(|(name, _)| counts(name));
-        let holds = words.find(|(_, word)| word.holds == version);
-        holds.map(|(_, word)| *word)
+    fn holder(&self, version: Version, counts: impl Fn(&str) -> bool) -> Option<RosterReport> {
+        let mut reports = self.said.iter().filter(|(name, _)| counts(name));
+        let holds = reports.find(|(_, report)| report.holds == version);
+        holds.map(|(_, report)| *report)
     }
 
     /// Another Duke that knows the group's password says which lists it holds. Whoever is on no list of ours may be on
     /// the next one.
-    pub(crate) fn hear(&mut self, name: &str, word: Word) {
+    pub(crate) fn hear(&mut self, name: &str, report: RosterReport) {
         if self.said.len() >= SAID_MAX && !self.said.contains_key(name) {
             // Many have come and gone. Whoever lives says it again within a second.
             let company: BTreeSet<String> = self.company().map(|(name, _)| name.clone()).collect();
             self.said.retain(|name, _| company.contains(name));
         }
-        self.said.insert(name.to_owned(), word);
+        self.said.insert(name.to_owned(), report);
     }
 
     /// Whether it turns out now that this version is in force: gives the epoch up to which somebody may have been
@@ -339,8 +339,8 @@ impl Roster {
             self.company().any(|(known, _)| known == name)
         });
         if holders.clone().count() >= majority(former) {
-            let words = holders.filter_map(|name| self.said.get(name));
-            epoch = epoch.max(Some(words.map(|word| word.epoch).max().unwrap_or(0)));
+            let reports = holders.filter_map(|name| self.said.get(name));
+            epoch = epoch.max(Some(reports.map(|report| report.epoch).max().unwrap_or(0)));
         }
         if epoch.is_some() {
             self.former = None;

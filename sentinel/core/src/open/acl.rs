@@ -7,8 +7,8 @@ use std::{collections::BTreeMap, ops::Deref};
 
 use crate::{
     acl::User,
-    conf::{ServerConf, quote},
     secret::digest,
+    sentinel_conf::{ServerConf, quote},
 };
 
 /// All users.
@@ -111,7 +111,7 @@ fn word(rule: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conf::Conf;
+    use crate::sentinel_conf::Conf;
 
     #[test]
     fn a_password_is_kept_as_its_digest() {
@@ -139,8 +139,11 @@ mod tests {
         }
         let users = Users(BTreeMap::from([("o ps".to_owned(), user)]));
         let text = format!("user {}\n", users.printed().concat());
-        let mut conf = Conf::default();
-        conf.read_users(&text).unwrap();
-        assert_eq!(Users::new(&conf.server).0.get("o ps"), users.get("o ps"));
+        let mut settings = Conf::default();
+        settings.read_users(&text).unwrap();
+        assert_eq!(
+            Users::new(&settings.server).0.get("o ps"),
+            users.get("o ps")
+        );
     }
 }

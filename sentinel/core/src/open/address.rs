@@ -25,14 +25,14 @@ pub(crate) fn is_host(text: &str, names: bool) -> bool {
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
         !text.is_empty() && text.len() <= HOST_BYTES_MAX && text.bytes().all(allowed)
     };
-    crate::conf::ip(text).is_some() || (names && is_name())
+    crate::sentinel_conf::ip(text).is_some() || (names && is_name())
 }
 
 impl Address {
     pub(crate) fn new(host: &str, port: u16, ip: Option<IpAddr>) -> Self {
         Self {
             host: host.to_owned(),
-            ip: ip.or_else(|| crate::conf::ip(host)),
+            ip: ip.or_else(|| crate::sentinel_conf::ip(host)),
             port,
         }
     }
@@ -50,7 +50,7 @@ impl Address {
 
     /// Whether the host is a name that is to be looked up.
     pub(crate) fn is_name(&self) -> bool {
-        crate::conf::ip(&self.host).is_none()
+        crate::sentinel_conf::ip(&self.host).is_none()
     }
 
     /// The host as others are told of it.
@@ -84,7 +84,7 @@ impl Address {
 
     /// Whether somebody who writes `host` and `port` means this.
     pub(crate) fn is(&self, host: &str, port: u16) -> bool {
-        let same_ip = self.ip.is_some() && crate::conf::ip(host) == self.ip;
+        let same_ip = self.ip.is_some() && crate::sentinel_conf::ip(host) == self.ip;
         port == self.port && (same_ip || host.eq_ignore_ascii_case(&self.host))
     }
 

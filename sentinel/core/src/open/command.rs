@@ -69,7 +69,7 @@ fn only_looks(words: Words<'_>) -> bool {
 impl Open {
     /// The words of a command by the name everybody else knows it by; no words if nothing is called so here.
     pub(super) fn meant<'a>(&self, words: &'a [Bytes]) -> Cow<'a, [Bytes]> {
-        let renames = &self.conf.server.renames;
+        let renames = &self.settings.server.renames;
         let said = Words(words).lower(0);
         match renames.meant(&said) {
             Some(meant) if meant == said => words.into(),

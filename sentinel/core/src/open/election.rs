@@ -22,7 +22,7 @@ const EPOCH_JUMP_MAX: u64 = 1 << 32;
 
 impl Open {
     pub(super) fn leadership<'a>(&'a mut self, master: &'a mut Master) -> Leadership<'a, u64> {
-        let (stock, timeout) = (self.periods.election, master.conf.failover_timeout);
+        let (stock, timeout) = (self.periods.election, master.settings.failover_timeout);
         Leadership {
             now: self.now,
             pace: Pace {
@@ -77,7 +77,7 @@ impl Open {
         let highest = *self.current_epoch;
         let epoch = self.leadership(master).next_epoch(highest);
         let begun = self.current_epoch.change(|current| *current = epoch);
-        let id = &self.conf.sentinel.id;
+        let id = &self.settings.sentinel.id;
         let voted = master.term.change(|term| term.vote(epoch, id));
         self.event(Some(master), "+new-epoch", &epoch.to_string());
         self.master_event(master, "+try-failover");
@@ -87,7 +87,7 @@ impl Open {
     /// Begins an election in a new epoch. The others are asked while the own vote is written.
     pub(super) fn stand(&mut self, master: &mut Master, cause: Cause) {
         let (epoch, unsaved) = self.next_epoch(master);
-        let vote = format!("{} {epoch}", self.conf.sentinel.id);
+        let vote = format!("{} {epoch}", self.settings.sentinel.id);
         self.event(Some(master), "+vote-for-leader", &vote);
         for peer in master
             .sentinels
@@ -115,7 +115,7 @@ impl Open {
             is_reached: witness.down.is_none() && self.is_reached(witness.peer),
         });
         Electorate {
-            id: &self.conf.sentinel.id,
+            id: &self.settings.sentinel.id,
             needed,
             others: others.collect(),
         }
@@ -163,7 +163,7 @@ impl Open {
             self.persist(unsaved);
             let payload = format!("{candidate} {epoch}");
             self.event(Some(master), "+vote-for-leader", &payload);
-            if candidate != self.conf.sentinel.id {
+            if candidate != self.settings.sentinel.id {
                 self.leadership(master).voted();
                 self.carry_out(master);
             }

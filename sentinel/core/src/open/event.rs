@@ -41,7 +41,7 @@ impl Open {
         for output in published(&event, &subscribers) {
             self.emit(output);
         }
-        let script = master.map(|master| master.conf.notification_script.clone());
+        let script = master.map(|master| master.settings.notification_script.clone());
         if let Some(script) = script.filter(|path| is_warning && !path.is_empty()) {
             self.schedule(vec![script, name.to_owned(), payload.to_owned()]);
         }
@@ -49,7 +49,7 @@ impl Open {
 
     /// A host as others are told of it.
     pub(crate) fn host(&self, address: &Address) -> String {
-        address.shown(self.conf.sentinel.announce_hostnames)
+        address.shown(self.settings.sentinel.announce_hostnames)
     }
 
     /// `ip port`

@@ -95,10 +95,14 @@ impl Open {
             }
             (server.id, said)
         };
-        let timeout = master.conf.failover_timeout;
+        let timeout = master.settings.failover_timeout;
         // While the master holds writes, it holds hellos too, and a sentinel that says one hears no PONG behind it: the
         // pause must be over before anybody finds the master down for it.
-        let half = master.conf.down_after.checked_div(2).unwrap_or_default();
+        let half = master
+            .settings
+            .down_after
+            .checked_div(2)
+            .unwrap_or_default();
         let (hold, catch_up) = match cause {
             Cause::Order | Cause::Outage | Cause::Unfinished => {
                 (HOLD_MAX, ORDER_PATIENCE.min(timeout))
@@ -134,7 +138,7 @@ impl Open {
         let told_life = self.periods.info.saturating_mul(3);
         let has_told = server.info_at.is_some_and(|at| now.since(at) <= told_life);
         // Sentinel: a replica may have been out of touch ten times down-after before the master was seen to be down.
-        let longest = master.conf.down_after.saturating_mul(10);
+        let longest = master.settings.down_after.saturating_mul(10);
         let longest = longest.saturating_add(own.down.map_or(Duration::ZERO, |at| now.since(at)));
         let is_in_touch = Duration::from_secs(info.link_down_seconds) <= longest;
         // Whoever is being given a whole new data set has neither the old one nor the new.
@@ -260,7 +264,7 @@ impl Open {
         let Some(to) = master.server_of(to).map(|server| server.address.clone()) else {
             return;
         };
-        let by_name = self.conf.sentinel.announce_hostnames;
+        let by_name = self.settings.sentinel.announce_hostnames;
         let (host, port) = (to.shown(by_name), to.port.to_string());
         let role = ([host.as_str(), port.as_str()], Besides::default());
         self.order(SendOrder::Behind, master, node, &Purpose::Order, role);
@@ -300,7 +304,7 @@ impl Open {
         if old != by {
             self.run_reconfig(master, "leader", &from, &endpoint);
         }
-        let until = self.now.after(master.conf.failover_timeout);
+        let until = self.now.after(master.settings.failover_timeout);
         master.succession.follow(until);
         self.run_queue.wake_master(&master.name);
     }

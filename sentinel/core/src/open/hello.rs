@@ -51,7 +51,7 @@ impl Open {
             }
             return;
         }
-        let by_name = self.conf.sentinel.announce_hostnames;
+        let by_name = self.settings.sentinel.announce_hostnames;
         let due: Vec<u64> = master
             .servers()
             .filter(|server| server.next_hello <= now && server.command.up().is_some())
@@ -88,7 +88,7 @@ impl Open {
     }
 
     fn hello_text(&self, master: &Master, link: Option<LinkId>, by_name: bool) -> Option<String> {
-        let own = &self.conf.sentinel;
+        let own = &self.settings.sentinel;
         let host = if own.announce_ip.is_empty() {
             self.links.local(link?)?.to_string()
         } else if own.announce_hostnames {
@@ -113,16 +113,16 @@ impl Open {
 
     /// The port others are told.
     pub(crate) fn announced_port(&self) -> u16 {
-        let server = &self.conf.server;
+        let server = &self.settings.server;
         let tls = server.tls_port != 0
             && (self
-                .conf
+                .settings
                 .server
                 .tls
                 .get("tls-replication")
                 .is_some_and(|word| word == "yes")
                 || server.port == 0);
-        match (self.conf.sentinel.announce_port, tls) {
+        match (self.settings.sentinel.announce_port, tls) {
             (0, true) => server.tls_port,
             (0, false) => server.port,
             (port, _) => port,
@@ -137,7 +137,7 @@ impl Open {
         let read = str::from_utf8(text).ok().and_then(Hello::read);
         if let Some((hello, mut more)) = read
             && more.next().is_none()
-            && hello.id != self.conf.sentinel.id
+            && hello.id != self.settings.sentinel.id
         {
             self.run_queue.push_hello(hello, text.clone());
         }
@@ -146,7 +146,7 @@ impl Open {
     /// Takes what another sentinel said in its hello, which is this `text`.
     pub(crate) fn hear(&mut self, master: &mut Master, hello: &Hello, text: &Bytes) {
         let now = self.now;
-        let names = self.conf.sentinel.resolve_hostnames;
+        let names = self.settings.sentinel.resolve_hostnames;
         let sound = is_host(&hello.host, names)
             && is_host(&hello.master_host, names)
             && is_id(&hello.id)

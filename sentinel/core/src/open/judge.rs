@@ -32,7 +32,7 @@ impl Open {
 
     fn judge_sentinels(&mut self, master: &mut Master) {
         let now = self.now;
-        let down_after = master.conf.down_after;
+        let down_after = master.settings.down_after;
         let mut changed = Vec::new();
         for (id, witness) in &mut master.sentinels {
             let peer = self.peers.get(&witness.peer);
@@ -90,11 +90,11 @@ impl Open {
 
     /// Asks one sentinel whether it finds the master down, and for its vote in `epoch`.
     pub(super) fn ask_opinion(&mut self, master: &mut Master, peer: u64, epoch: Option<u64>) {
-        let by_name = self.conf.sentinel.announce_hostnames;
+        let by_name = self.settings.sentinel.announce_hostnames;
         let address = &master.server.address;
         let (host, port) = (address.shown(by_name), address.port.to_string());
         let current = epoch.unwrap_or(*self.current_epoch).to_string();
-        let id = epoch.map_or_else(|| "*".to_owned(), |_| self.conf.sentinel.id.clone());
+        let id = epoch.map_or_else(|| "*".to_owned(), |_| self.settings.sentinel.id.clone());
         let words = [
             "SENTINEL",
             "is-master-down-by-addr",
@@ -169,9 +169,9 @@ impl Open {
 
     /// Takes up the replicas the master names.
     fn find_replicas(&mut self, master: &mut Master) {
-        let by_name = self.conf.sentinel.announce_hostnames;
+        let by_name = self.settings.sentinel.announce_hostnames;
         let mut found = false;
-        let names = self.conf.sentinel.resolve_hostnames;
+        let names = self.settings.sentinel.resolve_hostnames;
         for (host, port) in master.server.info.replicas.clone() {
             if !is_host(&host, names) {
                 continue;

@@ -55,7 +55,7 @@ impl Open {
 
     fn tend_command(&mut self, master: &mut Master, id: u64) {
         let now = self.now;
-        let down_after = master.conf.down_after;
+        let down_after = master.settings.down_after;
         let quick = master.ping_period(self.periods.ping);
         let hurries = id == master.server.id || master.is_in_doubt(now, quick);
         let slow = self.periods.ping.min(down_after);
@@ -159,7 +159,7 @@ impl Open {
             .masters
             .iter()
             .filter_map(|name| self.masters.get(name));
-        let down_after = masters.map(|master| master.conf.down_after).min();
+        let down_after = masters.map(|master| master.settings.down_after).min();
         let down_after = down_after.unwrap_or(self.periods.down_after);
         let period = self.periods.ping.min(down_after);
         let Some(peer) = self.peers.get_mut(number) else {
@@ -225,7 +225,7 @@ impl Open {
 
     /// When a master is to be looked after again.
     pub(super) fn master_deadline(&self, master: &Master) -> Option<Time> {
-        let down_after = master.conf.down_after;
+        let down_after = master.settings.down_after;
         let expiry = |link: &Link<Purpose>, down: Option<Time>| {
             let expiry = link.silence_counts(down_after);
             expiry.filter(|_| down.is_none())

@@ -14,7 +14,6 @@ use super::{
     server::{Server, Update},
 };
 use crate::{
-    conf::MasterConf,
     group::{
         ballot::Ballot,
         evidence::Agreement,
@@ -22,6 +21,7 @@ use crate::{
         succession::Succession,
         tenure::{Origin, Tenure},
     },
+    sentinel_conf::MasterConf,
     time::Time,
 };
 
@@ -67,7 +67,7 @@ pub(crate) struct Listing {
 pub(crate) struct Master {
     pub(crate) name: String,
     /// Settings as `SENTINEL SET` knows them; who belongs to it is kept in the other fields.
-    pub(crate) conf: MasterConf,
+    pub(crate) settings: MasterConf,
     pub(crate) term: Ledger<Term>,
     /// Somebody made it master, or saw that it is: it has an epoch, or replicas were found by it.
     was_made: bool,
@@ -86,16 +86,16 @@ pub(crate) struct Master {
 }
 
 impl Master {
-    pub(crate) fn new(now: Time, name: &str, conf: MasterConf, server: Server) -> Self {
+    pub(crate) fn new(now: Time, name: &str, settings: MasterConf, server: Server) -> Self {
         Self {
             name: name.to_owned(),
             term: Ledger::new(Term {
-                config_epoch: conf.config_epoch,
-                leader_epoch: conf.leader_epoch,
+                config_epoch: settings.config_epoch,
+                leader_epoch: settings.leader_epoch,
                 leader: None,
             }),
-            was_made: conf.config_epoch > 0 || !conf.replicas.is_empty(),
-            conf,
+            was_made: settings.config_epoch > 0 || !settings.replicas.is_empty(),
+            settings,
             server,
             replicas: BTreeMap::new(),
             sentinels: BTreeMap::new(),
@@ -169,16 +169,16 @@ impl Master {
 
     /// The parallel-syncs asked for, at least one.
     pub(crate) fn syncs_at_once(&self) -> usize {
-        usize::try_from(self.conf.parallel_syncs.max(1)).unwrap_or(usize::MAX)
+        usize::try_from(self.settings.parallel_syncs.max(1)).unwrap_or(usize::MAX)
     }
 
     pub(crate) fn quorum(&self) -> usize {
-        usize::try_from(self.conf.quorum).unwrap_or(usize::MAX)
+        usize::try_from(self.settings.quorum).unwrap_or(usize::MAX)
     }
 
     /// What a command is called on its servers.
     pub(crate) fn renamed<'a>(&'a self, command: &'a str) -> &'a str {
-        self.conf
+        self.settings
             .renames
             .get(command)
             .map_or(command, String::as_str)
@@ -194,7 +194,7 @@ impl Master {
     /// How often the master is pinged, and whoever is in doubt: often enough to see a silence in time,
     /// and never more seldom than the period allows.
     pub(crate) fn ping_period(&self, most: Duration) -> Duration {
-        let quarter = self.conf.down_after.checked_div(4).unwrap_or_default();
+        let quarter = self.settings.down_after.checked_div(4).unwrap_or_default();
         quarter.clamp(PING_PERIOD_MIN, PING_PERIOD_MAX).min(most)
     }
 
@@ -277,7 +277,7 @@ impl Master {
         let replicas = self.replicas.values_mut().map(|it| (it.as_mut(), false));
         let servers = std::iter::once((&mut self.server, true)).chain(replicas);
         let judge = |(server, is_master): (&mut Server, bool)| {
-            Some((server.id, server.judge(now, &self.conf, is_master)?))
+            Some((server.id, server.judge(now, &self.settings, is_master)?))
         };
         servers.filter_map(judge).collect()
     }
@@ -285,7 +285,7 @@ impl Master {
     /// Hands an answer to INFO to the server that gave it.
     pub(crate) fn record_info(&mut self, now: Time, id: u64, text: &Bytes) -> Option<Update> {
         if self.server.id == id {
-            return Some(self.server.record_info(now, text, Some(&self.conf)));
+            return Some(self.server.record_info(now, text, Some(&self.settings)));
         }
         Some(self.server_of_mut(id)?.record_info(now, text, None))
     }

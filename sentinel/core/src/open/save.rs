@@ -10,9 +10,9 @@ use duke_resp::Frame;
 
 use super::{Open, master::Master, session::Awaited};
 use crate::{
-    conf::{MasterConf, Owned, quote},
     group::ledger::Unsaved,
     output::LogLevel,
+    sentinel_conf::{MasterConf, Owned, quote},
     time::millis,
     words::yes_no,
 };
@@ -98,7 +98,7 @@ impl Open {
         self.print_state(&mut lines);
         self.print_announced(&mut lines);
         let mut owned = lines.0;
-        for (key, line) in &self.conf.added {
+        for (key, line) in &self.settings.added {
             // Who takes a command away on the command line does so at every start, and may do it once.
             let is_given_again = key.starts_with("sentinel ") || key == "rename-command";
             if is_given_again || owned.iter().any(|owned| owned.key == *key) {
@@ -109,11 +109,11 @@ impl Open {
                 lines: vec![line.clone()],
             });
         }
-        self.conf.document.rewrite(&owned)
+        self.settings.document.rewrite(&owned)
     }
 
     fn print_own(&self, lines: &mut Lines) {
-        let (own, server) = (&self.conf.sentinel, &self.conf.server);
+        let (own, server) = (&self.settings.sentinel, &self.settings.server);
         lines.kind("user", |kind| {
             if server.aclfile.is_none() {
                 for line in self.users.printed() {
@@ -121,7 +121,7 @@ impl Open {
                 }
             }
         });
-        let stands = |key: &str| self.conf.document.has(key);
+        let stands = |key: &str| self.settings.document.has(key);
         let loglevel = server.loglevel;
         let told = loglevel != LogLevel::Notice || stands("loglevel");
         lines.one("loglevel", told.then(|| loglevel.word()));
@@ -142,7 +142,7 @@ impl Open {
     }
 
     fn print_announced(&self, lines: &mut Lines) {
-        let own = &self.conf.sentinel;
+        let own = &self.settings.sentinel;
         let port = Some(own.announce_port).filter(|port| *port != 0);
         lines.one("sentinel current-epoch", Some(*self.current_epoch));
         lines.one("sentinel announce-ip", given(&own.announce_ip));
@@ -154,40 +154,44 @@ impl Open {
     /// What was configured, or set by command, of every master.
     fn print_settings(&self, lines: &mut Lines) {
         // A name stays a name: its address may be another one after a restart.
-        let by_name = self.conf.sentinel.resolve_hostnames;
+        let by_name = self.settings.sentinel.resolve_hostnames;
         lines.kind("sentinel monitor", |kind| {
             for master in self.masters.values() {
-                let (at, quorum) = (&master.server.address, master.conf.quorum);
+                let (at, quorum) = (&master.server.address, master.settings.quorum);
                 let at = at.written(by_name);
                 kind.line(format_args!("{} {at} {quorum}", quote(&master.name)));
             }
         });
-        self.setting(lines, "sentinel down-after-milliseconds", |conf| {
-            Some(millis(conf.down_after)).filter(|value| *value != 30_000)
+        self.setting(lines, "sentinel down-after-milliseconds", |settings| {
+            Some(millis(settings.down_after)).filter(|value| *value != 30_000)
         });
-        self.setting(lines, "sentinel failover-timeout", |conf| {
-            Some(millis(conf.failover_timeout)).filter(|value| *value != 180_000)
+        self.setting(lines, "sentinel failover-timeout", |settings| {
+            Some(millis(settings.failover_timeout)).filter(|value| *value != 180_000)
         });
-        self.setting(lines, "sentinel parallel-syncs", |conf| {
-            Some(conf.parallel_syncs).filter(|value| *value != 1)
+        self.setting(lines, "sentinel parallel-syncs", |settings| {
+            Some(settings.parallel_syncs).filter(|value| *value != 1)
         });
-        self.setting(lines, "sentinel notification-script", |conf| {
-            given(&conf.notification_script)
+        self.setting(lines, "sentinel notification-script", |settings| {
+            given(&settings.notification_script)
         });
-        self.setting(lines, "sentinel client-reconfig-script", |conf| {
-            given(&conf.reconfig_script)
+        self.setting(lines, "sentinel client-reconfig-script", |settings| {
+            given(&settings.reconfig_script)
         });
-        self.setting(lines, "sentinel auth-pass", |conf| given(&conf.auth_pass));
-        self.setting(lines, "sentinel auth-user", |conf| given(&conf.auth_user));
+        self.setting(lines, "sentinel auth-pass", |settings| {
+            given(&settings.auth_pass)
+        });
+        self.setting(lines, "sentinel auth-user", |settings| {
+            given(&settings.auth_user)
+        });
         let reboot = "sentinel master-reboot-down-after-period";
-        self.setting(lines, reboot, |conf| {
-            Some(millis(conf.reboot_down_after)).filter(|value| *value != 0)
+        self.setting(lines, reboot, |settings| {
+            Some(millis(settings.reboot_down_after)).filter(|value| *value != 0)
         });
         // The same by Valkey's name: it is written by the other one.
         lines.kind("sentinel primary-reboot-down-after-period", |_| {});
         lines.kind("sentinel rename-command", |kind| {
             for master in self.masters.values() {
-                for (old, new) in &master.conf.renames {
+                for (old, new) in &master.settings.renames {
                     let name = quote(&master.name);
                     kind.line(format_args!("{name} {} {}", quote(old), quote(new)));
                 }
@@ -204,7 +208,7 @@ impl Open {
     ) {
         lines.kind(key, |kind| {
             for master in self.masters.values() {
-                if let Some(value) = of(&master.conf) {
+                if let Some(value) = of(&master.settings) {
                     kind.line(format_args!("{} {value}", quote(&master.name)));
                 }
             }
@@ -213,7 +217,7 @@ impl Open {
 
     /// What was found out about every master.
     fn print_state(&self, lines: &mut Lines) {
-        let by_name = self.conf.sentinel.resolve_hostnames;
+        let by_name = self.settings.sentinel.resolve_hostnames;
         lines.kind("sentinel config-epoch", |kind| {
             for master in self.masters.values() {
                 let (name, epoch) = (quote(&master.name), master.term.config_epoch);

@@ -63,7 +63,7 @@ impl Open {
 
     /// Tells the clients' own program that the master is elsewhere: `from` and `to` are `ip port`.
     pub(crate) fn run_reconfig(&mut self, master: &Master, role: &str, from: &str, to: &str) {
-        let script = &master.conf.reconfig_script;
+        let script = &master.settings.reconfig_script;
         if script.is_empty() {
             return;
         }

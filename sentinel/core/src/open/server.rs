@@ -12,11 +12,11 @@ use self::order::OrderLog;
 pub(crate) use self::reconf::Reconf;
 use super::{address::Address, link::purpose::Purpose, timer::Periods};
 use crate::{
-    conf::MasterConf,
     group::{evidence::mark, standing::Standing},
     id::RequestId,
     info::{self, Info, Role},
     link::{Lapse, Link, is_pong},
+    sentinel_conf::MasterConf,
     time::Time,
 };
 
@@ -299,12 +299,12 @@ impl Server {
             // Its next INFO was planned for a server that has settled.
             self.next_info = self.next_info.min(now.after(INFO_UNSETTLED));
         }
-        if let Some(conf) = as_master.filter(|_| restarted) {
-            if conf.reboot_down_after > Duration::ZERO {
+        if let Some(settings) = as_master.filter(|_| restarted) {
+            if settings.reboot_down_after > Duration::ZERO {
                 self.rebooted = Some(now);
             }
             // The others know of a master that was found down meanwhile, and stock's tests want to see it come back.
-            if self.was_up_for(now, conf.down_after) {
+            if self.was_up_for(now, settings.down_after) {
                 self.role_lost.get_or_insert(now);
             }
         }
@@ -322,17 +322,17 @@ impl Server {
     pub(crate) fn judge(
         &mut self,
         now: Time,
-        conf: &MasterConf,
+        settings: &MasterConf,
         is_master: bool,
     ) -> Option<&'static str> {
         // Sentinel gives a master that reports another role two more INFO periods. Here it gets down-after, and one that
         // restarted gets nothing: it has no master's work to go on with.
-        let for_long = self.role_lost.is_some() || now.since(self.role_since) > conf.down_after;
-        let reboot = conf.reboot_down_after;
+        let for_long = self.role_lost.is_some() || now.since(self.role_since) > settings.down_after;
+        let reboot = settings.reboot_down_after;
         let loads =
             reboot > Duration::ZERO && self.rebooted.is_some_and(|at| now.since(at) > reboot);
         let unfit = (self.reports_slave && for_long) || loads;
-        let down = self.command.is_silent(now, conf.down_after) || (is_master && unfit);
+        let down = self.command.is_silent(now, settings.down_after) || (is_master && unfit);
         if down {
             self.last_down = Some(now);
         }

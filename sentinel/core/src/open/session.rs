@@ -223,7 +223,7 @@ impl Open {
         self.sessions.joined = self.sessions.joined.saturating_add(1);
         let user = self.users.newcomer();
         let is_local = address.ip().to_canonical().is_loopback();
-        if self.conf.server.protected && user.is_some() && !is_local {
+        if self.settings.server.protected && user.is_some() && !is_local {
             let reply = Frame::error(PROTECTED);
             self.tell(Output::Answer { client, reply });
             return self.close(client);

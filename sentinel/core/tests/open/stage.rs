@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use duke_core::{
     ClientId, ClientInput, DiskInput, Engine, Input, LinkId, LinkInput, Output, RequestId, Time,
-    conf::Conf,
+    sentinel_conf::Conf,
 };
 use duke_resp::{Bytes, Frame};
 

@@ -12,8 +12,9 @@ use std::{
 };
 
 use duke_core::{
-    Durable, Engine, LinkError, LinkId, OpenView, RequestId, Secrets, Time, View, config,
+    Durable, Engine, LinkError, LinkId, OpenView, RequestId, Secrets, Time, View,
     driver::{Action, Driver, Event as Happening, Limits},
+    settings,
 };
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
@@ -52,7 +53,7 @@ pub(super) struct Duke {
     pub(super) slow: Micros,
     /// Its disk writes nothing.
     pub(super) fails: bool,
-    settings: config::Settings,
+    settings: settings::Settings,
     links: Vec<(LinkId, ConnectionId)>,
     clock: Clock,
     pub(super) callers: Callers,
@@ -92,7 +93,7 @@ impl Duke {
             wake: Micros::MAX,
             slow: 0,
             fails: false,
-            settings: config::parse(&text).expect("the options make a configuration"),
+            settings: settings::parse(&text).expect("the options make a configuration"),
             links: Vec::new(),
             clock: Clock {
                 ahead_millis: 0,

@@ -10,7 +10,7 @@ use crate::{
     network::Host,
     options::Group,
     queue::{MILLI, Micros, SECOND},
-    server::{Door, Role},
+    server::{Access, Role},
 };
 
 /// How long a master and who watches it have been well together.
@@ -63,7 +63,7 @@ impl World {
             && !server.loading
             && !server.is_full
             && server.role == Role::Master
-            && server.door == Door::Ours;
+            && server.access == Access::Ours;
         let near = self.network.lag[watcher] == 0 && self.network.lag[host] == 0;
         let is_there = match watcher.checked_sub(self.options.dukes) {
             None => self.dukes[watcher].engine.is_some(),
@@ -113,7 +113,9 @@ impl World {
             let well = self.health.0[self.options.dukes + replica][node].well;
             let in_reach = self.is_conversation_possible(duke, server.host)
                 && !self.network.is_rejected(duke, server.host);
-            in_reach && server.door == Door::Ours && well.is_some_and(|since| self.is_long(since))
+            in_reach
+                && server.access == Access::Ours
+                && well.is_some_and(|since| self.is_long(since))
         };
         let mut replicas = (0..self.options.nodes).filter(|other| *other != node);
         self.options.nodes > 1 && replicas.all(tells) && self.has_majority(node, silence)

@@ -104,8 +104,8 @@ impl World {
         side: Side,
         segment: Segment<Message>,
     ) {
-        if let Some(door) = self.nodes[node].squatter {
-            return self.squatter_hears(door, id, side, &segment);
+        if let Some(access) = self.nodes[node].squatter {
+            return self.squatter_hears(access, id, side, &segment);
         }
         if !self.nodes[node].alive {
             return;

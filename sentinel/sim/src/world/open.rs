@@ -1,7 +1,7 @@
 //! Dukes of an open group in the world: what their files hold at first, how they start from them, and
 //! what the oracle is shown of them.
 
-use duke_core::{Engine, Time, conf::Conf, driver::Event as Happening};
+use duke_core::{Engine, Time, driver::Event as Happening, sentinel_conf::Conf};
 
 use super::{Event, World, duke::Duke};
 use crate::{

@@ -14,7 +14,7 @@ use crate::{
     fault::Undo,
     network::{ConnectionId, Kind, Segment, Side},
     queue::Micros,
-    server::{Door, no_login, wrong_password},
+    server::{Access, no_login, wrong_password},
 };
 
 impl World {
@@ -24,8 +24,8 @@ impl World {
             return;
         }
         self.kill_node(node, true);
-        let doors = [Door::Open, Door::Locked];
-        self.nodes[node].squatter = Some(doors[usize::from(!number.is_multiple_of(2))]);
+        let accesses = [Access::Open, Access::Locked];
+        self.nodes[node].squatter = Some(accesses[usize::from(!number.is_multiple_of(2))]);
         let (host, life) = (self.nodes[node].host, self.nodes[node].life);
         self.network.listening[host] = true;
         let undo = Undo::StartNode {
@@ -58,7 +58,7 @@ impl World {
         if !self.nodes[node].alive {
             return;
         }
-        self.nodes[node].door = Door::Locked;
+        self.nodes[node].access = Access::Locked;
         self.queue.push(end, Event::Undo(Undo::Admit(node)));
         let host = self.nodes[node].host;
         for (id, side) in self.connections_of(host) {
@@ -73,14 +73,14 @@ impl World {
     /// Something comes to somebody else's server at a node's address.
     pub(super) fn squatter_hears(
         &mut self,
-        door: Door,
+        access: Access,
         id: ConnectionId,
         side: Side,
         segment: &Segment<Message>,
     ) {
         match segment {
             Segment::Data(Message::Command(request, words)) => {
-                let reply = squatter_says(door, words);
+                let reply = squatter_says(access, words);
                 self.send(id, 0, Message::Reply(*request, reply, None));
             }
             Segment::Data(Message::Write) => self.send(id, 0, Message::Refused),
@@ -274,11 +274,11 @@ impl World {
     }
 }
 
-fn squatter_says(door: Door, words: &[Bytes]) -> Frame {
+fn squatter_says(access: Access, words: &[Bytes]) -> Frame {
     let first: &[u8] = words.first().map_or(b"", |word| word);
     match first {
         b"AUTH" => wrong_password(),
-        _ if door == Door::Locked => no_login(),
+        _ if access == Access::Locked => no_login(),
         b"PING" => Frame::simple("PONG"),
         b"INFO" => {
             let run_id = "f".repeat(40);

@@ -9,7 +9,7 @@ use crate::{
     fault::{Fault, Kind, Undo},
     network::{ConnectionId, Host},
     queue::{MILLI, Micros},
-    server::{Change, Door, Role},
+    server::{Access, Change, Role},
 };
 
 /// How long after a fault of a server or of the network is over something may still be lost by it.
@@ -352,7 +352,7 @@ impl World {
             Undo::Bury(duke) => self.bury(duke),
             Undo::Operate => self.operator_returns(),
             Undo::Allow(node) => self.allow(node),
-            Undo::Admit(node) => self.nodes[node].door = Door::Ours,
+            Undo::Admit(node) => self.nodes[node].access = Access::Ours,
             Undo::Give(node) => self.nodes[node].withholds = false,
         }
     }

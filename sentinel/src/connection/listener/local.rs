@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 
-use duke_core::conf::LocalConf;
+use duke_core::sentinel_conf::LocalConf;
 use thiserror::Error;
 use tokio::net::UnixListener;
 

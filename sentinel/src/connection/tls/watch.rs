@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use duke_core::ErrandInput;
-use duke_core::conf::{self, ServerConf, decode};
+use duke_core::sentinel_conf::{self, ServerConf, decode};
 use rustls::pki_types::ServerName;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
@@ -58,7 +58,7 @@ impl Source {
             Self::Conf(conf) => Ok((**conf).clone()),
             Self::Own { file, port } => {
                 let text = decode(&files::text(file)?);
-                let read = conf::read_tls(&text).map_err(|source| TlsError::Directive {
+                let read = sentinel_conf::read_tls(&text).map_err(|source| TlsError::Directive {
                     path: file.clone(),
                     source,
                 });

@@ -17,7 +17,7 @@
 //! Once a certificate has expired those who answer nobody are not waited for: where certificates are asked of
 //! clients, servers and Dukes refuse the operator until it has a new one.
 
-use duke_core::config::Encryption;
+use duke_core::settings::Encryption;
 
 use crate::{
     api::{

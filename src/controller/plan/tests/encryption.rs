@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use duke_core::config::Encryption;
+use duke_core::settings::Encryption;
 
 use super::scene::{Scene, node};
 use crate::{

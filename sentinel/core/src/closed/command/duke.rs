@@ -10,10 +10,10 @@ use duke_resp::Frame;
 use crate::{
     closed::{
         Closed,
-        config::{Durability, Encryption, WITNESSES},
         durable::Durable,
         epoch,
         session::Right,
+        settings::{Durability, Encryption, WITNESSES},
     },
     group::roster::{Members, Version},
     id::ClientId,
@@ -242,7 +242,7 @@ impl Closed {
     fn tell_past(&self, words: Words<'_>) -> Frame {
         let durable = &self.durable;
         let (ip, port) = address_words(durable.master);
-        let word = durable.roster.word(durable.current_epoch);
+        let roster = durable.roster.report(durable.current_epoch);
         let said = [
             words.text(2).to_owned(),
             yes_no(durable.memory).to_owned(),
@@ -252,8 +252,8 @@ impl Closed {
             durable.leader_epoch.to_string(),
             ip,
             port,
-            word.holds.to_string(),
-            word.in_force.to_string(),
+            roster.holds.to_string(),
+            roster.in_force.to_string(),
         ];
         Frame::Array(said.into_iter().map(Frame::bulk).collect())
     }

@@ -4,8 +4,8 @@ use duke_resp::Frame;
 
 use crate::{
     closed::{
-        Closed, config::Durability, link::purpose::Purpose, liveness::OPINION_LIFE, member::Peer,
-        node::Node, session::Transport,
+        Closed, link::purpose::Purpose, liveness::OPINION_LIFE, member::Peer, node::Node,
+        session::Transport, settings::Durability,
     },
     info::Role,
     session::report::{Fields, Instance, joined},

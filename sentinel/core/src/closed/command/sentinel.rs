@@ -7,9 +7,9 @@ use duke_resp::Frame;
 use crate::{
     closed::{
         Closed,
-        config::{self, Durability, Encryption, WITNESSES},
         durable::Durable,
         session::{Right, Transport},
+        settings::{self, Durability, Encryption, WITNESSES},
     },
     group::evidence::{Finding, GONE, answer},
     id::ClientId,
@@ -221,7 +221,7 @@ impl Closed {
                 if !is_number && !encrypts && !is_promise {
                     return unknown();
                 }
-                if config::set(&mut settings, &option, value).is_err() {
+                if settings::set(&mut settings, &option, value).is_err() {
                     return invalid();
                 }
                 self.durable

@@ -11,8 +11,8 @@ use super::links;
 use crate::{
     closed::{
         Closed,
-        config::Encryption,
         session::{Right, Transport},
+        settings::Encryption,
     },
     id::{ClientId, LinkId},
     info::{Info, Role},

@@ -9,7 +9,7 @@ use crate::{
     closed::{Closed, link::purpose::Purpose},
     group::{
         hello::{self, CHANNEL},
-        roster::Word,
+        roster::RosterReport,
     },
     mutation::Mutant,
 };
@@ -23,7 +23,7 @@ pub(crate) struct Hello {
     pub(crate) said: hello::Hello,
     pub(crate) master: SocketAddr,
     pub(crate) generation: u64,
-    pub(crate) word: Word,
+    pub(crate) roster: RosterReport,
 }
 
 impl Hello {
@@ -34,7 +34,7 @@ impl Hello {
         let hello = Self {
             master: SocketAddr::new(said.master_host.parse().ok()?, said.master_port),
             generation: more.next()?.parse().ok()?,
-            word: Word {
+            roster: RosterReport {
                 holds: more.next()?.parse().ok()?,
                 in_force: more.next()?.parse().ok()?,
                 epoch: said.current_epoch,
@@ -45,9 +45,9 @@ impl Hello {
     }
 
     fn print(&self) -> String {
-        let Word {
+        let RosterReport {
             holds, in_force, ..
-        } = self.word;
+        } = self.roster;
         format!("{},{},{holds},{in_force}", self.said, self.generation)
     }
 
@@ -89,7 +89,7 @@ impl Closed {
             said,
             master,
             generation: self.durable.generation,
-            word: self.durable.roster.word(self.durable.current_epoch),
+            roster: self.durable.roster.report(self.durable.current_epoch),
         };
         let text = hello.print();
 
@@ -163,7 +163,7 @@ mod tests {
             said: hello::Hello::read(&said).unwrap().0,
             master: "10.0.0.1:6379".parse().unwrap(),
             generation: 2,
-            word: Word {
+            roster: RosterReport {
                 holds: "2.8.ab".parse().unwrap(),
                 in_force: "2.7.cd".parse().unwrap(),
                 epoch: 7,

@@ -6,7 +6,7 @@ use duke_resp::Frame;
 
 use crate::{
     closed::{Closed, epoch, link::purpose::Purpose},
-    group::roster::Word,
+    group::roster::RosterReport,
     mutation::Mutant,
     output::{Control, Output},
 };
@@ -23,7 +23,7 @@ pub(crate) struct Recollection {
     pub(crate) leader_epoch: u64,
     pub(crate) master: Option<SocketAddr>,
     /// The lists of Dukes it knows.
-    pub(crate) word: Word,
+    pub(crate) roster: RosterReport,
 }
 
 impl Closed {
@@ -67,7 +67,7 @@ impl Closed {
                 config_epoch: number(4)?,
                 leader_epoch: number(5)?,
                 master,
-                word: Word {
+                roster: RosterReport {
                     holds: text(8)?.parse().ok()?,
                     in_force: text(9)?.parse().ok()?,
                     epoch: 0,
@@ -91,7 +91,7 @@ impl Closed {
             .peers
             .values()
             .filter_map(|peer| peer.recollection.clone())
-            .filter(|past| past.word.holds == version)
+            .filter(|past| past.roster.holds == version)
             .collect();
         let others = roster.members().len().saturating_sub(1).max(1);
         let needed = if self.broken.is(Mutant::RecoverFromOne) {
@@ -99,7 +99,7 @@ impl Closed {
         } else {
             roster.majority().min(others)
         };
-        if !told.iter().any(|past| past.word.in_force == version) {
+        if !told.iter().any(|past| past.roster.in_force == version) {
             return;
         }
         let told = epoch::reasonable(told, needed, |past| (past.generation, past.current_epoch));

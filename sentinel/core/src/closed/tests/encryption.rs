@@ -8,7 +8,7 @@ const ASKED: &str = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster";
 fn duke_with_tls() -> (Closed, LinkId) {
     let (mut duke, replica) = only_duke();
     let text = "duke group mymaster\nduke state /state\nduke tls /tls.conf 7\n";
-    duke.settings = config::parse(text).unwrap();
+    duke.settings = settings::parse(text).unwrap();
     drain(&mut duke);
     (duke, replica)
 }
@@ -38,7 +38,7 @@ fn answer(outputs: &[Output]) -> &Frame {
     replies.next().unwrap()
 }
 
-fn rely_on_it(duke: &mut Closed, encryption: config::Encryption) {
+fn rely_on_it(duke: &mut Closed, encryption: settings::Encryption) {
     duke.settings.master.encryption = encryption;
     duke.tick(Time::default());
 }
@@ -97,11 +97,11 @@ fn links_are_made_anew_at_the_other_port_and_back() {
         });
         ports.collect()
     };
-    rely_on_it(&mut duke, config::Encryption::Links);
+    rely_on_it(&mut duke, settings::Encryption::Links);
     let outputs = drain(&mut duke);
     assert!(outputs.contains(&Output::Control(Control::Encrypt(true))));
     assert_eq!(connected(&outputs), [7, 7]);
-    rely_on_it(&mut duke, config::Encryption::Offered);
+    rely_on_it(&mut duke, settings::Encryption::Offered);
     let outputs = drain(&mut duke);
     assert!(outputs.contains(&Output::Control(Control::Encrypt(false))));
 }
@@ -119,12 +119,12 @@ fn a_replica_is_known_to_follow_its_master_at_either_port() {
     let (replica, master) = ([10, 0, 0, 1], SocketAddr::from(([10, 0, 0, 1], 1)));
     let replica = SocketAddr::from((replica, 2));
     for (encryption, port, status, wrong) in [
-        (config::Encryption::Offered, 1, "up", false),
-        (config::Encryption::Offered, 7, "up", false),
-        (config::Encryption::Offered, 7, "down", true),
-        (config::Encryption::Links, 7, "up", false),
-        (config::Encryption::Links, 7, "down", false),
-        (config::Encryption::Links, 1, "up", true),
+        (settings::Encryption::Offered, 1, "up", false),
+        (settings::Encryption::Offered, 7, "up", false),
+        (settings::Encryption::Offered, 7, "down", true),
+        (settings::Encryption::Links, 7, "up", false),
+        (settings::Encryption::Links, 7, "down", false),
+        (settings::Encryption::Links, 1, "up", true),
     ] {
         duke.settings.master.encryption = encryption;
         duke.info_answered(replica, &Frame::bulk(says(port, status)));
@@ -138,7 +138,7 @@ fn a_replica_is_known_to_follow_its_master_at_either_port() {
 #[test]
 fn without_tls_only_the_groups_own_are_served_where_it_is_required() {
     let mut duke = duke_with_tls().0;
-    rely_on_it(&mut duke, config::Encryption::Required);
+    rely_on_it(&mut duke, settings::Encryption::Required);
     let plain = joined(&mut duke, 1, ClientInput::Joined);
     let secured = joined(&mut duke, 2, ClientInput::JoinedSecurely);
     for line in [
@@ -187,7 +187,7 @@ fn after_a_switch_clients_shake_hands_before_this_duke_does() {
         }
         duke.now.since(cut).as_millis()
     };
-    assert_eq!(called_after(config::Encryption::Links, 5), 40);
-    assert_eq!(called_after(config::Encryption::Links, 240), 0);
-    assert_eq!(called_after(config::Encryption::Offered, 5), 0);
+    assert_eq!(called_after(settings::Encryption::Links, 5), 40);
+    assert_eq!(called_after(settings::Encryption::Links, 240), 0);
+    assert_eq!(called_after(settings::Encryption::Offered, 5), 0);
 }

@@ -24,7 +24,7 @@ pub(super) fn guarded() -> Closed {
         master: Some(address(NODE)),
         ..Durable::default()
     };
-    let settings = config::parse("duke group mymaster\nduke state /state\n").unwrap();
+    let settings = settings::parse("duke group mymaster\nduke state /state\n").unwrap();
     let secrets = Secrets {
         data: "open sesame".into(),
         peer: "mellon".into(),
@@ -231,7 +231,7 @@ fn clients_that_have_to_log_in_are_told_nothing_before() {
 
 #[test]
 fn who_was_told_no_members_is_not_seeded() {
-    let settings = config::parse("duke group mymaster\nduke state /state\n").unwrap();
+    let settings = settings::parse("duke group mymaster\nduke state /state\n").unwrap();
     let secrets = Secrets {
         admin: "speak".into(),
         ..Secrets::default()

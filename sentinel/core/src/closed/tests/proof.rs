@@ -144,12 +144,12 @@ fn whoever_never_answers_the_challenge_is_given_up() {
 }
 
 /// Somebody who connected to a Duke.
-struct Guest<'a> {
+struct Prover<'a> {
     duke: &'a mut Closed,
     client: ClientId,
 }
 
-impl<'a> Guest<'a> {
+impl<'a> Prover<'a> {
     fn new(duke: &'a mut Closed, number: u64) -> Self {
         let client = ClientId(number);
         let address = SocketAddr::from(([10, 0, 0, 9], 9));
@@ -199,46 +199,46 @@ fn is_refused(reply: &Frame) -> bool {
 #[test]
 fn whoever_proves_itself_is_that_duke_and_is_given_a_proof_in_return() {
     let mut duke = guarded();
-    let mut guest = Guest::new(&mut duke, 7);
-    let exchange = guest.challenge();
+    let mut prover = Prover::new(&mut duke, 7);
+    let exchange = prover.challenge();
     assert_eq!(exchange.responder.name, id("a"));
-    assert_eq!(guest.right(), Right::Discover);
-    let reply = guest.ask(&exchange.prove(&[PASSWORD]));
+    assert_eq!(prover.right(), Right::Discover);
+    let reply = prover.ask(&exchange.prove(&[PASSWORD]));
     assert!(exchange.is_proven_by(&reply, &[PASSWORD]));
-    assert_eq!(guest.right(), Right::Peer);
-    let session = guest.duke.session(guest.client);
+    assert_eq!(prover.right(), Right::Peer);
+    let session = prover.duke.session(prover.client);
     assert_eq!(session.peer, Some(id("b")));
 }
 
 #[test]
 fn a_stranger_gets_neither_rights_nor_a_proof() {
     let mut duke = guarded();
-    let mut guest = Guest::new(&mut duke, 7);
-    let exchange = guest.challenge();
-    assert!(is_refused(&guest.ask(&exchange.prove(&["melon"]))));
+    let mut prover = Prover::new(&mut duke, 7);
+    let exchange = prover.challenge();
+    assert!(is_refused(&prover.ask(&exchange.prove(&["melon"]))));
     // The challenge is spent: the right proof comes too late.
-    let late = guest.ask(&exchange.prove(&[PASSWORD]));
-    assert!(late.as_error().is_some() && guest.right() == Right::Discover);
+    let late = prover.ask(&exchange.prove(&[PASSWORD]));
+    assert!(late.as_error().is_some() && prover.right() == Right::Discover);
     // One that was overheard is worth nothing in the next exchange.
-    guest.challenge();
-    assert!(is_refused(&guest.ask(&exchange.prove(&[PASSWORD]))));
+    prover.challenge();
+    assert!(is_refused(&prover.ask(&exchange.prove(&[PASSWORD]))));
     // Nor does a password in clear get anybody in.
     for (user, password) in [("duke", PASSWORD), ("agent", "")] {
         let words = ["AUTH", user, password].map(str::to_owned);
-        assert!(is_refused(&guest.ask(&words)), "{user}");
+        assert!(is_refused(&prover.ask(&words)), "{user}");
     }
-    assert_eq!(guest.right(), Right::Discover);
+    assert_eq!(prover.right(), Right::Discover);
 }
 
 #[test]
 fn a_group_without_agents_lets_none_in() {
     let mut duke = guarded();
-    let mut guest = Guest::new(&mut duke, 7);
+    let mut prover = Prover::new(&mut duke, 7);
     let ours = party("10.0.0.1:6379", 3);
-    let reply = guest.ask(&ours.challenge(User::Agent));
+    let reply = prover.ask(&ours.challenge(User::Agent));
     let mut exchange = exchange(ours, Party::answered(&reply).unwrap());
     exchange.user = User::Agent;
-    assert!(is_refused(&guest.ask(&exchange.prove(&[""]))));
+    assert!(is_refused(&prover.ask(&exchange.prove(&[""]))));
 }
 
 #[test]
@@ -246,34 +246,34 @@ fn a_duke_that_is_asked_to_prove_itself_by_its_own_challenge_does_not() {
     // Whoever sits at the address of `b` connects to `a` and hands on what that says, in both directions.
     let mut duke = guarded();
     let (link, request, ours) = challenged(&mut duke);
-    let mut guest = Guest::new(&mut duke, 7);
+    let mut prover = Prover::new(&mut duke, 7);
     let theirs = party(&id("b"), ours.nonce.0);
-    let answer = guest.ask(&theirs.challenge(User::Duke));
+    let answer = prover.ask(&theirs.challenge(User::Duke));
     let nonce = Party::answered(&answer).unwrap().nonce.0;
     let relayed = party(&id("b"), nonce);
     reply(&mut duke, 5, link, request, relayed.answer());
     let said = said(&drain(&mut duke), link);
     let proof: Vec<String> = said[0].1.split(' ').map(str::to_owned).collect();
     let client = ClientId(7);
-    let mut guest = Guest {
+    let mut prover = Prover {
         duke: &mut duke,
         client,
     };
-    let answer = guest.ask(&proof);
+    let answer = prover.ask(&proof);
     assert!(is_refused(&answer), "{answer:?}");
-    assert_eq!(guest.right(), Right::Discover);
+    assert_eq!(prover.right(), Right::Discover);
 }
 
 #[test]
 fn a_duke_speaks_for_itself_only() {
     for (speaker, heard) in [(id("b"), true), (id("c"), false)] {
         let mut duke = guarded();
-        let mut guest = Guest::new(&mut duke, 7);
-        let exchange = guest.challenge();
-        guest.ask(&exchange.prove(&[PASSWORD]));
+        let mut prover = Prover::new(&mut duke, 7);
+        let exchange = prover.challenge();
+        prover.ask(&exchange.prove(&[PASSWORD]));
         let hello = format!("10.0.0.1,26380,{speaker},5,mymaster,10.0.0.1,1,0,0,0.0.0,0.0.0");
         let words = ["PUBLISH", "__sentinel__:hello", &hello].map(str::to_owned);
-        guest.ask(&words);
+        prover.ask(&words);
         assert_eq!(duke.peers[&id("b")].last_hello.is_some(), heard);
     }
 }

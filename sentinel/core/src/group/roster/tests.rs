@@ -103,11 +103,11 @@ impl World {
 
     fn greet(&mut self, from: usize, to: usize, broken: Option<Broken>) {
         let Duke { roster, epoch, .. } = &self.dukes[from];
-        let (word, recovers) = (roster.word(*epoch), roster.is_in_force());
+        let (report, recovers) = (roster.report(*epoch), roster.is_in_force());
         let duke = &mut self.dukes[to];
-        duke.roster.hear(NAMES[from], word);
-        if !duke.memory && recovers && duke.roster.version == word.holds {
-            (duke.memory, duke.epoch, duke.voted) = (true, word.epoch, word.epoch);
+        duke.roster.hear(NAMES[from], report);
+        if !duke.memory && recovers && duke.roster.version == report.holds {
+            (duke.memory, duke.epoch, duke.voted) = (true, report.epoch, report.epoch);
         }
         if let Some(epoch) = duke.roster.settle(NAMES[to])
             && broken != Some(Broken::Epochs)
@@ -317,11 +317,11 @@ fn whoever_is_left_goes_on() {
 fn a_duke_hears_new_ones_however_many_have_come_and_gone() {
     let mut roster = Roster::default();
     roster.begin(1, list("ab"), 1);
-    let word = roster.word(1);
-    roster.hear("b", word);
+    let report = roster.report(1);
+    roster.hear("b", report);
     for number in 0..2 * SAID_MAX {
         let name = format!("guest-{number}");
-        roster.hear(&name, word);
+        roster.hear(&name, report);
         assert!(roster.is_held_by(&name) && roster.said.len() <= SAID_MAX);
     }
     assert!(roster.is_held_by("b"), "it belongs to the group");

@@ -34,13 +34,13 @@ impl Resolver {
 impl Open {
     /// The address a host had last; none if it has none, or was never looked up.
     pub(crate) fn lookup(&self, host: &str) -> Option<IpAddr> {
-        crate::conf::ip(host).or_else(|| self.resolver.names.get(host).copied().flatten())
+        crate::sentinel_conf::ip(host).or_else(|| self.resolver.names.get(host).copied().flatten())
     }
 
     /// The same, and has the name looked up again where names may stand at all.
     pub(crate) fn resolve(&mut self, host: &str) -> Option<IpAddr> {
-        if crate::conf::ip(host).is_none()
-            && self.conf.sentinel.resolve_hostnames
+        if crate::sentinel_conf::ip(host).is_none()
+            && self.settings.sentinel.resolve_hostnames
             && self.resolver.asked.insert(host.to_owned())
         {
             let host = host.to_owned();

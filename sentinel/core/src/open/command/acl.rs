@@ -133,7 +133,7 @@ impl Open {
     fn tell_denial(&self, entry: &Entry) -> Frame {
         let wall = |at: crate::time::Time| {
             let since = millis(at.since(self.started));
-            Frame::number(self.conf.started_unix_ms.saturating_add(since))
+            Frame::number(self.settings.started_unix_ms.saturating_add(since))
         };
         let age = self.now.since(entry.last).as_secs_f64();
         let pair = |key: &'static str, value: Frame| (Frame::bulk(key), value);

@@ -101,7 +101,7 @@ impl Open {
              omem=0 tot-mem=0 events=r cmd={} user={} redir=-1 resp={} lib-name={} lib-ver={}",
             client.0,
             session.info.address,
-            self.conf.server.port,
+            self.settings.server.port,
             session.info.name,
             self.now.since(session.joined).as_secs(),
             self.now.since(session.last_at).as_secs(),

@@ -50,7 +50,7 @@ impl Open {
     }
 
     fn config_value(&self, option: &str) -> String {
-        let own = &self.conf.sentinel;
+        let own = &self.settings.sentinel;
         match option {
             "resolve-hostnames" => yes_no(own.resolve_hostnames).to_owned(),
             "announce-hostnames" => yes_no(own.announce_hostnames).to_owned(),
@@ -58,7 +58,7 @@ impl Open {
             "announce-port" => own.announce_port.to_string(),
             "sentinel-user" => own.sentinel_user.clone(),
             "sentinel-pass" => own.sentinel_pass.clone(),
-            _ => self.conf.server.loglevel.word().to_owned(),
+            _ => self.settings.server.loglevel.word().to_owned(),
         }
     }
 
@@ -77,10 +77,10 @@ impl Open {
     }
 
     fn config_set_one(&mut self, option: &str, value: &str) {
-        self.conf.set(option, value);
+        self.settings.set(option, value);
         if option == "loglevel" {
             self.tell(Output::Control(Control::LogLevel(
-                self.conf.server.loglevel,
+                self.settings.server.loglevel,
             )));
         }
         if option == "announce-hostnames" {

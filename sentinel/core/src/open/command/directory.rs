@@ -30,7 +30,7 @@ impl Open {
     /// Brings a master's entry up to date.
     pub(crate) fn publish_directory(&mut self, master: &mut Master) {
         let address = &master.server.address;
-        let by_name = self.conf.sentinel.announce_hostnames;
+        let by_name = self.settings.sentinel.announce_hostnames;
         let durable = self.outbox.is_durable(master.tenure.saved());
         let is_right = match &master.listed {
             None => !durable,
@@ -85,7 +85,7 @@ impl Open {
         let Some(session) = self.sessions.get(&client) else {
             return false;
         };
-        let renamed = !self.conf.server.renames.is_empty();
+        let renamed = !self.settings.server.renames.is_empty();
         if renamed || !session.takes_answers() || self.outbox.is_owed(client) {
             return false;
         }

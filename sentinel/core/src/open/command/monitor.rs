@@ -4,10 +4,10 @@ use duke_resp::Frame;
 
 use super::{Reply, set::control_character};
 use crate::{
-    conf::{self, MasterConf, Place},
     group::tenure::Origin,
     open::Open,
     output::Output,
+    sentinel_conf::{self, MasterConf, Place},
     words::{Words, no_master},
 };
 
@@ -30,14 +30,14 @@ impl Open {
         if quorum <= 0 {
             return refused("ERR Quorum must be 1 or greater.");
         }
-        let by_name = self.conf.sentinel.resolve_hostnames;
-        if host.is_empty() || (conf::ip(host).is_none() && !by_name) {
+        let by_name = self.settings.sentinel.resolve_hostnames;
+        if host.is_empty() || (sentinel_conf::ip(host).is_none() && !by_name) {
             return refused("ERR Invalid IP address or hostname specified");
         }
         let Ok(port) = u16::try_from(port) else {
             return refused("ERR Invalid port number.");
         };
-        if conf::ip(host).is_none() {
+        if sentinel_conf::ip(host).is_none() {
             if !self.resolver.has_answered(host) {
                 self.resolve(host);
                 return Reply::AskAgain;
@@ -55,7 +55,7 @@ impl Open {
             host: host.to_owned(),
             port,
         };
-        let conf = MasterConf {
+        let settings = MasterConf {
             down_after: self.periods.down_after,
             failover_timeout: self.periods.failover_timeout,
             // It may have been watched before, and voted about in any epoch until now.
@@ -63,7 +63,7 @@ impl Open {
             ..MasterConf::new(place, u32::try_from(quorum).unwrap_or(u32::MAX))
         };
         let name = name.to_owned();
-        self.watch(&name, conf);
+        self.watch(&name, settings);
         let sequence = self.save();
         self.with(&name, |open, master| {
             // Nobody is sent there before a crash could make us forget it.

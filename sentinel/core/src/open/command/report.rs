@@ -36,12 +36,12 @@ impl Open {
         fields.add("config-epoch", master.term.config_epoch);
         fields.add("num-slaves", master.replicas.len());
         fields.add("num-other-sentinels", master.sentinels.len());
-        fields.add("quorum", master.conf.quorum);
-        fields.add("failover-timeout", millis(master.conf.failover_timeout));
-        fields.add("parallel-syncs", master.conf.parallel_syncs);
+        fields.add("quorum", master.settings.quorum);
+        fields.add("failover-timeout", millis(master.settings.failover_timeout));
+        fields.add("parallel-syncs", master.settings.parallel_syncs);
         for (key, value) in [
-            ("notification-script", &master.conf.notification_script),
-            ("client-reconfig-script", &master.conf.reconfig_script),
+            ("notification-script", &master.settings.notification_script),
+            ("client-reconfig-script", &master.settings.reconfig_script),
         ] {
             if !value.is_empty() {
                 fields.add(key, value);
@@ -90,7 +90,7 @@ impl Open {
             down: server.down,
             agreed_down: None,
             refusal: links.find_map(|link| link.refusal.as_deref()),
-            down_after: master.conf.down_after,
+            down_after: master.settings.down_after,
         }
     }
 
@@ -123,7 +123,7 @@ impl Open {
             down: witness.down,
             agreed_down: None,
             refusal: peer.link.refusal.as_deref(),
-            down_after: master.conf.down_after,
+            down_after: master.settings.down_after,
         };
         let mut fields = Fields::of(self.now, instance);
         fields.add_word(Some(witness.last_hello), &witness.opinion);
@@ -165,7 +165,7 @@ impl Open {
             "# Server\r\nredis_version:{VERSION}\r\nredis_git_sha1:00000000\r\nredis_git_dirty:0\r\n\
              redis_mode:sentinel\r\narch_bits:64\r\nrun_id:{}\r\ntcp_port:{}\r\nuptime_in_seconds:{uptime}\r\n\
              uptime_in_days:{days}\r\nhz:10\r\nconfigured_hz:10\r\nexecutable:{}\r\nconfig_file:{}\r\n",
-            self.run_id, self.conf.server.port, self.conf.executable, self.conf.path,
+            self.run_id, self.settings.server.port, self.settings.executable, self.settings.path,
         )
     }
 
@@ -174,7 +174,7 @@ impl Open {
             "# Clients\r\nconnected_clients:{}\r\ncluster_connections:0\r\nmaxclients:{}\r\n\
              blocked_clients:0\r\ntracking_clients:0\r\npubsub_clients:{}\r\n",
             self.sessions.len(),
-            self.conf.server.clients_max,
+            self.settings.server.clients_max,
             self.sessions.subscribers.len(),
         )
     }

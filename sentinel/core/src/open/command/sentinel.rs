@@ -58,7 +58,7 @@ impl Open {
                 let masters = self.masters.values();
                 Frame::Array(masters.map(|master| self.report_master(master)).collect())
             }
-            "myid" => Frame::bulk(self.conf.sentinel.id.clone()),
+            "myid" => Frame::bulk(self.settings.sentinel.id.clone()),
             "pending-scripts" => self.pending_scripts(),
             "simulate-failure" => self.crashes.simulate(words),
             "master" | "primary" | "replicas" | "slaves" | "sentinels" => {

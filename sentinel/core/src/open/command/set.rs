@@ -54,7 +54,7 @@ impl Open {
 
     /// Whether a script must be looked at before it can be set.
     fn asks_for_files(&mut self, words: Words<'_>) -> bool {
-        if self.conf.sentinel.deny_scripts_reconfig {
+        if self.settings.sentinel.deny_scripts_reconfig {
             return false;
         }
         let mut asked = false;
@@ -139,7 +139,7 @@ impl Open {
             "rename-command" if left >= 2 => return rename(master, value, second),
             _ => return unknown(),
         };
-        if !is_valid || master.conf.set(option, value).is_err() {
+        if !is_valid || master.settings.set(option, value).is_err() {
             return Set::Refused(invalid(option, value));
         }
         if option.starts_with("auth-") {
@@ -150,7 +150,7 @@ impl Open {
 
     /// Why a script cannot be set, if it cannot.
     fn refuse_script(&self, option: &str, path: &str) -> Option<Frame> {
-        if self.conf.sentinel.deny_scripts_reconfig {
+        if self.settings.sentinel.deny_scripts_reconfig {
             return Some(Frame::error(
                 "ERR Reconfiguration of scripts path is denied for security reasons. Check the \
                  deny-scripts-reconfig configuration directive in your Sentinel configuration",
@@ -184,6 +184,6 @@ fn rename(master: &mut Master, old: &str, new: &str) -> Set {
         let option = "rename-command";
         return Set::Refused(invalid(option, if old.is_empty() { old } else { new }));
     }
-    master.conf.rename(old, new);
+    master.settings.rename(old, new);
     Set::Done(2)
 }

@@ -27,7 +27,7 @@ impl Open {
         let astray = if confirmed {
             calm
         } else {
-            master.conf.failover_timeout
+            master.settings.failover_timeout
         };
         let patience = Patience {
             // Who was master before the present one, and comes back as such, knows less than a majority does.
@@ -73,7 +73,7 @@ impl Open {
         id: u64,
         held: bool,
     ) {
-        let by_name = self.conf.sentinel.announce_hostnames;
+        let by_name = self.settings.sentinel.announce_hostnames;
         let to = &master.server.address;
         let itself = master
             .server_of(id)

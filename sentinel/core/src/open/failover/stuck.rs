@@ -23,7 +23,8 @@ impl Open {
 
     /// Ends it if it takes longer than any sentinel would let it.
     pub(crate) fn abort_stuck_failover(&mut self, master: &mut Master, id: u64) {
-        let patience = Some(master.conf.failover_timeout).filter(|_| !master.succession.is_on());
+        let patience =
+            Some(master.settings.failover_timeout).filter(|_| !master.succession.is_on());
         let Some(server) = master.server_of_mut(id) else {
             return;
         };

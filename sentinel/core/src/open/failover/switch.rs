@@ -56,7 +56,7 @@ impl Open {
     /// Puts the server at `to` into the master's place, and the master among the replicas; says which server
     /// that was.
     fn exchange(&mut self, master: &mut Master, to: &Address) -> u64 {
-        let by_name = self.conf.sentinel.announce_hostnames;
+        let by_name = self.settings.sentinel.announce_hostnames;
         // It may stand there twice, as an address and as a name.
         let mut known = master.remove_replicas(|it| it.address.same(to)).into_iter();
         let promoted = known.next();
@@ -78,7 +78,7 @@ impl Open {
             self.leave_peer(&master.name, witness.peer);
         }
         let address = master.server.address.clone();
-        let by_name = self.conf.sentinel.announce_hostnames;
+        let by_name = self.settings.sentinel.announce_hostnames;
         master.reset(Server::new(
             self.now,
             self.links.number(),

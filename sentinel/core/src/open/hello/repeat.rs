@@ -11,7 +11,7 @@ impl Open {
     /// Remembers a hello after which everything is as it says.
     pub(super) fn note_hello(&self, master: &mut Master, hello: &Hello, text: &[u8]) {
         // A name may mean another address the next time.
-        if self.conf.sentinel.resolve_hostnames {
+        if self.settings.sentinel.resolve_hostnames {
             return;
         }
         let Some(witness) = master.sentinels.get_mut(&hello.id) else {
@@ -30,7 +30,7 @@ impl Open {
         let (Some(id), Some(name)) = (fields.next(), fields.nth(1)) else {
             return false;
         };
-        if id == self.conf.sentinel.id.as_bytes() {
+        if id == self.settings.sentinel.id.as_bytes() {
             return true;
         }
         let (Ok(id), Ok(name)) = (str::from_utf8(id), str::from_utf8(name)) else {

@@ -76,11 +76,15 @@ impl Open {
                 let Some(master) = self.masters.get(name) else {
                     return Vec::new();
                 };
-                let conf = &master.conf;
-                (master.renamed("AUTH"), &conf.auth_user, &conf.auth_pass)
+                let settings = &master.settings;
+                (
+                    master.renamed("AUTH"),
+                    &settings.auth_user,
+                    &settings.auth_pass,
+                )
             }
             Owner::Peer(_) => {
-                let (own, local) = (&self.conf.sentinel, &self.conf.server.requirepass);
+                let (own, local) = (&self.settings.sentinel, &self.settings.server.requirepass);
                 if own.sentinel_pass.is_empty() {
                     ("AUTH", &String::new(), local)
                 } else {
@@ -180,7 +184,7 @@ impl Open {
             Owner::Command(..) | Owner::Peer(_) => "cmd",
             Owner::PubSub(..) => "pubsub",
         };
-        let own = client_name(&self.conf.sentinel.id, purpose);
+        let own = client_name(&self.settings.sentinel.id, purpose);
         match owner {
             Owner::Command(name, id) => {
                 self.with(name, |open, master| {

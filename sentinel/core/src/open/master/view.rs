@@ -32,7 +32,7 @@ impl Open {
             .target()
             .and_then(|target| master.server_of(target));
         let belief = View {
-            id: &self.conf.sentinel.id,
+            id: &self.settings.sentinel.id,
             memory: true,
             roster: None,
             generation: 0,

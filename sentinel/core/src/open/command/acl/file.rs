@@ -4,13 +4,13 @@
 use duke_resp::Frame;
 
 use crate::{
-    conf::{Conf, ConfError, ServerConf},
     id::ClientId,
     open::{
         Open,
         session::{Awaited, Reply},
     },
     output::{Errand, Output},
+    sentinel_conf::{Conf, ConfError, ServerConf},
 };
 
 const NO_FILE: &str = "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the \
@@ -20,7 +20,7 @@ const NOT_SAVED: &str = "ERR There was an error trying to save the ACLs. Please 
 
 impl Open {
     pub(super) fn load_users(&mut self) -> Reply {
-        let Some(path) = self.conf.server.aclfile.clone() else {
+        let Some(path) = self.settings.server.aclfile.clone() else {
             return Reply::Now(Frame::error(NO_FILE));
         };
         self.tell(Output::Errand(Errand::Read { path }));
@@ -28,7 +28,7 @@ impl Open {
     }
 
     pub(super) fn save_users(&mut self) -> Reply {
-        let Some(path) = self.conf.server.aclfile.clone() else {
+        let Some(path) = self.settings.server.aclfile.clone() else {
             return Reply::Now(Frame::error(NO_FILE));
         };
         let line = |line: String| format!("user {line}\n");
@@ -73,20 +73,20 @@ impl Open {
     /// Takes all users of the text, or none.
     fn take_users(&mut self, client: Option<ClientId>, path: &str, text: &str) -> Frame {
         let server = ServerConf {
-            requirepass: self.conf.server.requirepass.clone(),
+            requirepass: self.settings.server.requirepass.clone(),
             ..ServerConf::default()
         };
-        let mut conf = Conf {
+        let mut settings = Conf {
             server,
             ..Conf::default()
         };
-        if let Err(ConfError { line, reason, .. }) = conf.read_users(text) {
+        if let Err(ConfError { line, reason, .. }) = settings.read_users(text) {
             return Frame::error(format!(
                 "ERR {path}:{line}: {reason}. WARNING: ACL errors detected, no change to the previously \
                  active ACL rules was performed"
             ));
         }
-        let changed = self.users.reload(&conf.server);
+        let changed = self.users.reload(&settings.server);
         self.tell(Output::Distrust);
         self.part_from(client, |user| changed.iter().any(|name| name == user));
         Frame::ok()

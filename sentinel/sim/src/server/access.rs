@@ -10,7 +10,7 @@ pub(crate) const PASSWORD: &str = "data";
 
 /// Whom a server lets in.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Door {
+pub(crate) enum Access {
     /// Whoever knows the group's password.
     Ours,
     /// Nobody who knows only that.
@@ -38,7 +38,7 @@ impl Server {
                 && words
                     .get(2)
                     .is_some_and(|word| &word[..] == PASSWORD.as_bytes());
-            if self.door != Door::Ours || !right {
+            if self.access != Access::Ours || !right {
                 return Some(wrong_password());
             }
             self.admitted.push(from);

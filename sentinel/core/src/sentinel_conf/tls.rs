@@ -159,7 +159,7 @@ mod tests {
             ("tls-key-file-pass=secret", "tls-key-file-pass"),
             ("tls-key-file my key", "tls-key-file my key"),
         ] {
-            let conf = crate::conf::Conf::read(line, &[]).unwrap_err();
+            let conf = crate::sentinel_conf::Conf::read(line, &[]).unwrap_err();
             assert_eq!(conf.text, expected);
             assert!(!conf.to_string().contains("secret"), "{conf}");
         }

@@ -12,7 +12,7 @@ use std::{
 
 use thiserror::Error;
 
-pub use crate::conf::directive::PORT;
+pub use crate::sentinel_conf::directive::PORT;
 use crate::time::millis;
 
 /// The option of `SENTINEL SET` for [`MasterSettings::witnesses`], and the field in the reply to `DUKE STATUS`.
@@ -149,7 +149,7 @@ impl Default for MasterSettings {
 
 /// A line that cannot be obeyed.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
-pub enum ConfigError {
+pub enum SettingsError {
     /// One line is wrong.
     #[error("line {line}: '{text}': {reason}")]
     Line {
@@ -174,7 +174,7 @@ pub enum ConfigError {
 ///
 /// # Errors
 /// The first line that cannot be obeyed, or a directive that is missing.
-pub fn parse(text: &str) -> Result<Settings, ConfigError> {
+pub fn parse(text: &str) -> Result<Settings, SettingsError> {
     let mut group = None;
     let mut settings = Settings {
         group: String::new(),
@@ -197,7 +197,7 @@ pub fn parse(text: &str) -> Result<Settings, ConfigError> {
         }
         let words: Vec<&str> = line.split_whitespace().collect();
         let number = index.saturating_add(1);
-        let wrong = |reason: String| ConfigError::Line {
+        let wrong = |reason: String| SettingsError::Line {
             line: number,
             text: line.to_owned(),
             reason,
@@ -208,12 +208,12 @@ pub fn parse(text: &str) -> Result<Settings, ConfigError> {
             Line::Named(name) => names.push((number, line.to_owned(), name)),
         }
     }
-    settings.group = group.ok_or(ConfigError::Missing {
+    settings.group = group.ok_or(SettingsError::Missing {
         directive: "duke group",
         example: "duke group mymaster",
     })?;
     if settings.state.as_os_str().is_empty() {
-        return Err(ConfigError::Missing {
+        return Err(SettingsError::Missing {
             directive: "duke state",
             example: "duke state /data/duke.state",
         });
@@ -227,7 +227,7 @@ pub fn parse(text: &str) -> Result<Settings, ConfigError> {
                 "No such master with specified name: '{}' is",
                 settings.group
             );
-            return Err(ConfigError::Line { line, text, reason });
+            return Err(SettingsError::Line { line, text, reason });
         }
     }
     Ok(settings)
