@@ -17,24 +17,24 @@ use tokio::sync::Mutex as Turns;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::link::kept::KeptLink;
+use crate::link::tls::Tls;
+use crate::link::{Link, LinkError};
 use crate::settings::Settings;
-use crate::wire::line::Line;
-use crate::wire::tls::Tls;
-use crate::wire::{Wire, WireError};
 
 /// The name under which the Dukes know the group, as Sentinel clients ask for it.
 pub(crate) const GROUP: &str = "mymaster";
 /// How long one Duke may take to answer, from connecting on.
 const PATIENCE: Duration = Duration::from_millis(500);
 
-/// How long the door may take to open before others are tried. A name that is looked up in vain takes seconds.
-const DOOR_PATIENCE: Duration = Duration::from_millis(150);
+/// How long their Service may take to lead to one before others are tried. A name that is looked up in vain takes seconds.
+const SERVICE_PATIENCE: Duration = Duration::from_millis(150);
 
 /// The Dukes of a group. Clones share what is learnt.
 #[derive(Clone, Debug)]
 pub struct Dukes {
     /// `HOST:PORT` that leads to any one of them.
-    pub(crate) door: String,
+    pub(crate) service: String,
     /// Where they were when a majority agreed last.
     known: Arc<Mutex<BTreeSet<SocketAddr>>>,
     /// Where they know the agent's server.
@@ -42,13 +42,13 @@ pub struct Dukes {
     /// The folder with the agent's password.
     pub(crate) users: PathBuf,
     /// Connections that wait for the next question.
-    kept: Arc<Mutex<BTreeMap<SocketAddr, KeptWire>>>,
+    kept: Arc<Mutex<BTreeMap<SocketAddr, SharedLink>>>,
     /// How they are reached, in a group that has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
 }
 
 /// The connection to one Duke, at which those who ask take turns.
-type KeptWire = Arc<Turns<Option<Wire>>>;
+type SharedLink = Arc<Turns<Option<Link>>>;
 
 /// What a majority of the Dukes agrees on.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -62,7 +62,7 @@ pub(crate) struct Consent {
 }
 
 /// What one Duke says.
-struct Word {
+struct Opinion {
     master: Option<SocketAddr>,
     replicas: Option<usize>,
     others: Vec<SocketAddr>,
@@ -72,17 +72,17 @@ impl Dukes {
     /// Those of these settings.
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
-        let (door, users) = (settings.dukes.clone(), settings.users.clone());
+        let (service, users) = (settings.dukes.clone(), settings.users.clone());
         Self {
             tls: settings.tls.clone().map(Tls::new).map(Arc::new),
-            ..Self::behind(door, settings.announced(), users)
+            ..Self::behind(service, settings.announced(), users)
         }
     }
 
-    /// Those behind this door.
-    pub(crate) fn behind(door: String, announced: SocketAddr, users: PathBuf) -> Self {
+    /// Those behind this Service.
+    pub(crate) fn behind(service: String, announced: SocketAddr, users: PathBuf) -> Self {
         Self {
-            door,
+            service,
             known: Arc::default(),
             announced,
             users,
@@ -92,7 +92,7 @@ impl Dukes {
     }
 
     /// Encrypts whenever this server does; ends at once in a group without a certificate.
-    pub(crate) async fn encrypt_like(self, server: Line) {
+    pub(crate) async fn encrypt_like(self, server: KeptLink) {
         if let Some(tls) = &self.tls {
             tls.follow(&server).await;
         }
@@ -105,27 +105,27 @@ impl Dukes {
 
     /// Connects to whichever Duke answers.
     ///
-    /// The door may not open: its name is not found while the cluster's names are not served, or leads to a Duke that is
+    /// The Service may be of no use: its name is not found while the cluster's names are not served, or leads to a Duke that is
     /// gone. Those that are known are tried then.
-    pub(crate) async fn enter(&self) -> Result<Wire, WireError> {
-        let by_door = self.enter_at(&self.door);
+    pub(crate) async fn enter(&self) -> Result<Link, LinkError> {
+        let by_service = self.enter_at(&self.service);
         let known = async {
-            sleep(DOOR_PATIENCE).await;
+            sleep(SERVICE_PATIENCE).await;
             self.enter_known().await
         };
         let refused = tokio::select! {
             biased;
-            entered = by_door => match entered {
-                Ok(wire) => return Ok(wire),
+            entered = by_service => match entered {
+                Ok(link) => return Ok(link),
                 Err(error) => error,
             },
-            Some(wire) = known => return Ok(wire),
+            Some(link) = known => return Ok(link),
         };
         self.enter_known().await.ok_or(refused)
     }
 
     /// Connects to whichever of the known Dukes answers first.
-    async fn enter_known(&self) -> Option<Wire> {
+    async fn enter_known(&self) -> Option<Link> {
         let known = self.known().clone();
         let mut attempts = JoinSet::new();
         for duke in known {
@@ -133,8 +133,8 @@ impl Dukes {
             attempts.spawn(async move { dukes.enter_at(&duke.to_string()).await });
         }
         while let Some(attempt) = attempts.join_next().await {
-            if let Ok(Ok(wire)) = attempt {
-                return Some(wire);
+            if let Ok(Ok(link)) = attempt {
+                return Some(link);
             }
         }
         None
@@ -144,8 +144,8 @@ impl Dukes {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn enter_at(&self, address: &str) -> Result<Wire, WireError> {
-        let mut duke = Wire::connect(address).await?;
+    async fn enter_at(&self, address: &str) -> Result<Link, LinkError> {
+        let mut duke = Link::connect(address).await?;
         if let Some(tls) = self.required_tls() {
             duke = duke.encrypt(tls).await?;
         }
@@ -154,7 +154,7 @@ impl Dukes {
         Ok(duke)
     }
 
-    /// What a majority of them agrees on, by the door: whoever answers there knows the others.
+    /// What a majority of them agrees on, by the Service: whoever answers there knows the others.
     pub(crate) async fn consult(&self) -> Option<Consent> {
         let first = timeout(PATIENCE, async {
             self.hear(&mut self.enter().await?).await
@@ -164,11 +164,11 @@ impl Dukes {
         self.agree(Some(first), &others).await
     }
 
-    /// The same by those that are known, which is quicker, and by the door as well if they do not soon agree.
+    /// The same by those that are known, which is quicker, and by the Service as well if they do not soon agree.
     pub(crate) async fn consult_known(&self) -> Option<Consent> {
         let known = self.known().clone();
         let mut by_known = pin!(self.consult_all(&known));
-        match timeout(DOOR_PATIENCE, &mut by_known).await {
+        match timeout(SERVICE_PATIENCE, &mut by_known).await {
             Ok(Some(consent)) => Some(consent),
             Ok(None) => self.consult().await,
             Err(_) => tokio::select! {
@@ -187,25 +187,25 @@ impl Dukes {
     }
 
     /// What this one says, on the connection that is left of the last question if it is still good.
-    async fn hear_from(&self, duke: SocketAddr) -> Option<Word> {
+    async fn hear_from(&self, duke: SocketAddr) -> Option<Opinion> {
         let kept = Arc::clone(self.kept().entry(duke).or_default());
         let mut kept = kept.lock().await;
-        let is_fit = |wire: &Wire| wire.is_encrypted() || self.required_tls().is_none();
+        let is_fit = |link: &Link| link.is_encrypted() || self.required_tls().is_none();
         // Taken out meanwhile: a question that is given up leaves no answer behind for the next one.
-        if let Some(mut wire) = kept.take().filter(is_fit)
-            && let Ok(word) = self.hear(&mut wire).await
+        if let Some(mut link) = kept.take().filter(is_fit)
+            && let Ok(opinion) = self.hear(&mut link).await
         {
-            *kept = Some(wire);
-            return Some(word);
+            *kept = Some(link);
+            return Some(opinion);
         }
-        let mut wire = self.enter_at(&duke.to_string()).await.ok()?;
-        let word = self.hear(&mut wire).await.ok()?;
-        *kept = Some(wire);
-        Some(word)
+        let mut link = self.enter_at(&duke.to_string()).await.ok()?;
+        let opinion = self.hear(&mut link).await.ok()?;
+        *kept = Some(link);
+        Some(opinion)
     }
 
     /// What whoever is at the other end says.
-    async fn hear(&self, duke: &mut Wire) -> Result<Word, WireError> {
+    async fn hear(&self, duke: &mut Link) -> Result<Opinion, LinkError> {
         let questions: [&[&str]; 3] = [
             &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", GROUP],
             &["SENTINEL", "SENTINELS", GROUP],
@@ -213,7 +213,7 @@ impl Dukes {
         ];
         let replies = duke.ask(&questions).await?;
         let [named, others, master] = replies.as_slice() else {
-            return Err(WireError::Closed);
+            return Err(LinkError::Closed);
         };
         let mut named = read_address(named);
         if let Some(named) = named.as_mut().filter(|_| duke.is_encrypted()) {
@@ -221,7 +221,7 @@ impl Dukes {
             named.set_port(self.announced.port());
         }
         let others = others.as_array().unwrap_or_default();
-        Ok(Word {
+        Ok(Opinion {
             master: named,
             replicas: read_replicas(master),
             others: others.iter().filter_map(read_peer).collect(),
@@ -233,11 +233,11 @@ impl Dukes {
         self.kept().retain(|duke, _| dukes.contains(duke));
     }
 
-    fn kept(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, KeptWire>> {
+    fn kept(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, SharedLink>> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn agree(&self, first: Option<Word>, others: &[SocketAddr]) -> Option<Consent> {
+    async fn agree(&self, first: Option<Opinion>, others: &[SocketAddr]) -> Option<Consent> {
         let size = others.len() + usize::from(first.is_some());
         let ask = |duke: &SocketAddr| {
             let (dukes, duke) = (self.clone(), *duke);
@@ -248,13 +248,13 @@ impl Dukes {
         let mut naming: BTreeMap<SocketAddr, (usize, Option<usize>)> = BTreeMap::new();
         let mut dukes = BTreeSet::new();
         loop {
-            if let Some(word) = heard.take() {
-                dukes.extend(word.others);
-                if let Some(master) = word.master {
+            if let Some(opinion) = heard.take() {
+                dukes.extend(opinion.others);
+                if let Some(master) = opinion.master {
                     let (agreeing, replicas) = naming.entry(master).or_default();
                     *agreeing += 1;
                     // A Duke that was replaced just now may not have been told of them.
-                    *replicas = word.replicas.max(*replicas);
+                    *replicas = opinion.replicas.max(*replicas);
                     if *agreeing > size / 2 {
                         // The others' connections wait for the next question, too.
                         asked.detach_all();
@@ -340,18 +340,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_was_known_is_asked_when_the_door_does_not_open() {
+    async fn who_was_known_is_asked_when_the_service_leads_nowhere() {
         let electorate = Electorate::start(3, 2);
         electorate.name(&[Some(NEW); 3]);
         let dukes = electorate.seen_by(OLD);
         // One takes connections and says nothing; one refuses them.
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let doors = [&silent, &closed].map(|door| door.local_addr().unwrap().to_string());
+        let services = [&silent, &closed].map(|service| service.local_addr().unwrap().to_string());
         drop(closed);
-        for door in doors {
+        for service in services {
             let elsewhere = Dukes {
-                door,
+                service,
                 ..dukes.clone()
             };
             dukes.known().clear();
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn dukes_that_are_known_need_no_door() {
+    async fn dukes_that_are_known_need_no_service() {
         let electorate = Electorate::start(3, 2);
         electorate.name(&[Some(NEW); 3]);
         electorate.give_durability("bounded");
@@ -370,7 +370,7 @@ mod tests {
         let mut known = dukes.consult().await.unwrap().dukes;
         assert_eq!(known.len(), 3);
         // One of them is gone.
-        let first = dukes.door.parse().unwrap();
+        let first = dukes.service.parse().unwrap();
         assert!(known.remove(&first));
         known.insert("10.0.0.9:26379".parse().unwrap());
         let agreed = dukes.consult_all(&known).await.unwrap();

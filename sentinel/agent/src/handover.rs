@@ -18,9 +18,9 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::info;
 
 use crate::dukes::{Dukes, GROUP};
+use crate::link::{LinkError, shown};
 use crate::monitor::Monitor;
-use crate::readiness::{Contact, Link, Role};
-use crate::wire::{WireError, shown};
+use crate::readiness::{Contact, Replication, Role};
 
 pub mod farewell;
 
@@ -141,7 +141,7 @@ impl<'a> Handover<'a> {
                     (was_master, demoted) = (true, None);
                     Some(replicas)
                 }
-                (Some(Role::Replica(Link::Nobody)), _) if was_master => {
+                (Some(Role::Replica(Replication::Nobody)), _) if was_master => {
                     let since = *demoted.get_or_insert_with(Instant::now);
                     if since.elapsed() > SUCCESSOR_PATIENCE || self.ask().await == Reply::NotMaster
                     {
@@ -201,11 +201,11 @@ impl<'a> Handover<'a> {
             Ok(Ok(answered)) => answered,
             Ok(Err(error)) => {
                 let reply = match error {
-                    WireError::Refused(_) | WireError::Unreadable { .. } => Reply::Never,
-                    WireError::Closed
-                    | WireError::Io(_)
-                    | WireError::Protocol(_)
-                    | WireError::Unasked(_) => Reply::Unreachable,
+                    LinkError::Refused(_) | LinkError::Unreadable { .. } => Reply::Never,
+                    LinkError::Closed
+                    | LinkError::Io(_)
+                    | LinkError::Protocol(_)
+                    | LinkError::Unasked(_) => Reply::Unreachable,
                 };
                 (reply, error.to_string())
             }
@@ -213,7 +213,7 @@ impl<'a> Handover<'a> {
         };
         if text != self.said {
             info!(
-                dukes = self.dukes.door,
+                dukes = self.dukes.service,
                 said = text,
                 "asked the Dukes to hand the master over"
             );
@@ -222,7 +222,7 @@ impl<'a> Handover<'a> {
         reply
     }
 
-    async fn order(&self) -> Result<(Reply, String), WireError> {
+    async fn order(&self) -> Result<(Reply, String), LinkError> {
         let mut duke = self.dukes.enter().await?;
         let server = self.dukes.announced;
         let (ip, port) = (server.ip().to_string(), server.port().to_string());
@@ -282,8 +282,8 @@ mod tests {
         /// How a hand-over ends, and how long it takes.
         async fn end(&self, grace: Duration) -> (Outcome, Duration) {
             let begun = Instant::now();
-            let (door, users) = (self.dukes.address.clone(), self.server.users.clone());
-            let dukes = Dukes::behind(door, "10.0.0.7:6379".parse().unwrap(), users);
+            let (service, users) = (self.dukes.address.clone(), self.server.users.clone());
+            let dukes = Dukes::behind(service, "10.0.0.7:6379".parse().unwrap(), users);
             let outcome = Handover::new(&self.monitor, &dukes, grace).run().await;
             (outcome, begun.elapsed())
         }

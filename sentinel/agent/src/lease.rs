@@ -35,12 +35,12 @@ use tracing::{info, warn};
 
 use crate::dukes::Dukes;
 use crate::launch::PortLock;
+use crate::link::kept::{KeptLink, PATIENCE};
+use crate::link::{Link, LinkError};
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
 use crate::settings::Settings;
-use crate::wire::line::{Line, PATIENCE};
-use crate::wire::{Wire, WireError};
 
 /// From one renewal to the question for the next.
 const RENEWAL: Duration = Duration::from_millis(200);
@@ -75,7 +75,7 @@ const WAIT: &str =
 #[derive(Debug)]
 pub(crate) struct Lease {
     dukes: Dukes,
-    line: Line,
+    link: KeptLink,
     note: Option<PathBuf>,
     metrics: Arc<Metrics>,
 }
@@ -94,7 +94,7 @@ impl Lease {
     pub(crate) fn new(settings: &Settings, dukes: Dukes, metrics: Arc<Metrics>) -> Self {
         Self {
             dukes,
-            line: Line::new(settings.server.clone(), settings.users.clone()),
+            link: KeptLink::new(settings.server.clone(), settings.users.clone()),
             note: settings
                 .lock
                 .as_ref()
@@ -194,8 +194,8 @@ impl Lease {
 
     /// Holds clients' writes whenever a term ends before the Dukes or the replicas have begun another one.
     async fn enforce(&self, mut terms: watch::Receiver<Mandate>) -> ! {
-        // Whatever comes of it: the line only has to be connected before the server is full.
-        drop(self.line.order(&["PING"]).await);
+        // Whatever comes of it: the link only has to be connected before the server is full.
+        drop(self.link.order(&["PING"]).await);
         let mandate = terms.clone();
         loop {
             let is_bounded = terms.borrow_and_update().replicas.is_some();
@@ -232,7 +232,7 @@ impl Lease {
     }
 
     async fn is_followed_by(&self, replicas: usize) -> bool {
-        let Ok(info) = self.line.order(&["INFO", "replication"]).await else {
+        let Ok(info) = self.link.order(&["INFO", "replication"]).await else {
             return false;
         };
         let in_sync = info.as_text().map(|text| followers::read(text));
@@ -246,7 +246,7 @@ impl Lease {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for _ in 0..TICKS {
             // A server that does not answer is most likely stalled for its clients, too, and cannot tell who follows it.
-            while self.line.order(&["PING"]).await.is_err() {
+            while self.link.order(&["PING"]).await.is_err() {
                 sleep(TICK).await;
             }
             ticks.tick().await;
@@ -257,9 +257,9 @@ impl Lease {
         loop {
             let hold = ended.elapsed().clamp(HOLD_MIN, HOLD_MAX);
             let order = ["CLIENT", "PAUSE", &hold.as_millis().to_string(), "WRITE"];
-            match self.line.order(&order).await {
+            match self.link.order(&order).await {
                 Ok(_) => self.metrics.stop_writes(true),
-                Err(error @ WireError::Refused(_)) if !was_refused => {
+                Err(error @ LinkError::Refused(_)) if !was_refused => {
                     was_refused = true;
                     warn!(%error, "cannot hold clients' writes");
                 }
@@ -300,13 +300,13 @@ async fn are_in_reach(replicas: &BTreeSet<SocketAddr>) -> bool {
     true
 }
 
-async fn call(replica: String) -> io::Result<Wire> {
+async fn call(replica: String) -> io::Result<Link> {
     let again = async {
         sleep(SECOND_CALL).await;
-        Wire::connect(&replica).await
+        Link::connect(&replica).await
     };
     tokio::select! {
-        first = Wire::connect(&replica) => first,
+        first = Link::connect(&replica) => first,
         second = again => second,
     }
 }

@@ -15,6 +15,7 @@ pub mod http;
 pub mod launch;
 mod lease;
 pub mod lineage;
+mod link;
 pub mod metrics;
 pub mod monitor;
 pub mod readiness;
@@ -23,6 +24,5 @@ mod run;
 pub mod settings;
 #[cfg(test)]
 mod stage;
-mod wire;
 
 pub use run::run;

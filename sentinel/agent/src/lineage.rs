@@ -21,9 +21,9 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use self::snapshot::{SNAPSHOT, stream};
+use crate::link::kept::KeptLink;
 use crate::monitor::Monitor;
 use crate::settings::Settings;
-use crate::wire::line::Line;
 
 pub(crate) mod snapshot;
 
@@ -195,7 +195,7 @@ fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
 #[derive(Debug)]
 pub struct Keeper {
     folder: PathBuf,
-    line: Line,
+    link: KeptLink,
     /// Whether the note was looked for.
     has_looked: AtomicBool,
     known: Mutex<Option<Lineage>>,
@@ -209,7 +209,7 @@ impl Keeper {
     pub fn new(settings: &Settings) -> Option<Self> {
         Some(Self {
             folder: settings.data.clone()?,
-            line: Line::new(settings.server.clone(), settings.users.clone()),
+            link: KeptLink::new(settings.server.clone(), settings.users.clone()),
             has_looked: AtomicBool::new(false),
             known: Mutex::default(),
             trouble: Mutex::default(),
@@ -255,7 +255,7 @@ impl Keeper {
     async fn look(&self) -> Option<Lineage> {
         let mut info = String::new();
         for section in ["replication", "persistence"] {
-            let reply = self.line.order(&["INFO", section]).await.ok()?;
+            let reply = self.link.order(&["INFO", section]).await.ok()?;
             info.push_str(&String::from_utf8_lossy(reply.as_text()?));
         }
         let known = self.known().clone();
@@ -394,7 +394,7 @@ mod tests {
     async fn a_folder_that_cannot_be_written_is_told_once() {
         let nowhere = PathBuf::from("/nowhere");
         let keeper = Keeper {
-            line: Line::new(
+            link: KeptLink::new(
                 crate::settings::Server::Socket(nowhere.clone()),
                 nowhere.clone(),
             ),

@@ -12,9 +12,9 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::info;
 
+use crate::link::{Link, LinkError};
 use crate::readiness::{Answer, Contact, Knowledge};
 use crate::settings::Server;
-use crate::wire::{Wire, WireError};
 
 /// From one question to the next, if nobody needs an answer sooner.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -112,15 +112,15 @@ impl Monitor {
 
     /// From connecting to the end of the connection.
     async fn session(&self, begun: Instant) -> Ended {
-        let entered = timeout(LOGIN_PATIENCE, Wire::enter(&self.server, &self.users));
-        let mut wire = match entered.await {
-            Ok(Ok(wire)) => wire,
+        let entered = timeout(LOGIN_PATIENCE, Link::enter(&self.server, &self.users));
+        let mut link = match entered.await {
+            Ok(Ok(link)) => link,
             Ok(Err(error)) => return ended(&error),
             Err(_) => return lost("the server does not let the agent in in time".to_owned()),
         };
         let mut asked = begun;
         loop {
-            let replies = timeout(ANSWER_PATIENCE, wire.ask(&[&["PING"], &["ROLE"]]));
+            let replies = timeout(ANSWER_PATIENCE, link.ask(&[&["PING"], &["ROLE"]]));
             let answer = match replies.await {
                 Ok(Ok(replies)) => match replies.as_slice() {
                     [ping, role] => Answer::read(ping, role),
@@ -135,7 +135,7 @@ impl Monitor {
             self.tell(|knowledge| knowledge.learn(asked, answer));
             tokio::select! {
                 biased;
-                error = wire.end() => return ended(&error),
+                error = link.end() => return ended(&error),
                 () = self.wanted.notified() => {}
                 () = sleep_until(asked + PERIOD) => {}
             }
@@ -160,9 +160,9 @@ impl Monitor {
     }
 }
 
-fn ended(error: &WireError) -> Ended {
+fn ended(error: &LinkError) -> Ended {
     match error {
-        WireError::Io(error)
+        LinkError::Io(error)
             if matches!(
                 error.kind(),
                 ErrorKind::ConnectionRefused | ErrorKind::NotFound
@@ -173,8 +173,8 @@ fn ended(error: &WireError) -> Ended {
                 pause: RETRY,
             }
         }
-        WireError::Refused(_) | WireError::Unreadable { .. } => refused(error.to_string()),
-        WireError::Closed | WireError::Io(_) | WireError::Protocol(_) | WireError::Unasked(_) => {
+        LinkError::Refused(_) | LinkError::Unreadable { .. } => refused(error.to_string()),
+        LinkError::Closed | LinkError::Io(_) | LinkError::Protocol(_) | LinkError::Unasked(_) => {
             lost(error.to_string())
         }
     }
@@ -199,7 +199,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::readiness::{Link, Role};
+    use crate::readiness::{Replication, Role};
     use crate::stage::{IN_SYNC, MASTER, Server};
 
     const SOON: Duration = Duration::from_millis(400);
@@ -254,7 +254,7 @@ mod tests {
         server.become_role(IN_SYNC);
         server.cut();
         let knowledge = monitor.look(Duration::ZERO, SOON).await;
-        assert_eq!(knowledge.role(), Some(Role::Replica(Link::InSync)));
+        assert_eq!(knowledge.role(), Some(Role::Replica(Replication::InSync)));
         assert_eq!(server.connected(), 2);
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use duke_resp::Frame;
 use tokio::time::Instant;
 
-use crate::wire::shown;
+use crate::link::shown;
 
 /// How old an answer of a replica may be.
 pub const REPLICA_PATIENCE: Duration = Duration::from_secs(2);
@@ -24,7 +24,7 @@ const NOBODY: (&[u8], i64) = (b"127.", 2);
 
 /// Whom a server follows, and how.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Link {
+pub enum Replication {
     /// It was told to follow nobody.
     Nobody,
     /// It has no connection to its master.
@@ -44,7 +44,7 @@ pub enum Role {
         replicas: usize,
     },
     /// A replica.
-    Replica(Link),
+    Replica(Replication),
 }
 
 /// What a server's answers to PING and ROLE say.
@@ -93,10 +93,10 @@ fn read_role(reply: &Frame) -> Option<Role> {
             let is_own = host.as_text()?.starts_with(NOBODY.0);
             let follows_nobody = is_own && port.as_integer()? <= NOBODY.1;
             Some(Role::Replica(match state.as_text()?.as_ref() {
-                _ if follows_nobody => Link::Nobody,
-                b"connected" => Link::InSync,
-                b"sync" => Link::Copying,
-                _ => Link::Down,
+                _ if follows_nobody => Replication::Nobody,
+                b"connected" => Replication::InSync,
+                b"sync" => Replication::Copying,
+                _ => Replication::Down,
             }))
         }
         _ => None,
@@ -219,14 +219,14 @@ impl Knowledge {
         let (since, patience, ready) = match role {
             // Busy is alive, and a busy server does not change its role.
             Role::Master { .. } => (self.heard.unwrap_or(asked), MASTER_PATIENCE, "master"),
-            Role::Replica(Link::InSync) => (asked, REPLICA_PATIENCE, "replica in sync"),
-            Role::Replica(Link::Copying) => {
+            Role::Replica(Replication::InSync) => (asked, REPLICA_PATIENCE, "replica in sync"),
+            Role::Replica(Replication::Copying) => {
                 return Err("the replica is being given its copy".to_owned());
             }
-            Role::Replica(Link::Down) => {
+            Role::Replica(Replication::Down) => {
                 return Err("the replica has no connection to its master".to_owned());
             }
-            Role::Replica(Link::Nobody) => {
+            Role::Replica(Replication::Nobody) => {
                 return Err("no Duke has given the server a role yet".to_owned());
             }
         };
@@ -279,18 +279,33 @@ mod tests {
 
     #[test]
     fn a_role_is_read_as_servers_say_it() {
-        let is = |link| Answer::Role(Role::Replica(link));
+        let is = |replication| Answer::Role(Role::Replica(replication));
         for (reply, expected) in [
             (master(2), Answer::Role(Role::Master { replicas: 2 })),
-            (replica("10.0.0.1", 6379, "connected"), is(Link::InSync)),
-            (replica("10.0.0.1", 6379, "sync"), is(Link::Copying)),
-            (replica("10.0.0.1", 6379, "connect"), is(Link::Down)),
-            (replica("10.0.0.1", 6379, "connecting"), is(Link::Down)),
-            (replica("10.0.0.1", 6379, "handshake"), is(Link::Down)),
-            (replica("127.0.0.1", 1, "connected"), is(Link::Nobody)),
-            (replica("127.0.0.1", 1, "connect"), is(Link::Nobody)),
-            (replica("127.0.0.9", 2, "connect"), is(Link::Nobody)),
-            (replica("127.0.0.1", 6380, "connected"), is(Link::InSync)),
+            (
+                replica("10.0.0.1", 6379, "connected"),
+                is(Replication::InSync),
+            ),
+            (replica("10.0.0.1", 6379, "sync"), is(Replication::Copying)),
+            (replica("10.0.0.1", 6379, "connect"), is(Replication::Down)),
+            (
+                replica("10.0.0.1", 6379, "connecting"),
+                is(Replication::Down),
+            ),
+            (
+                replica("10.0.0.1", 6379, "handshake"),
+                is(Replication::Down),
+            ),
+            (
+                replica("127.0.0.1", 1, "connected"),
+                is(Replication::Nobody),
+            ),
+            (replica("127.0.0.1", 1, "connect"), is(Replication::Nobody)),
+            (replica("127.0.0.9", 2, "connect"), is(Replication::Nobody)),
+            (
+                replica("127.0.0.1", 6380, "connected"),
+                is(Replication::InSync),
+            ),
         ] {
             assert_eq!(read(&reply), expected, "{reply:?}");
         }
@@ -318,7 +333,7 @@ mod tests {
             ("LOADING the dataset", Answer::Loading),
             (
                 "MASTERDOWN link is down",
-                Answer::Role(Role::Replica(Link::Down)),
+                Answer::Role(Role::Replica(Replication::Down)),
             ),
             (
                 "NOPERM no\r\npermission",
@@ -340,7 +355,7 @@ mod tests {
     }
 
     const MASTER: Answer = Answer::Role(Role::Master { replicas: 1 });
-    const IN_SYNC: Answer = Answer::Role(Role::Replica(Link::InSync));
+    const IN_SYNC: Answer = Answer::Role(Role::Replica(Replication::InSync));
 
     #[test]
     fn a_replica_is_ready_only_in_sync_and_only_while_that_is_known() {
@@ -350,9 +365,9 @@ mod tests {
             Ok("replica in sync")
         );
         assert!(knowledge.readiness(begin + seconds(3)).is_err());
-        for link in [Link::Nobody, Link::Down, Link::Copying] {
-            let (begin, knowledge) = known(&[(0, Answer::Role(Role::Replica(link)))]);
-            assert!(knowledge.readiness(begin).is_err(), "{link:?}");
+        for replication in [Replication::Nobody, Replication::Down, Replication::Copying] {
+            let (begin, knowledge) = known(&[(0, Answer::Role(Role::Replica(replication)))]);
+            assert!(knowledge.readiness(begin).is_err(), "{replication:?}");
         }
     }
 

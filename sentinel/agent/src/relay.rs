@@ -14,9 +14,9 @@
 //! itself, to the new master.
 
 mod address;
-mod door;
 mod greeting;
 mod late_clients;
+mod listener;
 mod tunnel;
 
 use std::net::SocketAddr;
@@ -28,14 +28,14 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tracing::info;
 
 use self::address::{Address, Claim};
-use self::door::{Door, Rest};
 pub(crate) use self::late_clients::LateClients;
+use self::listener::{Listener, Tunnels};
 use crate::dukes::Dukes;
+use crate::link::LinkError;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
 use crate::settings::Settings;
-use crate::wire::WireError;
 
 /// How long proxies may lead clients here. Kubernetes changes a Service's addresses once a second, and
 /// proxies take a second more at most.
@@ -91,8 +91,8 @@ impl Relay {
             let served = self.stand_in(master, monitor).await;
             self.address.give_back().await;
             let pause = match served {
-                Ok(rest) => {
-                    rest.end().await;
+                Ok(tunnels) => {
+                    tunnels.end().await;
                     Duration::ZERO
                 }
                 Err(error) => {
@@ -106,18 +106,18 @@ impl Relay {
     }
 
     /// Passes clients on to `master`, or to whoever takes its place, until proxies have followed.
-    async fn stand_in(&self, master: SocketAddr, monitor: &Monitor) -> Result<Rest, WireError> {
+    async fn stand_in(&self, master: SocketAddr, monitor: &Monitor) -> Result<Tunnels, LinkError> {
         let until = Instant::now() + TIME;
         let mut claim = self.address.claim().await?;
-        let mut door = Door::open(&self.address, master).await?;
-        let leads_to = door.leads_to();
+        let mut listener = Listener::open(&self.address, master).await?;
+        let leads_to = listener.leads_to();
         claim.send_clients_away().await;
         self.stands_in.send_replace(true);
         self.metrics.begin_relay();
         info!(%master, "passes clients on to the new master");
         loop {
             tokio::select! {
-                never = door.serve(&self.metrics) => never,
+                never = listener.serve(&self.metrics) => never,
                 () = self.follow(&leads_to) => break,
                 () = monitor.wait_until(Knowledge::is_master) => break,
                 () = sleep_until(until) => break,
@@ -125,10 +125,10 @@ impl Relay {
                 () = claim.end() => claim = self.address.claim().await?,
             }
         }
-        let rest = door.close();
+        let tunnels = listener.close();
         // Not before: the server may be waiting for its port.
         drop::<Claim>(claim);
-        Ok(rest)
+        Ok(tunnels)
     }
 
     /// The master that a majority of the Dukes names.

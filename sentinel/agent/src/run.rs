@@ -18,12 +18,12 @@ use crate::http::{Endpoints, passwords::Passwords, serve};
 use crate::launch::PortLock;
 use crate::lease::Lease;
 use crate::lineage::Keeper;
+use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::readiness::Contact;
 use crate::relay::{self, LateClients, Relay};
 use crate::settings::Settings;
-use crate::wire::line::Line;
 
 mod users;
 
@@ -49,8 +49,8 @@ pub async fn run(settings: Settings) -> io::Result<()> {
         settings.users.clone(),
     ));
     let dukes = Dukes::new(&settings);
-    let line = Line::new(settings.server.clone(), settings.users.clone());
-    tokio::spawn(dukes.clone().encrypt_like(line));
+    let link = KeptLink::new(settings.server.clone(), settings.users.clone());
+    tokio::spawn(dukes.clone().encrypt_like(link));
     tokio::spawn(Users::new(&settings).run());
     let metrics = Arc::<Metrics>::default();
     let relay = Relay::new(&settings, dukes.clone(), &metrics).map(Arc::new);

@@ -20,8 +20,8 @@ use tokio::time::Instant;
 
 pub(crate) use self::electorate::Electorate;
 use self::responder::Responder;
+use crate::link::Transport;
 use crate::settings;
-use crate::wire::Transport;
 
 /// One end of a connection in memory.
 pub(crate) type Stream = DuplexStream;

@@ -15,7 +15,7 @@ use duke_http::{Page, StatusCode};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::wire::{WireError, passwords};
+use crate::link::{LinkError, passwords};
 
 /// From one look at the file to the next.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -133,7 +133,7 @@ impl Passwords {
     }
 }
 
-fn fingerprint(users: &Path) -> Result<String, WireError> {
+fn fingerprint(users: &Path) -> Result<String, LinkError> {
     let passwords = passwords(users)?;
     let passwords: Vec<&str> = passwords.iter().map(String::as_str).collect();
     Ok(duke_proof::fingerprint(&passwords))
@@ -147,7 +147,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::wire::USER;
+    use crate::link::USER;
 
     /// A pod's passwords, with an exporter that answers like this.
     async fn pod(name: &str, exporter: Option<(StatusCode, &'static str)>) -> Arc<Passwords> {

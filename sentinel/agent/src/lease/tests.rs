@@ -64,7 +64,7 @@ fn start(server: &Stage, dukes: &Electorate) -> AbortHandle {
     let monitor = Arc::new(Monitor::new(server.address(), server.users.clone()));
     let lease = Lease {
         dukes: dukes.seen_by(&server.address().to_string()),
-        line: Line::new(server.address(), server.users.clone()),
+        link: KeptLink::new(server.address(), server.users.clone()),
         note: Some(server.users.join(NOTE)),
         metrics: Arc::default(),
     };
@@ -157,7 +157,7 @@ async fn a_master_that_was_made_while_no_names_are_found_is_held() {
     scene.server.become_role(IN_SYNC);
     start(&scene.server, &scene.dukes);
     sleep(LONG).await;
-    scene.dukes.close_door();
+    scene.dukes.close_service();
     scene.server.become_role(MASTER);
     sleep(LONG).await;
     assert_eq!(scene.server.holds(), 0);

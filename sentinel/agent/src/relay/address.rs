@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
 use crate::launch::PortLock;
+use crate::link::{Link, LinkError};
 use crate::settings::{Server, Settings};
-use crate::wire::{Wire, WireError};
 
 /// Where a server listens that was not told otherwise.
 const EVERYWHERE: &str = "* -::*";
@@ -36,7 +36,7 @@ pub(super) struct Address {
     /// By which the Dukes know the server.
     pub(super) announced: SocketAddr,
     /// Where others find the server, or who stands in for it.
-    pub(super) ways: Vec<Way>,
+    pub(super) ports: Vec<Port>,
     /// Where the server listens while its address is not its own.
     loopback: IpAddr,
     /// How the agent reaches the server in any case.
@@ -47,7 +47,7 @@ pub(super) struct Address {
 
 /// One of the server's ports.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Way {
+pub(super) struct Port {
     /// Where others find it.
     pub(super) outer: SocketAddr,
     /// Where its neighbours in the pod find it in any case.
@@ -56,7 +56,7 @@ pub(super) struct Way {
     pub(super) is_secured: bool,
 }
 
-impl Way {
+impl Port {
     /// Where a client that comes here finds the master, which the Dukes name by its port without TLS.
     pub(super) const fn to(self, master: SocketAddr) -> SocketAddr {
         if self.is_secured {
@@ -73,7 +73,7 @@ pub(super) enum Claim {
     /// The server is dead, and not started again while this is open.
     Dead { _lock: File },
     /// The server agreed; the connection ends with it.
-    Living(Wire),
+    Living(Link),
 }
 
 impl Address {
@@ -86,15 +86,15 @@ impl Address {
             Server::Socket(_) if settings.tls_port.is_some() => Ipv4Addr::LOCALHOST.into(),
             Server::Socket(_) => return None,
         };
-        let way = |port: u16, is_secured| Way {
-            outer: SocketAddr::new(announced.ip(), port),
-            inner: SocketAddr::new(loopback, port),
+        let port = |number: u16, is_secured| Port {
+            outer: SocketAddr::new(announced.ip(), number),
+            inner: SocketAddr::new(loopback, number),
             is_secured,
         };
-        let secured = settings.tls_port.map(|port| way(port, true));
+        let secured = settings.tls_port.map(|number| port(number, true));
         Some(Self {
             announced,
-            ways: iter::once(way(announced.port(), false))
+            ports: iter::once(port(announced.port(), false))
                 .chain(secured)
                 .collect(),
             loopback,
@@ -105,15 +105,15 @@ impl Address {
     }
 
     /// Takes the address, whether the server lives or not.
-    pub(super) async fn claim(&self) -> Result<Claim, WireError> {
+    pub(super) async fn claim(&self) -> Result<Claim, LinkError> {
         let begun = Instant::now();
         loop {
             if let Some(lock) = self.lock.try_take()? {
                 return Ok(Claim::Dead { _lock: lock });
             }
             match self.listen_on(&self.loopback.to_string()).await {
-                Ok(wire) => return Ok(Claim::Living(wire)),
-                Err(WireError::Closed | WireError::Io(_)) if begun.elapsed() < CLAIM_PATIENCE => {
+                Ok(link) => return Ok(Claim::Living(link)),
+                Err(LinkError::Closed | LinkError::Io(_)) if begun.elapsed() < CLAIM_PATIENCE => {
                     sleep(RETRY).await;
                 }
                 Err(error) => return Err(error),
@@ -128,8 +128,8 @@ impl Address {
         loop {
             let pause = match self.listen_on(EVERYWHERE).await {
                 Ok(_) => return,
-                Err(WireError::Io(error)) if is_absence(&error) => return,
-                Err(WireError::Closed | WireError::Io(_)) => RETRY,
+                Err(LinkError::Io(error)) if is_absence(&error) => return,
+                Err(LinkError::Closed | LinkError::Io(_)) => RETRY,
                 Err(error) => {
                     warn!(%error, "cannot tell the server where to listen");
                     REFUSED_RETRY
@@ -139,11 +139,11 @@ impl Address {
         }
     }
 
-    async fn listen_on(&self, addresses: &str) -> Result<Wire, WireError> {
+    async fn listen_on(&self, addresses: &str) -> Result<Link, LinkError> {
         let ordered = timeout(ORDER_PATIENCE, async {
-            let mut wire = Wire::enter(&self.server, &self.users).await?;
-            listen(&mut wire, addresses).await?;
-            Ok(wire)
+            let mut link = Link::enter(&self.server, &self.users).await?;
+            listen(&mut link, addresses).await?;
+            Ok(link)
         });
         let timed_out = |_| Err(io::Error::from(io::ErrorKind::TimedOut).into());
         ordered.await.unwrap_or_else(timed_out)
@@ -154,14 +154,14 @@ impl Address {
 ///
 /// One that is told so in the moment in which it forks, as for a snapshot, finds its port taken by the child, and then listens
 /// nowhere: nobody else could connect to tell it again.
-async fn listen(wire: &mut Wire, addresses: &str) -> Result<(), WireError> {
+async fn listen(link: &mut Link, addresses: &str) -> Result<(), LinkError> {
     loop {
-        let told = wire.order(&["CONFIG", "SET", "bind", addresses]).await;
-        if !matches!(told, Err(WireError::Refused(_))) {
+        let told = link.order(&["CONFIG", "SET", "bind", addresses]).await;
+        if !matches!(told, Err(LinkError::Refused(_))) {
             return told.map(drop);
         }
-        let back = wire.order(&["CONFIG", "SET", "bind", EVERYWHERE]).await;
-        if !matches!(back, Err(WireError::Refused(_))) {
+        let back = link.order(&["CONFIG", "SET", "bind", EVERYWHERE]).await;
+        if !matches!(back, Err(LinkError::Refused(_))) {
             return told.map(drop);
         }
         sleep(RETRY).await;
@@ -181,10 +181,10 @@ impl Claim {
     ///
     /// Who cannot be cut off is told by the server itself that it takes no writes.
     pub(super) async fn send_clients_away(&mut self) {
-        let Self::Living(wire) = self else {
+        let Self::Living(link) = self else {
             return;
         };
-        let cut = wire.order(&["CLIENT", "KILL", "USER", "default"]);
+        let cut = link.order(&["CLIENT", "KILL", "USER", "default"]);
         match timeout(ORDER_PATIENCE, cut).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => debug!(%error, "could not send clients away"),
@@ -196,7 +196,7 @@ impl Claim {
     pub(super) async fn end(&mut self) {
         match self {
             Self::Dead { .. } => pending().await,
-            Self::Living(wire) => drop(wire.end().await),
+            Self::Living(link) => drop(link.end().await),
         }
     }
 }
@@ -212,14 +212,14 @@ mod tests {
         server.refuse_to_listen(3);
         let address = Address {
             announced: "10.0.0.7:6379".parse().unwrap(),
-            ways: Vec::new(),
+            ports: Vec::new(),
             loopback: Ipv4Addr::LOCALHOST.into(),
             server: server.address(),
             users: server.users.clone(),
             lock: PortLock::new("/nowhere/lock".into()),
         };
         let refused = address.listen_on("127.0.0.1").await.unwrap_err();
-        assert!(matches!(refused, WireError::Refused(_)), "{refused}");
+        assert!(matches!(refused, LinkError::Refused(_)), "{refused}");
         assert_eq!(server.listens_on(), EVERYWHERE);
         address.listen_on("127.0.0.1").await.unwrap();
         assert_eq!(server.listens_on(), "127.0.0.1");

@@ -19,7 +19,7 @@ const HELLO_MAX: usize = 16 * 1024;
 
 /// Who comes to the server's address.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Guest {
+pub(super) enum Origin {
     /// A client of the data, who wants the master.
     Client,
     /// One of the group's own programs.
@@ -34,7 +34,7 @@ pub(super) enum Guest {
 pub(super) async fn listen(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     is_secured: bool,
-) -> io::Result<(Guest, BytesMut)> {
+) -> io::Result<(Origin, BytesMut)> {
     if is_secured {
         listen_to_hello(stream).await
     } else {
@@ -43,7 +43,7 @@ pub(super) async fn listen(
 }
 
 /// Whoever names the host it looks for is a client.
-async fn listen_to_hello(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(Guest, BytesMut)> {
+async fn listen_to_hello(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(Origin, BytesMut)> {
     let mut said = BytesMut::new();
     let mut acceptor = Acceptor::default();
     loop {
@@ -61,33 +61,33 @@ async fn listen_to_hello(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(G
             // The server itself says best what is wrong with it.
             Ok(None) | Err(_) => false,
         };
-        let guest = if names_host {
-            Guest::Client
+        let origin = if names_host {
+            Origin::Client
         } else {
-            Guest::Own
+            Origin::Own
         };
-        return Ok((guest, said));
+        return Ok((origin, said));
     }
 }
 
 /// A replica says PING before it logs in, and waits for the answer.
 async fn listen_to_login(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-) -> io::Result<(Guest, BytesMut)> {
+) -> io::Result<(Origin, BytesMut)> {
     let mut said = BytesMut::with_capacity(LOGIN_MAX);
     loop {
         if stream.read_buf(&mut said).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         match read(&said) {
-            First::Own => return Ok((Guest::Own, said)),
+            First::Own => return Ok((Origin::Own, said)),
             First::Ping if said.len() < LOGIN_MAX => {
                 stream.write_all(b"+PONG\r\n").await?;
                 said.clear();
             }
             First::Part if said.len() < LOGIN_MAX => {}
             First::Client | First::Part | First::Ping => {
-                return Ok((Guest::Client, said));
+                return Ok((Origin::Client, said));
             }
         }
     }
@@ -165,10 +165,10 @@ mod tests {
         let mut pong = [0; 7];
         theirs.read_exact(&mut pong).await.unwrap();
         theirs.write_all(b"AUTH replica secret\r\n").await.unwrap();
-        let (guest, said) = listening.await.unwrap().unwrap();
+        let (origin, said) = listening.await.unwrap().unwrap();
         assert_eq!(
-            (guest, said.as_ref()),
-            (Guest::Own, &b"AUTH replica secret\r\n"[..])
+            (origin, said.as_ref()),
+            (Origin::Own, &b"AUTH replica secret\r\n"[..])
         );
     }
 
@@ -179,28 +179,31 @@ mod tests {
         theirs.write_all(b"SET a ").await.unwrap();
         tokio::task::yield_now().await;
         theirs.write_all(b"1\r\n").await.unwrap();
-        let (guest, said) = listening.await.unwrap().unwrap();
-        assert_eq!((guest, said.as_ref()), (Guest::Client, &b"SET a 1\r\n"[..]));
+        let (origin, said) = listening.await.unwrap().unwrap();
+        assert_eq!(
+            (origin, said.as_ref()),
+            (Origin::Client, &b"SET a 1\r\n"[..])
+        );
     }
 
     #[tokio::test]
     async fn by_tls_clients_are_told_by_the_host_they_look_for() {
-        for (host, guest) in [
-            ("pipeline-shop", Guest::Client),
-            ("pipeline-shop.tea.svc", Guest::Client),
-            ("10.0.0.7", Guest::Own),
+        for (host, origin) in [
+            ("pipeline-shop", Origin::Client),
+            ("pipeline-shop.tea.svc", Origin::Client),
+            ("10.0.0.7", Origin::Own),
         ] {
             let hello = hello(host);
             let (mut ours, mut theirs) = tokio::io::duplex(64);
             let listening = tokio::spawn(async move { listen(&mut ours, true).await });
             theirs.write_all(&hello).await.unwrap();
             let (found, said) = listening.await.unwrap().unwrap();
-            assert_eq!((found, said.as_ref()), (guest, hello.as_slice()), "{host}");
+            assert_eq!((found, said.as_ref()), (origin, hello.as_slice()), "{host}");
         }
         let (mut ours, mut theirs) = tokio::io::duplex(64);
         theirs.write_all(b"*1\r\n$4\r\nPING\r\n").await.unwrap();
-        let (guest, _) = listen(&mut ours, true).await.unwrap();
-        assert_eq!(guest, Guest::Own, "no TLS at all");
+        let (origin, _) = listen(&mut ours, true).await.unwrap();
+        assert_eq!(origin, Origin::Own, "no TLS at all");
     }
 
     #[tokio::test]
@@ -209,8 +212,8 @@ mod tests {
         let (mut ours, mut theirs) = tokio::io::duplex(1);
         let listening = tokio::spawn(async move { listen(&mut ours, true).await });
         theirs.write_all(&hello).await.unwrap();
-        let (guest, said) = listening.await.unwrap().unwrap();
-        assert_eq!((guest, said.as_ref()), (Guest::Client, hello.as_slice()));
+        let (origin, said) = listening.await.unwrap().unwrap();
+        assert_eq!((origin, said.as_ref()), (Origin::Client, hello.as_slice()));
     }
 
     #[tokio::test]
@@ -226,8 +229,8 @@ mod tests {
         for endless in [long, short] {
             let (mut ours, mut theirs) = tokio::io::duplex(1000);
             let speaking = tokio::spawn(async move { theirs.write_all(&endless).await });
-            let (guest, said) = listen(&mut ours, true).await.unwrap();
-            assert_eq!(guest, Guest::Own);
+            let (origin, said) = listen(&mut ours, true).await.unwrap();
+            assert_eq!(origin, Origin::Own);
             assert!(said.len() < 2 * HELLO_MAX, "{}", said.len());
             drop(ours);
             speaking.await.unwrap().unwrap_err();

@@ -11,11 +11,11 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
+use crate::link::{Link, LinkError};
 use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
 use crate::relay;
 use crate::settings::{Server, Settings};
-use crate::wire::{Wire, WireError};
 
 /// How long the server may take to cut them off.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -69,10 +69,10 @@ impl LateClients {
         }
     }
 
-    async fn cut_off(&self) -> Result<(), WireError> {
-        let mut wire = Wire::enter(&self.server, &self.users).await?;
+    async fn cut_off(&self) -> Result<(), LinkError> {
+        let mut link = Link::enter(&self.server, &self.users).await?;
         for kind in ["normal", "pubsub"] {
-            wire.order(&["CLIENT", "KILL", "TYPE", kind]).await?;
+            link.order(&["CLIENT", "KILL", "TYPE", kind]).await?;
         }
         Ok(())
     }

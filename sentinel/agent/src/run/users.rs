@@ -13,9 +13,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tracing::info;
 
+use crate::link::LinkError;
+use crate::link::kept::KeptLink;
 use crate::settings::Settings;
-use crate::wire::WireError;
-use crate::wire::line::Line;
 
 /// The file, beside the agent's password. Without one nothing is done.
 const FILE: &str = "users.acl";
@@ -25,7 +25,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// The users of one server.
 pub(super) struct Users {
     file: PathBuf,
-    server: Line,
+    server: KeptLink,
     /// The text whose passwords the server has, or newer ones.
     known: String,
 }
@@ -36,7 +36,7 @@ impl Users {
         let file = settings.users.join(FILE);
         Self {
             known: fs::read_to_string(&file).unwrap_or_default(),
-            server: Line::new(settings.server.clone(), settings.users.clone()),
+            server: KeptLink::new(settings.server.clone(), settings.users.clone()),
             file,
         }
     }
@@ -54,7 +54,7 @@ impl Users {
         }
     }
 
-    async fn tell(&self, text: &str) -> Result<(), WireError> {
+    async fn tell(&self, text: &str) -> Result<(), LinkError> {
         let listed = self.server.order(&["ACL", "LIST"]).await?;
         let lines = listed.as_array().unwrap_or_default().iter();
         let lines: Vec<_> = lines

@@ -17,7 +17,7 @@ pub(crate) struct Electorate {
     durability: Arc<Mutex<&'static str>>,
     users: Users,
     /// Lets in whoever comes to the first one.
-    door: AbortHandle,
+    service: AbortHandle,
 }
 
 impl Electorate {
@@ -27,7 +27,7 @@ impl Electorate {
         let address = addresses.first().unwrap().to_string();
         let named = Arc::new(Mutex::new(vec![None; dukes]));
         let durability = Arc::new(Mutex::new("async"));
-        let mut doors = Vec::new();
+        let mut services = Vec::new();
         for (duke, mut calls) in calls.into_iter().enumerate() {
             let others = addresses.iter().enumerate();
             let others = others.filter(|(other, _)| *other != duke);
@@ -54,15 +54,15 @@ impl Electorate {
                 let word = |word: &&str| Frame::bulk((*word).to_owned());
                 Frame::Array(told.iter().map(word).collect())
             };
-            let door = tokio::spawn(async move {
+            let service = tokio::spawn(async move {
                 while let Some(stream) = calls.recv().await {
                     tokio::spawn(converse(stream, answer.clone()));
                 }
             });
-            doors.push(door.abort_handle());
+            services.push(service.abort_handle());
         }
         Self {
-            door: doors.swap_remove(0),
+            service: services.swap_remove(0),
             users: Users::new(&address),
             address,
             named,
@@ -76,14 +76,14 @@ impl Electorate {
     }
 
     /// From now on the first one is not found, to which their name leads.
-    pub(crate) fn close_door(&self) {
-        self.door.abort();
+    pub(crate) fn close_service(&self) {
+        self.service.abort();
     }
 
     /// As the agent of the server at `announced` sees them.
     pub(crate) fn seen_by(&self, announced: &str) -> Dukes {
-        let (door, users) = (self.address.clone(), self.users.0.clone());
-        Dukes::behind(door, announced.parse().unwrap(), users)
+        let (service, users) = (self.address.clone(), self.users.0.clone());
+        Dukes::behind(service, announced.parse().unwrap(), users)
     }
 
     /// Has each Duke name a master, or none.

@@ -20,7 +20,7 @@ mod responder;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use duke_agent::readiness::{Answer, Link, Role};
+use duke_agent::readiness::{Answer, Replication, Role};
 
 use crate::duke::Duke;
 use crate::port::free_port;
@@ -198,7 +198,7 @@ fn a_master_is_handed_over_before_it_may_be_stopped() {
     assert_eq!(duke.orders(), 3);
     let role = answer(&server);
     assert!(
-        matches!(role, Some(Answer::Role(Role::Replica(link))) if link != Link::Nobody),
+        matches!(role, Some(Answer::Role(Role::Replica(link))) if link != Replication::Nobody),
         "{role:?}"
     );
     assert!(!agent.is_over(), "it stays as long as the server");

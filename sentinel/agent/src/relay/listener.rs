@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use super::address::{Address, Way};
-use super::greeting::{self, Guest};
+use super::address::{Address, Port};
+use super::greeting::{self, Origin};
 use super::tunnel;
 use crate::metrics::Metrics;
 
@@ -31,62 +31,62 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 /// Somebody listening in the server's place.
 #[derive(Debug)]
-pub(super) struct Door {
-    listeners: Vec<(TcpListener, Way)>,
+pub(super) struct Listener {
+    listeners: Vec<(TcpListener, Port)>,
     /// How many connections may be passed on at a time.
     places: usize,
-    rest: Rest,
+    tunnels: Tunnels,
 }
 
 /// The connections that are passed on.
 #[derive(Debug)]
-pub(super) struct Rest {
+pub(super) struct Tunnels {
     is_over: watch::Sender<bool>,
     /// To whom clients are led. Their connections end when that changes, or is known to nobody any more.
     master: watch::Sender<SocketAddr>,
-    tunnels: JoinSet<()>,
+    tasks: JoinSet<()>,
 }
 
-impl Door {
+impl Listener {
     /// Listens at the server's addresses, for clients of `master`.
     pub(super) async fn open(address: &Address, master: SocketAddr) -> io::Result<Self> {
         let mut listeners = Vec::new();
-        for way in &address.ways {
-            listeners.push((TcpListener::bind(way.outer).await?, *way));
+        for port in &address.ports {
+            listeners.push((TcpListener::bind(port.outer).await?, *port));
         }
         Ok(Self {
             listeners,
             places: places(),
-            rest: Rest {
+            tunnels: Tunnels {
                 is_over: watch::Sender::new(false),
                 master: watch::Sender::new(master),
-                tunnels: JoinSet::new(),
+                tasks: JoinSet::new(),
             },
         })
     }
 
     /// What says to whom clients are led.
     pub(super) fn leads_to(&self) -> watch::Sender<SocketAddr> {
-        self.rest.master.clone()
+        self.tunnels.master.clone()
     }
 
     /// Passes connections on.
     pub(super) async fn serve(&mut self, metrics: &Metrics) -> ! {
         loop {
-            let (accepted, way) = self.accept().await;
-            let Rest {
+            let (accepted, port) = self.accept().await;
+            let Tunnels {
                 is_over,
                 master,
-                tunnels,
-            } = &mut self.rest;
-            while tunnels.try_join_next().is_some() {}
+                tasks,
+            } = &mut self.tunnels;
+            while tasks.try_join_next().is_some() {}
             match accepted {
-                Ok(_) if tunnels.len() >= self.places => {}
+                Ok(_) if tasks.len() >= self.places => {}
                 Ok((stream, _)) => {
                     let (master, is_over) = (master.subscribe(), is_over.subscribe());
                     metrics.relay_connection();
-                    tunnels.spawn(async move {
-                        if let Err(error) = pass_on(stream, way, master, is_over).await {
+                    tasks.spawn(async move {
+                        if let Err(error) = pass_on(stream, port, master, is_over).await {
                             debug!(%error, "a connection that was passed on ended badly");
                         }
                     });
@@ -100,11 +100,11 @@ impl Door {
     }
 
     /// The next connection, and where it came in.
-    async fn accept(&self) -> (io::Result<(TcpStream, SocketAddr)>, Way) {
+    async fn accept(&self) -> (io::Result<(TcpStream, SocketAddr)>, Port) {
         poll_fn(|context| {
             let mut listeners = self.listeners.iter();
-            let next = listeners.find_map(|(listener, way)| match listener.poll_accept(context) {
-                Poll::Ready(accepted) => Some((accepted, *way)),
+            let next = listeners.find_map(|(listener, port)| match listener.poll_accept(context) {
+                Poll::Ready(accepted) => Some((accepted, *port)),
                 Poll::Pending => None,
             });
             next.map_or(Poll::Pending, Poll::Ready)
@@ -113,17 +113,17 @@ impl Door {
     }
 
     /// Listens no more.
-    pub(super) fn close(self) -> Rest {
-        self.rest
+    pub(super) fn close(self) -> Tunnels {
+        self.tunnels
     }
 }
 
-impl Rest {
+impl Tunnels {
     /// Ends them all, each when nobody waits for an answer on it.
     pub(super) async fn end(mut self) {
         self.is_over.send_replace(true);
         let ended = timeout(LAST_ANSWER, async {
-            while self.tunnels.join_next().await.is_some() {}
+            while self.tasks.join_next().await.is_some() {}
         });
         if ended.await.is_err() {
             debug!("connections were cut that waited for an answer");
@@ -133,24 +133,24 @@ impl Rest {
 
 async fn pass_on(
     mut client: TcpStream,
-    way: Way,
+    port: Port,
     mut master: watch::Receiver<SocketAddr>,
     mut is_over: watch::Receiver<bool>,
 ) -> io::Result<()> {
     client.set_nodelay(true)?;
-    let (guest, said) = tokio::select! {
-        greeted = greeting::listen(&mut client, way.is_secured) => greeted?,
+    let (origin, said) = tokio::select! {
+        greeted = greeting::listen(&mut client, port.is_secured) => greeted?,
         // Who has not said anything yet loses nothing by coming again.
         _ = is_over.wait_for(|over| *over) => return Ok(()),
     };
-    let address = match guest {
-        Guest::Client => way.to(*master.borrow_and_update()),
-        Guest::Own => way.inner,
+    let address = match origin {
+        Origin::Client => port.to(*master.borrow_and_update()),
+        Origin::Own => port.inner,
     };
     let stream = timeout(CONNECT_PATIENCE, TcpStream::connect(address)).await??;
     stream.set_nodelay(true)?;
     tokio::select! {
-        _ = master.changed(), if guest == Guest::Client => Ok(()),
+        _ = master.changed(), if origin == Origin::Client => Ok(()),
         ended = tunnel::carry(client, stream, &said, is_over) => ended,
     }
 }

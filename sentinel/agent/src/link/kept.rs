@@ -7,45 +7,45 @@ use duke_resp::Frame;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use crate::link::{Link, LinkError};
 use crate::settings::Server;
-use crate::wire::{Wire, WireError};
 
 /// How long the server may take to answer, also if it has to be connected to first.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(500);
 
 /// The connection, made when it is first needed, and again when it was lost.
 #[derive(Debug)]
-pub(crate) struct Line {
+pub(crate) struct KeptLink {
     server: Server,
     users: PathBuf,
-    wire: Mutex<Option<Wire>>,
+    link: Mutex<Option<Link>>,
 }
 
-impl Line {
+impl KeptLink {
     /// To a server, at which the agent has the password in `users`.
     pub(crate) fn new(server: Server, users: PathBuf) -> Self {
         Self {
             server,
             users,
-            wire: Mutex::default(),
+            link: Mutex::default(),
         }
     }
 
     /// Sends one request that is obeyed or refused; returns its reply.
-    pub(crate) async fn order(&self, words: &[&str]) -> Result<Frame, WireError> {
+    pub(crate) async fn order(&self, words: &[&str]) -> Result<Frame, LinkError> {
         let obeyed = timeout(PATIENCE, async {
-            let mut kept = self.wire.lock().await;
-            if let Some(mut wire) = kept.take()
-                && let Ok(reply) = wire.order(words).await
+            let mut kept = self.link.lock().await;
+            if let Some(mut link) = kept.take()
+                && let Ok(reply) = link.order(words).await
             {
-                *kept = Some(wire);
+                *kept = Some(link);
                 return Ok(reply);
             }
-            let mut wire = Wire::enter(&self.server, &self.users).await?;
-            let reply = wire.order(words).await;
-            *kept = Some(wire);
+            let mut link = Link::enter(&self.server, &self.users).await?;
+            let reply = link.order(words).await;
+            *kept = Some(link);
             reply
         });
-        obeyed.await.unwrap_or(Err(WireError::Closed))
+        obeyed.await.unwrap_or(Err(LinkError::Closed))
     }
 }

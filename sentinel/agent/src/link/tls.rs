@@ -27,7 +27,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 use tracing::{info, warn};
 
 use super::Transport;
-use super::line::Line;
+use super::kept::KeptLink;
 
 /// What is in the folder: the certificate, its key, whom to trust, and the group's names, one a line.
 const FILES: [&str; 4] = ["tls.crt", "tls.key", "ca.crt", "duke.names"];
@@ -80,7 +80,7 @@ impl Tls {
     }
 
     /// Does as the server does. What one said last holds while it is away.
-    pub(crate) async fn follow(&self, server: &Line) -> ! {
+    pub(crate) async fn follow(&self, server: &KeptLink) -> ! {
         loop {
             let reply = server.order(&["CONFIG", "GET", "tls-replication"]).await;
             if let Some(encrypts) = reply.ok().as_ref().and_then(read_switch)

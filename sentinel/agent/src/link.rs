@@ -23,7 +23,7 @@ use crate::settings::Server;
 #[cfg(test)]
 use crate::stage::dial;
 
-pub(crate) mod line;
+pub(crate) mod kept;
 pub(crate) mod tls;
 
 /// The agent's name, at the server and at the Dukes.
@@ -41,7 +41,7 @@ const LIMIT: ReplyLimit = ReplyLimit {
 
 /// Why a connection is of no more use.
 #[derive(Debug, Error)]
-pub(crate) enum WireError {
+pub(crate) enum LinkError {
     /// The other side closed it.
     #[error("the connection was closed")]
     Closed,
@@ -74,14 +74,14 @@ impl<T: AsyncRead + AsyncWrite + Debug + Send + Unpin> Transport for T {}
 
 /// One connection.
 #[derive(Debug)]
-pub(crate) struct Wire {
+pub(crate) struct Link {
     stream: Box<dyn Transport>,
     is_encrypted: bool,
     decoder: ReplyDecoder,
     buffer: BytesMut,
 }
 
-impl Wire {
+impl Link {
     /// Connects to `HOST:PORT`, or to a socket by its path.
     pub(crate) async fn connect(address: &str) -> io::Result<Self> {
         Ok(Self {
@@ -106,14 +106,14 @@ impl Wire {
     }
 
     /// Connects to the server, and logs in there.
-    pub(crate) async fn enter(server: &Server, users: &Path) -> Result<Self, WireError> {
-        let mut wire = Self::connect(&server.to_string()).await?;
-        let mut refusal = WireError::Refused("the agent has no password".to_owned());
+    pub(crate) async fn enter(server: &Server, users: &Path) -> Result<Self, LinkError> {
+        let mut link = Self::connect(&server.to_string()).await?;
+        let mut refusal = LinkError::Refused("the agent has no password".to_owned());
         // A server that was started with files of another time may know only one of them.
         for password in passwords(users)? {
-            match wire.order(&["AUTH", USER, &password]).await {
-                Ok(_) => return Ok(wire),
-                Err(error @ WireError::Refused(_)) => refusal = error,
+            match link.order(&["AUTH", USER, &password]).await {
+                Ok(_) => return Ok(link),
+                Err(error @ LinkError::Refused(_)) => refusal = error,
                 Err(error) => return Err(error),
             }
         }
@@ -121,10 +121,10 @@ impl Wire {
     }
 
     /// Sends one request that is obeyed or refused; returns its reply.
-    pub(crate) async fn order(&mut self, words: &[&str]) -> Result<Frame, WireError> {
+    pub(crate) async fn order(&mut self, words: &[&str]) -> Result<Frame, LinkError> {
         let reply = self.ask_one(words).await?;
         match reply.as_error() {
-            Some(refusal) => Err(WireError::Refused(shown(refusal))),
+            Some(refusal) => Err(LinkError::Refused(shown(refusal))),
             None => Ok(reply),
         }
     }
@@ -135,7 +135,7 @@ impl Wire {
         users: &Path,
         group: &str,
         name: String,
-    ) -> Result<(), WireError> {
+    ) -> Result<(), LinkError> {
         let passwords = passwords(users)?;
         let passwords: Vec<&str> = passwords.iter().map(String::as_str).collect();
         let nonce = Nonce(rand::random());
@@ -162,13 +162,13 @@ impl Wire {
     }
 
     /// Sends one request; returns its reply.
-    async fn ask_one(&mut self, words: &[&str]) -> Result<Frame, WireError> {
+    async fn ask_one(&mut self, words: &[&str]) -> Result<Frame, LinkError> {
         let reply = self.ask(&[words]).await?.pop();
-        reply.ok_or(WireError::Closed)
+        reply.ok_or(LinkError::Closed)
     }
 
     /// Sends all requests at once; returns as many replies, in order.
-    pub(crate) async fn ask(&mut self, requests: &[&[&str]]) -> Result<Vec<Frame>, WireError> {
+    pub(crate) async fn ask(&mut self, requests: &[&[&str]]) -> Result<Vec<Frame>, LinkError> {
         let mut bytes = BytesMut::new();
         for words in requests {
             let words = words
@@ -189,13 +189,13 @@ impl Wire {
     }
 
     /// Waits, between two questions, until the connection ends. Whatever is said meanwhile ends it.
-    pub(crate) async fn end(&mut self) -> WireError {
+    pub(crate) async fn end(&mut self) -> LinkError {
         loop {
             match self.decoder.decode(&mut self.buffer) {
                 Ok(None) => {}
                 Ok(Some(said)) => {
                     let text = said.as_error().or_else(|| said.as_text());
-                    return WireError::Unasked(text.map(shown).unwrap_or_default());
+                    return LinkError::Unasked(text.map(shown).unwrap_or_default());
                 }
                 Err(error) => return error.into(),
             }
@@ -205,27 +205,27 @@ impl Wire {
         }
     }
 
-    async fn read(&mut self) -> Result<(), WireError> {
+    async fn read(&mut self) -> Result<(), LinkError> {
         self.buffer.reserve(CHUNK);
         match self.stream.read_buf(&mut self.buffer).await? {
-            0 => Err(WireError::Closed),
+            0 => Err(LinkError::Closed),
             _ => Ok(()),
         }
     }
 }
 
 /// The passwords that are in the folder now, the one to log in with first: they may have been changed.
-pub(crate) fn passwords(users: &Path) -> Result<Vec<String>, WireError> {
+pub(crate) fn passwords(users: &Path) -> Result<Vec<String>, LinkError> {
     let path = users.join(USER);
     let text =
-        fs::read_to_string(&path).map_err(|source| WireError::Unreadable { path, source })?;
+        fs::read_to_string(&path).map_err(|source| LinkError::Unreadable { path, source })?;
     Ok(duke_proof::passwords(&text).map(str::to_owned).collect())
 }
 
 /// Why somebody is no Duke that knows the agent.
-fn refused(reply: &Frame) -> WireError {
+fn refused(reply: &Frame) -> LinkError {
     let told = reply.as_error().map(shown);
-    WireError::Refused(told.unwrap_or_else(|| "it does not know the agent's password".to_owned()))
+    LinkError::Refused(told.unwrap_or_else(|| "it does not know the agent's password".to_owned()))
 }
 
 /// What the other side said, fit for a log and an answer.
