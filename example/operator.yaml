@@ -1621,7 +1621,8 @@ spec:
                   command:
                     description: |-
                       The command that starts the server, instead of `redis-server /etc/pipeline/redis.conf` (or
-                      `valkey-server`). It must read that file.
+                      `valkey-server`). It must read that file, and is run by the agent, as its child. After a crash the agent
+                      runs it again if it names the file; else the container ends, and Kubernetes does.
                     items:
                       type: string
                     type: array
@@ -1797,8 +1798,8 @@ spec:
                       rule: self >= 1 && self <= 64
                   resources:
                     description: >-
-                      Requests and limits of the server's container; small requests and no limits
-                      unless given.
+                      Requests and limits of the server's container, which its agent shares; small
+                      requests and no limits unless given.
                     nullable: true
                     properties:
                       claims:
@@ -1901,8 +1902,8 @@ spec:
                     description: |-
                       A ConfigMap of this namespace whose key `shutdown.sh` is run with `/bin/sh` before a server
                       is stopped. If that is the master, another one takes its place meanwhile: the script may then
-                      reach that one under its own server's address. The server is stopped when both are done, or
-                      `terminationGracePeriodSeconds` are over.
+                      reach that one under its own server's address. The server is stopped when both are done, or when
+                      two thirds of `terminationGracePeriodSeconds` at most are over: the script is killed then.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -2125,7 +2126,7 @@ spec:
                   terminationGracePeriodSeconds:
                     description: |-
                       How long a pod may take to stop, the shutdown script and saving its data included; 30 seconds unless given. The only pod of a
-                      group has an hour when the operator replaces it, for nobody else has its data.
+                      group has an hour to save its data when the operator replaces it, for nobody else has that; its script has no more time.
                     format: int64
                     nullable: true
                     type: integer

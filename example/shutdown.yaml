@@ -1,4 +1,4 @@
-# A script that runs in a data pod before its server is stopped, within the grace period. If the server is the master,
+# A script that runs in a data pod before its server is stopped, for two thirds of the grace period at most. If the server is the master,
 # another one takes its place meanwhile, and it is not stopped before.
 #
 # It finds its Pipeline in PIPELINE_NAME, the Dukes at DUKE_HOST and DUKE_PORT.

@@ -74,6 +74,13 @@ groups:
         annotations:
           summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} has changed its master {{ $value | printf "%.0f" }} times within an hour.
           runbook_url: docs/runbooks/PipelineChangesMasterOften.md
+      - alert: PipelineServerCrashes
+        expr: sum by (namespace, pipeline, pod) (increase(duke_agent_server_restarts_total[1h])) > 2.5
+        labels:
+          severity: warning
+        annotations:
+          summary: The server in {{ $labels.namespace }}/{{ $labels.pod }} has ended {{ $value | printf "%.0f" }} times within an hour.
+          runbook_url: docs/runbooks/PipelineServerCrashes.md
       - alert: PipelineCertificateExpires
         expr: max by (namespace, pipeline) (pipeline_operator_pipeline_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
         for: 5m

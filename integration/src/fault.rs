@@ -4,17 +4,27 @@
 //! a word to Kubernetes, packets dropped on a node's cable. Nothing outside the cluster's own
 //! namespaces is touched.
 
-use std::fmt::Write as _;
+use std::{fmt::Write as _, fs, iter, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, api::DeleteParams};
+use rustix::process::Signal;
 use tokio::process::Command;
 
-use crate::{cluster::Cluster, process};
+use crate::{
+    cluster::Cluster,
+    process::{self, Identity, eventually},
+};
 
 /// The table of packet filters that holds a node's cuts, so that healing is removing it.
 const TABLE: &str = "testbed_cut";
+/// Where a node's runtime notes the first process of each container.
+const TASKS: &str = "/run/containerd/io.containerd.runtime.v2.task/k8s.io";
+/// The first process of a data pod's container, whose child the server is.
+const AGENT: &str = "duke-agent";
+/// How long an agent may be without a server: it passes clients on before it starts the next one.
+const RESTART: Duration = Duration::from_secs(10);
 
 /// One direction of a node's cable, as the node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -25,24 +35,52 @@ pub enum Direction {
     Out,
 }
 
-/// A container as its node's runtime knows it: it can be struck also while the API server is away.
+/// The main container of a pod: it can be struck also while the API server is away.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Container {
     node: String,
-    id: String,
     /// The uid of its pod.
     pod: String,
+    /// Its first process.
+    pub first: Identity,
+}
+
+impl Container {
+    /// Its server: the first process, or that one's child if it is an agent.
+    ///
+    /// # Errors
+    /// When the agent has none, and starts none.
+    pub async fn server(&self) -> Result<Identity> {
+        if self.first.program().as_deref() != Some(AGENT) {
+            return Ok(self.first);
+        }
+        let mut server = None;
+        let started = eventually(RESTART, || {
+            server = self.first.children().first().copied();
+            server.is_some()
+        });
+        started.await.context("waiting for an agent's server")?;
+        server.context("an agent has a server")
+    }
+
+    /// Kills all its processes at once, as the kernel does when a container has no memory left.
+    ///
+    /// # Errors
+    /// When they may not be signalled.
+    pub fn kill(&self) -> Result<()> {
+        let mut all = iter::once(self.first).chain(self.first.children());
+        all.try_for_each(|process| process.signal(Signal::KILL))
+    }
 }
 
 /// Faults of processes in containers.
 impl Cluster {
-    /// Kills the first process of a pod's main container, a data pod's server: signal 9.
+    /// Kills a pod's server: signal 9.
     ///
     /// # Errors
     /// When there is no such pod, or its container does not run.
     pub async fn kill_server(&self, namespace: &str, pod: &str) -> Result<()> {
-        let server = self.container(namespace, pod, None).await?;
-        self.kill(&server).await
+        self.server(namespace, pod).await?.signal(Signal::KILL)
     }
 
     /// Stops a pod's server from being run, as a frozen machine would.
@@ -50,8 +88,7 @@ impl Cluster {
     /// # Errors
     /// When there is no such pod, or its container does not run.
     pub async fn freeze_server(&self, namespace: &str, pod: &str) -> Result<()> {
-        let server = self.container(namespace, pod, None).await?;
-        self.signal(&server, "SIGSTOP").await
+        self.server(namespace, pod).await?.signal(Signal::STOP)
     }
 
     /// Lets a stopped server go on.
@@ -59,8 +96,7 @@ impl Cluster {
     /// # Errors
     /// When there is no such pod, or its container does not run.
     pub async fn thaw_server(&self, namespace: &str, pod: &str) -> Result<()> {
-        let server = self.container(namespace, pod, None).await?;
-        self.signal(&server, "SIGCONT").await
+        self.server(namespace, pod).await?.signal(Signal::CONT)
     }
 
     /// Kills a pod's server after emptying its emptyDir of data, so that it comes back without memory.
@@ -68,49 +104,31 @@ impl Cluster {
     /// # Errors
     /// When there is no such pod, or its container does not run.
     pub async fn empty_server(&self, namespace: &str, pod: &str) -> Result<()> {
-        let server = self.container(namespace, pod, None).await?;
-        let volumes = format!("/var/lib/kubelet/pods/{}/volumes", server.pod);
+        let container = self.container(namespace, pod).await?;
+        let server = container.server().await?;
+        let volumes = format!("/var/lib/kubelet/pods/{}/volumes", container.pod);
         // Frozen first: it writes nothing more, and is not restarted before its files are gone.
-        self.signal(&server, "SIGSTOP").await?;
+        server.signal(Signal::STOP)?;
         let below = format!("{volumes}/kubernetes.io~empty-dir/data/*");
         let words = ["find", &volumes, "-depth", "-path", &below, "-delete"];
-        let emptied = self.run_in_node(&server.node, &words).await.map(drop);
-        self.kill(&server).await?;
+        let emptied = self.run_in_node(&container.node, &words).await.map(drop);
+        server.signal(Signal::KILL)?;
         emptied
     }
 
-    /// Kills the first process of a container: signal 9.
+    /// The process of a pod's server.
     ///
     /// # Errors
-    /// When it does not run.
-    pub async fn kill(&self, container: &Container) -> Result<()> {
-        self.signal(container, "SIGKILL").await
+    /// When there is no such pod, or its container does not run.
+    pub async fn server(&self, namespace: &str, pod: &str) -> Result<Identity> {
+        self.container(namespace, pod).await?.server().await
     }
 
-    async fn signal(&self, container: &Container, signal: &str) -> Result<()> {
-        let words = [
-            "ctr",
-            "--namespace",
-            "k8s.io",
-            "tasks",
-            "kill",
-            "--signal",
-            signal,
-            &container.id,
-        ];
-        self.run_in_node(&container.node, &words).await.map(drop)
-    }
-
-    /// A container of a pod; the one that `kubectl` means by the pod's name unless another is named.
+    /// The container that `kubectl` means by a pod's name.
     ///
     /// # Errors
-    /// When there is no such pod, or the container has not started.
-    pub async fn container(
-        &self,
-        namespace: &str,
-        pod: &str,
-        name: Option<&str>,
-    ) -> Result<Container> {
+    /// When there is no such pod, or the container does not run.
+    pub async fn container(&self, namespace: &str, pod: &str) -> Result<Container> {
         let pods: Api<Pod> = Api::namespaced(self.client().await?, namespace);
         let found = pods
             .get(pod)
@@ -122,27 +140,26 @@ impl Cluster {
             .node_name
             .with_context(|| format!("{pod} is on no node yet"))?;
         let annotations = found.metadata.annotations.unwrap_or_default();
-        let usual = annotations
+        let name = annotations
             .get("kubectl.kubernetes.io/default-container")
-            .or_else(|| Some(&spec.containers.first()?.name));
-        let name = name.or_else(|| usual.map(String::as_str));
-        let name = name.context("a pod has a container")?;
-        let status = found.status.unwrap_or_default();
-        // A sidecar is an init container that goes on.
-        let all = [status.container_statuses, status.init_container_statuses];
-        let id = all
+            .or_else(|| Some(&spec.containers.first()?.name))
+            .context("a pod has a container")?;
+        let statuses = found.status.unwrap_or_default().container_statuses;
+        let id = statuses
             .into_iter()
             .flatten()
-            .flatten()
-            .find(|status| status.name == name)
+            .find(|status| status.name == *name)
             .and_then(|status| status.container_id)
             .with_context(|| format!("container {name} of {pod} has not started"))?;
         let id = id
             .strip_prefix("containerd://")
             .context("the runtime is containerd")?;
+        let noted = self.machine(&node)?.path(&format!("{TASKS}/{id}/init.pid"));
+        let pid = fs::read_to_string(noted).ok();
+        let first = pid.and_then(|pid| Identity::of(pid.trim().parse().ok()?));
         Ok(Container {
+            first: first.with_context(|| format!("container {name} of {pod} does not run"))?,
             node,
-            id: id.to_owned(),
             pod: uid,
         })
     }

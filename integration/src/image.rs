@@ -78,6 +78,9 @@ const SERVERS: &[Server] = &[
     },
 ];
 
+/// A server without a shell or any other tool but its client, as hardened images are.
+pub const WITHOUT_SHELL: &str = "localhost/redis-without-shell:7.0";
+
 /// The metrics exporter.
 const EXPORTER: &str = "docker.io/oliver006/redis_exporter:v1.69.0";
 /// Where Debian has that version.
@@ -108,6 +111,7 @@ pub async fn ensure(programs: &Programs) -> Result<Vec<Archive>> {
     for server in SERVERS {
         archives.push(data_server(server).await?);
     }
+    archives.push(server_without_shell().await?);
     archives.push(exporter().await?);
     Ok(archives)
 }
@@ -189,6 +193,28 @@ async fn data_server(server: &Server) -> Result<Archive> {
             ..Config::default()
         };
         archive::write(&archive, layer, &config)
+    })
+    .await?;
+    Ok(archive)
+}
+
+async fn server_without_shell() -> Result<Archive> {
+    let server = &SERVERS[0];
+    let packages = server.packages.join(" ");
+    let archive = located(WITHOUT_SHELL, &[server.suite, &packages].map(str::as_bytes))?;
+    if archive.path.exists() {
+        return Ok(archive);
+    }
+    progress::step(&format!("making image {WITHOUT_SHELL}"), async {
+        let names = ["redis-server", "redis-cli"];
+        let selection = Selection {
+            suite: server.suite,
+            packages: server.packages,
+            programs: &names.map(|name| (name.to_owned(), format!("usr/local/bin/{name}"))),
+        };
+        let mut layer = pick::layer(&selection).await?;
+        layer.merged_usr();
+        archive::write(&archive, layer, &Config::default())
     })
     .await?;
     Ok(archive)

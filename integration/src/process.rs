@@ -40,6 +40,22 @@ impl Identity {
         Self::of(self.pid) == Some(self)
     }
 
+    /// The processes that its first thread has started, the oldest first.
+    #[must_use]
+    pub fn children(self) -> Vec<Self> {
+        let path = format!("/proc/{0}/task/{0}/children", self.pid);
+        let listed = fs::read_to_string(path).unwrap_or_default();
+        let pids = listed.split_whitespace().filter_map(|pid| pid.parse().ok());
+        pids.filter_map(Self::of).collect()
+    }
+
+    /// The name of its program, cut to 15 bytes; nothing when it has ended.
+    #[must_use]
+    pub fn program(self) -> Option<String> {
+        let name = fs::read_to_string(format!("/proc/{}/comm", self.pid)).ok()?;
+        Some(name.trim_end().to_owned())
+    }
+
     /// Sends it a signal, if it still runs.
     ///
     /// # Errors

@@ -32,6 +32,8 @@ tests:
         values: 1x200
       - series: duke_agent_writes_waiting{namespace="tea",pipeline="oolong",pod="pipeline-oolong-0"}
         values: 0x50 1 0x149
+      - series: duke_agent_server_restarts_total{namespace="tea",pipeline="oolong",pod="pipeline-oolong-0"}
+        values: 0x20 1x20 2x160
     alert_rule_test:
       - { eval_time: 55m, alertname: PipelineHasNoMaster }
       - { eval_time: 51m, alertname: PipelineHoldsWrites }
@@ -41,6 +43,7 @@ tests:
       - { eval_time: 55m, alertname: PipelineIsDegraded }
       - { eval_time: 55m, alertname: PipelineReplicasAreBehind }
       - { eval_time: 55m, alertname: PipelineChangesMasterOften }
+      - { eval_time: 55m, alertname: PipelineServerCrashes }
       - { eval_time: 55m, alertname: PipelineCertificateExpires }
       - { eval_time: 55m, alertname: PipelineOperatorIsAbsent }
 
@@ -49,6 +52,8 @@ tests:
     input_series:
       - series: pipeline_operator_leading{pod="one"}
         values: 1x100
+      - series: duke_agent_server_restarts_total{namespace="tea",pipeline="oolong",pod="pipeline-oolong-1"}
+        values: 0x5 1x5 2x5 3x85
       - series: pipeline_operator_pipeline_master_present{namespace="tea",pipeline="oolong"}
         values: 0x100
       - series: pipeline_operator_pipeline_master_present{namespace="tea",pipeline="sencha"}
@@ -123,6 +128,13 @@ tests:
             exp_annotations:
               summary: Pipeline tea/oolong has changed its master 4 times within an hour.
               runbook_url: docs/runbooks/PipelineChangesMasterOften.md
+      - eval_time: 30m
+        alertname: PipelineServerCrashes
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: tea, pipeline: oolong, pod: pipeline-oolong-1 }
+            exp_annotations:
+              summary: The server in tea/pipeline-oolong-1 has ended 3 times within an hour.
+              runbook_url: docs/runbooks/PipelineServerCrashes.md
       - eval_time: 30m
         alertname: PipelineCertificateExpires
         exp_alerts:

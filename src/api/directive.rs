@@ -68,7 +68,7 @@ const FILES: &str =
     "a server finds its data again by the names of its files, which are the usual ones";
 const ADDRESS: &str = "addresses and ports belong to the operator, which tells them to everybody";
 const CLIENTS: &str = "clients' passwords are those of spec.auth";
-const PROCESS: &str = "the server is the container's main process, started by the kubelet";
+const PROCESS: &str = "the server is started by its agent, and stays in the foreground";
 const PROTECTED: &str = "it would let a client of the group leave its confines";
 const ROLE: &str = "the Dukes decide who follows whom";
 const USERS: &str = "the operator makes the users and their passwords";

@@ -205,7 +205,7 @@ pub struct DataSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image_pull_policy: Option<PullPolicy>,
 
-    /// Requests and limits of the server's container; small requests and no limits unless given.
+    /// Requests and limits of the server's container, which its agent shares; small requests and no limits unless given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
 
@@ -221,7 +221,8 @@ pub struct DataSpec {
     pub custom_config: Vec<String>,
 
     /// The command that starts the server, instead of `redis-server /etc/pipeline/redis.conf` (or
-    /// `valkey-server`). It must read that file.
+    /// `valkey-server`). It must read that file, and is run by the agent, as its child. After a crash the agent
+    /// runs it again if it names the file; else the container ends, and Kubernetes does.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
 
@@ -231,14 +232,14 @@ pub struct DataSpec {
 
     /// A ConfigMap of this namespace whose key `shutdown.sh` is run with `/bin/sh` before a server
     /// is stopped. If that is the master, another one takes its place meanwhile: the script may then
-    /// reach that one under its own server's address. The server is stopped when both are done, or
-    /// `terminationGracePeriodSeconds` are over.
+    /// reach that one under its own server's address. The server is stopped when both are done, or when
+    /// two thirds of `terminationGracePeriodSeconds` at most are over: the script is killed then.
     #[schemars(length(min = 1, max = 253))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shutdown_config_map: Option<String>,
 
     /// How long a pod may take to stop, the shutdown script and saving its data included; 30 seconds unless given. The only pod of a
-    /// group has an hour when the operator replaces it, for nobody else has its data.
+    /// group has an hour to save its data when the operator replaces it, for nobody else has that; its script has no more time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rule::grace_period())]
     pub termination_grace_period_seconds: Option<i64>,

@@ -1,132 +1,91 @@
-//! The agent beside each data server: its container, and what the kubelet asks of it.
+//! The agent in each data pod: how it gets there, how it is started, and what the kubelet asks of it.
 //!
-//! A data pod is ready when its agent says that the server is a master or in sync, and its server is
-//! not stopped before the agent has had its mastership handed over. The agent has no probes of its
-//! own: without its answers the server's container is not ready, and a restart would hand a healthy
-//! master over.
+//! It is the first process of the server's container, and the server is its child. The pod is ready when the agent says that
+//! the server is a master or in sync; told to stop, the agent has the mastership handed over before it stops the server.
 //!
-//! While the server is not there its agent may listen in its place. So the server is started by the
-//! agent's program, which waits for the port and then becomes the server. The program is in another
-//! image than the server: the agent's container is the first of the pod and leaves a copy in a volume
-//! of both, and the kubelet starts no other container before that is done. If the agent's image cannot be
-//! pulled it tries the others all the same, in vain, with growing pauses.
+//! Its program is in another image than the server, and gets there by an [`installer`].
 
-use std::collections::BTreeMap;
+pub mod installer;
 
-use k8s_openapi::{
-    api::core::v1::{
-        Container, EmptyDirVolumeSource, ExecAction, Lifecycle, LifecycleHandler, Probe,
-        ResourceRequirements, Volume, VolumeMount,
-    },
-    apimachinery::pkg::api::resource::Quantity,
-};
+use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Lifecycle, Probe, Volume, VolumeMount};
 
 use super::{
     pod,
-    server_config::{DATA_FOLDER, data_folder},
+    server_config::{CONFIG_FILE, DATA_FOLDER},
     tls,
     user::{Identity, USERS_ACL},
 };
-use crate::api::{AGENT_PORT, DUKE_PORT, PullPolicy, REDIS_PORT, REDIS_TLS_PORT, resolved};
+use crate::api::{AGENT_PORT, DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT, resolved};
 
-/// Name of the agent's container, of its port and of its volume.
+/// Name of the agent's port, and of the volume with its password.
 pub const NAME: &str = "agent";
 /// Where the agent finds its password.
 const USERS_FOLDER: &str = "/etc/agent";
-/// Name of the volume with the agent's program and the lock of the server's port.
+/// Name of the volume with the agent's program, its socket and the server's.
 pub const SHARED: &str = "launch";
 /// Where both containers have it.
 const SHARED_FOLDER: &str = "/launch";
-/// The file whose lock says whose the server's port is.
-const LOCK: &str = "/launch/port";
-/// What the agent requests. It uses little of it, but is waited for when its node is busiest, and a busy node gives its
-/// time to programs in proportion to what they request.
-const CPU: &str = "50m";
-/// The same where what is requested is also the limit. It carries all clients of the Service for the two seconds after a
-/// master was replaced.
-const CPU_GUARANTEED: &str = "250m";
-const MEMORY: &str = "8Mi";
-const MEMORY_MAX: &str = "32Mi";
+/// The copy of the program.
+const PROGRAM: &str = "/launch/duke-agent";
+/// Where the hook before the container's end finds the agent.
+const PRE_STOP: &str = "/launch/agent.sock";
+/// Name of the volume with the user's shutdown script.
+pub const SHUTDOWN: &str = "shutdown";
+/// Where that is mounted.
+const SHUTDOWN_FOLDER: &str = "/pipeline-shutdown";
+/// The key of the user's ConfigMap that is run.
+const SHUTDOWN_FILE: &str = "shutdown.sh";
 
-/// The container. Its image is the operator's, whatever image the Pipeline's Dukes have: a Duke of
-/// another image, or of one that is not there, is no reason to take a data pod away.
+/// What stands before the server's own command: the agent and its options.
 #[must_use]
-pub fn container(resolved: &resolved::Resolved) -> Container {
+pub fn command(resolved: &resolved::Resolved) -> Vec<String> {
     let data = &resolved.data;
-    let plain = format!("127.0.0.1:{REDIS_PORT}");
-    // Its ports may speak nothing but TLS.
-    let server = if data.speaks_tls { tls::SOCKET } else { &plain };
-    let dukes = format!("{}:{DUKE_PORT}", resolved.names.duke());
-    let (grace_period, port) = (data.grace_period.to_string(), AGENT_PORT.to_string());
-    let first = [
-        "/duke-agent",
-        "--announce-ip",
-        "$(POD_IP)",
-        "--data",
-        DATA_FOLDER,
-        "--dukes",
-        &dukes,
-        "--grace-period",
-        &grace_period,
-        "--lock",
-        LOCK,
-    ];
-    let last = ["--port", &port, "--server", server, "--users", USERS_FOLDER];
-    let tls_port = REDIS_TLS_PORT.to_string();
-    let secured = ["--tls", tls::FOLDER, "--tls-port", &tls_port];
-    let secured = if data.speaks_tls { &secured[..] } else { &[] };
-    let words = [&first[..], &last, secured].concat();
-    let program = resolved::Container {
-        image: data.agent_image.clone(),
-        pull_policy: PullPolicy::default(),
-        command: words.into_iter().map(str::to_owned).collect(),
-        resources: resources(&data.container.resources),
-    };
-    let mut container = pod::container(NAME, &program);
-    container.env = Some(vec![pod::own_address()]);
-    container.ports = Some(vec![pod::port(NAME, AGENT_PORT)]);
-    let mut mounts = vec![
-        pod::mount(NAME, USERS_FOLDER, true),
-        data_folder(&data.storage),
-        shared(),
+    let mut options = vec![
+        ("--announce-ip", "$(POD_IP)".to_owned()),
+        ("--data", DATA_FOLDER.to_owned()),
+        ("--dukes", format!("{}:{DUKE_PORT}", resolved.names.duke())),
+        ("--grace-period", data.grace_period.to_string()),
+        ("--port", AGENT_PORT.to_string()),
+        ("--pre-stop", PRE_STOP.to_owned()),
+        ("--users", USERS_FOLDER.to_owned()),
     ];
     if data.speaks_tls {
-        mounts.push(pod::mount(tls::VOLUME, tls::FOLDER, true));
+        options.extend([
+            // Its ports may speak nothing but TLS.
+            ("--server", tls::SOCKET.to_owned()),
+            ("--tls", tls::FOLDER.to_owned()),
+            ("--tls-port", REDIS_TLS_PORT.to_string()),
+        ]);
+    } else {
+        options.push(("--server", format!("127.0.0.1:{REDIS_PORT}")));
     }
-    container.volume_mounts = Some(mounts);
-    let install = ["/duke-agent", "install", SHARED_FOLDER].map(str::to_owned);
-    container.lifecycle = Some(Lifecycle {
-        post_start: Some(LifecycleHandler {
-            exec: Some(ExecAction {
-                command: Some(install.to_vec()),
-            }),
-            ..LifecycleHandler::default()
-        }),
-        ..Lifecycle::default()
-    });
-    container
+    if data.shutdown.is_some() {
+        options.push(("--shutdown", format!("{SHUTDOWN_FOLDER}/{SHUTDOWN_FILE}")));
+    }
+    // A script that names the file by itself reads a mount of it which is renewed only with the container.
+    let mut words = data.container.command.iter();
+    if !words.any(|word| word.contains(CONFIG_FILE)) {
+        options.push(("--restarts", "0".to_owned()));
+    }
+    let options = options.into_iter();
+    let options = options.flat_map(|(option, value)| [option.to_owned(), value]);
+    let mut command = vec![PROGRAM.to_owned()];
+    command.extend(options);
+    command.push("--".to_owned());
+    command
 }
 
-/// A command of the server's, run when nobody else has the server's port.
+/// What the agent needs in the server's container, besides what the server has there.
 #[must_use]
-pub fn launch(command: &[String]) -> Vec<String> {
-    let launch = ["/launch/duke-agent", "launch", LOCK].map(str::to_owned);
-    launch.into_iter().chain(command.iter().cloned()).collect()
-}
-
-/// A command of the user's, run before the server is stopped, which then waits for the agent's word.
-#[must_use]
-pub fn farewell(command: &[&str]) -> Vec<String> {
-    let port = AGENT_PORT.to_string();
-    let farewell = ["/launch/duke-agent", "farewell", &port];
-    let words = farewell.iter().chain(command);
-    words.map(|word| (*word).to_owned()).collect()
-}
-
-/// Where the server's container has the agent's program.
-#[must_use]
-pub fn shared() -> VolumeMount {
-    pod::mount(SHARED, SHARED_FOLDER, false)
+pub fn mounts(data: &resolved::Data) -> Vec<VolumeMount> {
+    let mut mounts = vec![
+        pod::mount(NAME, USERS_FOLDER, true),
+        pod::mount(SHARED, SHARED_FOLDER, false),
+    ];
+    if data.shutdown.is_some() {
+        mounts.push(pod::mount(SHUTDOWN, SHUTDOWN_FOLDER, true));
+    }
+    mounts
 }
 
 /// The volumes: one with the agent's password and the hashes of the others, and one with its program.
@@ -145,76 +104,12 @@ pub fn readiness(speaks_tls: bool) -> Probe {
     pod::readiness_probe(AGENT_PORT, speaks_tls)
 }
 
-/// What is waited for before the server's container is stopped, unless the user has a script for it.
+/// Has the kubelet wait for the hand-over for as long as it may, and signal then: the server has time to save its data
+/// also when the pod is deleted with a shorter grace period than its own.
 #[must_use]
-pub fn before_stop(speaks_tls: bool) -> LifecycleHandler {
-    LifecycleHandler {
-        http_get: Some(pod::get("/stopping", AGENT_PORT, speaks_tls)),
-        ..LifecycleHandler::default()
-    }
-}
-
-/// Little. Where the server's requests and limits are the same, the agent's are, too: a pod is of
-/// the class *Guaranteed* only if that holds for all its containers.
-fn resources(server: &ResourceRequirements) -> ResourceRequirements {
-    let quantities = |pairs: &[(&str, &str)]| -> BTreeMap<String, Quantity> {
-        let quantity = |(name, text): &(&str, &str)| ((*name).to_owned(), Quantity((*text).into()));
-        pairs.iter().map(quantity).collect()
-    };
-    let (requests, limits) = if is_guaranteed(server) {
-        let same = quantities(&[("cpu", CPU_GUARANTEED), ("memory", MEMORY_MAX)]);
-        (same.clone(), same)
-    } else {
-        (
-            quantities(&[("cpu", CPU), ("memory", MEMORY)]),
-            quantities(&[("memory", MEMORY_MAX)]),
-        )
-    };
-    ResourceRequirements {
-        limits: Some(limits),
-        requests: Some(requests),
-        ..ResourceRequirements::default()
-    }
-}
-
-/// Whether CPU and memory have limits, and no other requests: what is limited alone is requested, too.
-fn is_guaranteed(resources: &ResourceRequirements) -> bool {
-    let of = |quantities: &Option<BTreeMap<String, Quantity>>, name: &str| {
-        quantities.as_ref().and_then(|all| all.get(name)).cloned()
-    };
-    ["cpu", "memory"].into_iter().all(|name| {
-        let limit = of(&resources.limits, name);
-        let request = of(&resources.requests, name);
-        limit.is_some() && (request.is_none() || request == limit)
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn class(requests: &[(&str, &str)], limits: &[(&str, &str)]) -> bool {
-        let quantities = |pairs: &[(&str, &str)]| {
-            let quantity =
-                |(name, text): &(&str, &str)| ((*name).to_owned(), Quantity((*text).to_owned()));
-            Some(pairs.iter().map(quantity).collect())
-        };
-        let made = resources(&ResourceRequirements {
-            limits: quantities(limits),
-            requests: quantities(requests),
-            ..ResourceRequirements::default()
-        });
-        made.requests == made.limits
-    }
-
-    #[test]
-    fn a_guaranteed_pod_stays_guaranteed() {
-        let (one, two) = ([("cpu", "1"), ("memory", "1Gi")], [("cpu", "2")]);
-        assert!(class(&one, &one));
-        assert!(class(&[], &one), "limits alone are requests, too");
-        assert!(!class(&one, &[]));
-        assert!(!class(&one, &two));
-        assert!(!class(&two, &one));
-        assert!(!class(&[], &[]));
+pub fn lifecycle() -> Lifecycle {
+    Lifecycle {
+        pre_stop: Some(pod::exec(&[PROGRAM, "pre-stop", PRE_STOP])),
+        ..Lifecycle::default()
     }
 }

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use k8s_openapi::{
     api::core::v1::{
         Affinity, Capabilities, ConfigMapVolumeSource, Container, ContainerPort,
-        EmptyDirVolumeSource, EnvVar, EnvVarSource, HTTPGetAction, KeyToPath, ObjectFieldSelector,
-        PodAffinityTerm, PodAntiAffinity, PodSecurityContext, PodSpec, Probe, SeccompProfile,
-        SecretVolumeSource, SecurityContext, TCPSocketAction, TopologySpreadConstraint, Volume,
-        VolumeMount, WeightedPodAffinityTerm,
+        EmptyDirVolumeSource, EnvVar, EnvVarSource, ExecAction, HTTPGetAction, KeyToPath,
+        LifecycleHandler, ObjectFieldSelector, PodAffinityTerm, PodAntiAffinity,
+        PodSecurityContext, PodSpec, Probe, SeccompProfile, SecretVolumeSource, SecurityContext,
+        TCPSocketAction, TopologySpreadConstraint, Volume, VolumeMount, WeightedPodAffinityTerm,
     },
     apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
 };
@@ -205,6 +205,17 @@ pub fn get(path: &str, port: u16, speaks_tls: bool) -> HTTPGetAction {
         port: IntOrString::Int(i32::from(port)),
         scheme: speaks_tls.then(|| HTTPS.to_owned()),
         ..HTTPGetAction::default()
+    }
+}
+
+/// A hook that runs a command in its container.
+#[must_use]
+pub fn exec(command: &[&str]) -> LifecycleHandler {
+    LifecycleHandler {
+        exec: Some(ExecAction {
+            command: Some(command.iter().map(|word| (*word).to_owned()).collect()),
+        }),
+        ..LifecycleHandler::default()
     }
 }
 

@@ -10,8 +10,8 @@ use k8s_openapi::{
             StatefulSetUpdateStrategy,
         },
         core::v1::{
-            Container, EnvVar, EnvVarSource, ExecAction, Lifecycle, LifecycleHandler,
-            ObjectFieldSelector, PersistentVolumeClaim, PodTemplateSpec, Volume, VolumeMount,
+            Container, EnvVar, EnvVarSource, ObjectFieldSelector, PersistentVolumeClaim,
+            PodTemplateSpec, Volume, VolumeMount,
         },
     },
     apimachinery::pkg::apis::meta::v1::ObjectMeta,
@@ -23,7 +23,7 @@ use super::{
     server_config, service, tls, user,
 };
 use crate::api::{
-    DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT,
+    AGENT_PORT, DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT,
     label::{self, Component},
     resolved::{Claim, Resolved, Storage},
 };
@@ -36,14 +36,10 @@ pub const VOLUMES: [&str; 7] = [
     agent::SHARED,
     "config",
     exporter::NAME,
-    "shutdown",
+    agent::SHUTDOWN,
     tls::VOLUME,
     "users",
 ];
-/// Where the user's shutdown script is mounted.
-const SHUTDOWN_FOLDER: &str = "/pipeline-shutdown";
-/// The key of the user's ConfigMap that is run.
-const SHUTDOWN_FILE: &str = "shutdown.sh";
 
 /// The StatefulSet of the data pods.
 #[must_use]
@@ -112,7 +108,7 @@ fn template(resolved: &Resolved) -> PodTemplateSpec {
     let data = &resolved.data;
     let annotations = pod::annotations(Component::Data, resolved.restarted_at.as_deref());
     let mut spec = pod::spec(&resolved.name, Component::Data, &data.placement, USER);
-    spec.containers = vec![agent::container(resolved), server(resolved)];
+    spec.containers = vec![agent::installer::container(data), server(resolved)];
     if let Some(wanted) = &data.exporter {
         spec.containers
             .push(exporter::of_server(wanted, data.speaks_tls));
@@ -132,7 +128,8 @@ fn template(resolved: &Resolved) -> PodTemplateSpec {
 fn server(resolved: &Resolved) -> Container {
     let data = &resolved.data;
     let mut container = pod::container(Component::Data.as_str(), &data.container);
-    container.command = Some(agent::launch(&with_own_path(&data.container.command)));
+    let command = with_own_path(&data.container.command);
+    container.command = Some([agent::command(resolved), command].concat());
     let mut ports = vec![pod::port(service::REDIS, REDIS_PORT)];
     let mut lives_at = REDIS_PORT;
     if data.speaks_tls {
@@ -140,40 +137,27 @@ fn server(resolved: &Resolved) -> Container {
         // The other one may be closed.
         lives_at = REDIS_TLS_PORT;
     }
+    ports.push(pod::port(agent::NAME, AGENT_PORT));
     container.ports = Some(ports);
     // A server listens while it loads its data: opening a connection tells that the process lives,
-    // and never more than that. The rest is for the agent to say.
+    // and never more than that. The agent is not asked: a restart may cost the data, and must not follow from a
+    // certificate that cannot be read or a port that strangers crowd, which would strike all pods at once.
     container.liveness_probe = Some(pod::tcp_probe(lives_at, 10, 6));
     container.readiness_probe = Some(agent::readiness(data.speaks_tls));
-    container.lifecycle = Some(Lifecycle {
-        pre_stop: Some(agent::before_stop(data.speaks_tls)),
-        ..Lifecycle::default()
-    });
+    container.lifecycle = Some(agent::lifecycle());
     let mut mounts = vec![
         pod::mount("config", server_config::CONFIG_FOLDER, true),
         own_file(),
         pod::mount("users", server_config::USERS_FOLDER, true),
         server_config::data_folder(&data.storage),
-        agent::shared(),
     ];
+    mounts.extend(agent::mounts(data));
     if data.speaks_tls {
         mounts.push(pod::mount(tls::VOLUME, tls::FOLDER, true));
     }
-    let mut variables = vec![own_name()];
+    let mut variables = vec![own_name(), pod::own_address()];
     if data.shutdown.is_some() {
-        mounts.push(pod::mount("shutdown", SHUTDOWN_FOLDER, true));
         variables.extend(shutdown_variables(resolved));
-        variables.push(pod::own_address());
-        let script = format!("{SHUTDOWN_FOLDER}/{SHUTDOWN_FILE}");
-        container.lifecycle = Some(Lifecycle {
-            pre_stop: Some(LifecycleHandler {
-                exec: Some(ExecAction {
-                    command: Some(agent::farewell(&["/bin/sh", &script])),
-                }),
-                ..LifecycleHandler::default()
-            }),
-            ..Lifecycle::default()
-        });
     }
     container.env = Some(variables);
     container.volume_mounts = Some(mounts);
@@ -246,7 +230,7 @@ fn volumes(resolved: &Resolved) -> Vec<Volume> {
         volumes.push(pod::empty_volume("data", source.clone()));
     }
     if let Some(config_map) = &data.shutdown {
-        volumes.push(pod::config_volume("shutdown", config_map.clone()));
+        volumes.push(pod::config_volume(agent::SHUTDOWN, config_map.clone()));
     }
     if data.exporter.is_some() {
         volumes.push(pod::secret_volume(

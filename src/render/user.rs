@@ -45,7 +45,7 @@ fn client_rights(clients: &ClientAccess) -> String {
 }
 
 /// The rights of the Dukes: watching, giving roles, and holding writes while the master is moved.
-const DUKE_RIGHTS: &str = "+ping +info +role +multi +exec +replicaof +client|kill +client|setname \
+const DUKE_RIGHTS: &str = "+ping +info +multi +exec +replicaof +client|kill +client|setname \
      +client|pause +client|unpause";
 
 /// The rights of a replica at its master: following.
@@ -53,7 +53,7 @@ const REPLICA_RIGHTS: &str = "+ping +psync +replconf";
 
 /// The rights of the operator: watching, applying configuration and the users of clients, and seeding a
 /// group.
-const OPERATOR_RIGHTS: &str = "+ping +info +role +config|get +config|set +acl|list +acl|setuser \
+const OPERATOR_RIGHTS: &str = "+ping +info +config|get +config|set +acl|list +acl|setuser \
      +acl|deluser +replicaof";
 
 /// The rights of the exporter: reading what it shows.

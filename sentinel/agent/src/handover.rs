@@ -1,9 +1,5 @@
 //! What happens once the server is to be stopped: the Dukes are asked to make another one master.
 //!
-//! ```text
-//!  Running ──order to stop──▶ HandingOver ──▶ Over ──server gone──▶ end
-//! ```
-//!
 //! Asks nothing of a server that is no master. A master is handed over when it follows somebody real,
 //! or when a Duke says that another node is master; until then it may be needed, should the promotion
 //! fail. Every Duke may be asked, again and again, so each question goes to whichever answers.
@@ -22,8 +18,6 @@ use crate::link::{LinkError, shown};
 use crate::monitor::Monitor;
 use crate::readiness::{Contact, Replication, Role};
 
-pub mod farewell;
-
 /// What is left of the grace period for the server to save its data and stop: a third, and at least this, unless the period
 /// is too short for it.
 const RESERVE: Duration = Duration::from_secs(5);
@@ -40,17 +34,6 @@ const ANSWER_PATIENCE: Duration = Duration::from_secs(1);
 /// How long nothing but answers that waiting cannot change are waited out: one Duke of several may be
 /// of another version, or read a new password later.
 const FUTILE_PATIENCE: Duration = Duration::from_secs(3);
-
-/// How far the end of the server has come.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Phase {
-    /// Nobody ordered it.
-    Running,
-    /// It is ordered, and the server may still be master.
-    HandingOver,
-    /// Nothing more will be done for it: the server may be stopped.
-    Over,
-}
 
 /// How a hand-over ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

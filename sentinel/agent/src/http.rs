@@ -1,9 +1,7 @@
-//! What the kubelet asks: `/ready`, whether the server may be counted on, and `/stopping`, which is
-//! answered when the server may be stopped. Monitoring asks for `/metrics`, the operator for `/passwords`: which ones
-//! everybody in the pod goes by, and for `/lineage`: where the server's data comes from.
+//! What the kubelet asks: `/ready`, whether the server may be counted on. Monitoring asks for `/metrics`, the operator for
+//! `/passwords`: which ones everybody in the pod goes by, and for `/lineage`: where the server's data comes from.
 //!
-//! Anybody may ask, and nobody changes anything by it: `/stopping` waits for a hand-over that the order
-//! to stop began, and begins none. Requests, connections and the time they take are bounded.
+//! Anybody may ask, and nobody changes anything by it. Requests, connections and the time they take are bounded.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,11 +11,9 @@ use std::time::Duration;
 use duke_http::{HOPE, Page, Port, StatusCode};
 use rustls::server::ResolvesServerCert;
 use tokio::net::TcpListener;
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use crate::handover::Phase;
 use crate::lineage;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
@@ -32,11 +28,8 @@ const AGE: Duration = Duration::from_millis(200);
 const PATIENCE: Duration = Duration::from_millis(400);
 /// From one look at the server to the next meanwhile.
 const LOOK: Duration = Duration::from_millis(50);
-/// How long `/stopping` waits for the order to stop. The kubelet gives it at the same time, to another
-/// process; if it does not come, only the server is being stopped, and there is nothing to wait for.
-const ORDER_PATIENCE: Duration = Duration::from_secs(2);
-/// How long answers may take beyond the grace period.
-const EXTRA: Duration = Duration::from_secs(5);
+/// How long a connection may last.
+const CONNECTION_PATIENCE: Duration = Duration::from_secs(5);
 /// Rest after the port could not be listened on.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -51,10 +44,6 @@ pub struct Endpoints {
     pub passwords: Arc<Passwords>,
     /// Where the server's data comes from, if that is noted.
     pub lineage: Option<Arc<lineage::Keeper>>,
-    /// How far its end has come.
-    pub phase: watch::Receiver<Phase>,
-    /// How long a hand-over may take.
-    pub grace_period: Duration,
     /// Whether the last answer to `/ready` was no.
     pub denied: AtomicBool,
 }
@@ -86,10 +75,9 @@ pub async fn serve_at(
     endpoints: Endpoints,
 ) -> ! {
     let endpoints = Arc::new(endpoints);
-    let patience = endpoints.grace_period + EXTRA;
     duke_http::serve(
         Port::new(listener, certificate),
-        patience,
+        CONNECTION_PATIENCE,
         Duration::ZERO,
         move |path| {
             let endpoints = Arc::clone(&endpoints);
@@ -112,7 +100,6 @@ impl Endpoints {
             },
             "/passwords" => self.passwords.page(),
             "/ready" => self.ready().await,
-            "/stopping" => Page::line(StatusCode::OK, self.stopping().await),
             _ => Page::missing(),
         }
     }
@@ -140,18 +127,6 @@ impl Endpoints {
         let knowledge = self.monitor.look(age, patience).await;
         knowledge.readiness(Instant::now())
     }
-
-    /// Waits until the server may be stopped; says why it may.
-    async fn stopping(&self) -> &'static str {
-        let mut phase = self.phase.clone();
-        let ordered = phase.wait_for(|phase| *phase != Phase::Running);
-        if timeout(ORDER_PATIENCE, ordered).await.is_err() {
-            return "nobody ordered the agent to stop";
-        }
-        // The other end is dropped only with the process.
-        drop(phase.wait_for(|phase| *phase == Phase::Over).await);
-        "the hand-over is over"
-    }
 }
 
 #[cfg(test)]
@@ -161,24 +136,20 @@ mod tests {
 
     struct Scene {
         endpoints: Endpoints,
-        phase: watch::Sender<Phase>,
     }
 
     fn scene(server: &Server) -> Scene {
         let monitor = Arc::new(Monitor::new(server.address(), server.users.clone()));
         let running = Arc::clone(&monitor);
         tokio::spawn(async move { running.run().await });
-        let (phase, receiver) = watch::channel(Phase::Running);
         let endpoints = Endpoints {
             monitor,
             metrics: Arc::default(),
             passwords: Arc::new(Passwords::new(server.users.clone())),
             lineage: None,
-            phase: receiver,
-            grace_period: Duration::from_secs(30),
             denied: AtomicBool::new(true),
         };
-        Scene { endpoints, phase }
+        Scene { endpoints }
     }
 
     impl Scene {
@@ -245,38 +216,6 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn stopping_is_answered_when_the_hand_over_is_over() {
-        let server = Server::start(MASTER);
-        let scene = scene(&server);
-        let begun = Instant::now();
-        let hand_over = async {
-            sleep(Duration::from_secs(1)).await;
-            scene.phase.send_replace(Phase::HandingOver);
-            sleep(Duration::from_secs(10)).await;
-            scene.phase.send_replace(Phase::Over);
-        };
-        let ((status, _), ()) = tokio::join!(scene.get("/stopping"), hand_over);
-        assert_eq!(status, 200);
-        assert_eq!(begun.elapsed(), Duration::from_secs(11));
-        assert_eq!(scene.get("/stopping").await.0, 200);
-        assert_eq!(begun.elapsed(), Duration::from_secs(11), "at once");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn stopping_causes_nothing_and_does_not_hang() {
-        let server = Server::start(MASTER);
-        let scene = scene(&server);
-        let begun = Instant::now();
-        let (status, text) = scene.get("/stopping").await;
-        assert_eq!(
-            (status, text.as_str()),
-            (200, "nobody ordered the agent to stop\n")
-        );
-        assert_eq!(begun.elapsed(), ORDER_PATIENCE);
-        assert_eq!(*scene.phase.borrow(), Phase::Running);
-    }
-
-    #[tokio::test(start_paused = true)]
     async fn monitoring_is_told_whether_the_server_may_be_counted_on() {
         let server = Server::start(MASTER);
         let scene = scene(&server);
@@ -296,7 +235,7 @@ mod tests {
     async fn there_are_no_other_pages() {
         let server = Server::start(MASTER);
         let scene = scene(&server);
-        for path in ["/", "/ready/../stopping"] {
+        for path in ["/", "/ready/../metrics"] {
             assert_eq!(scene.get(path).await.0, 404, "{path}");
         }
     }

@@ -22,11 +22,10 @@ mod followers;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::io;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io};
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -34,7 +33,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use tracing::{info, warn};
 
 use crate::dukes::Dukes;
-use crate::launch::PortLock;
 use crate::link::kept::{KeptLink, PATIENCE};
 use crate::link::{Link, LinkError};
 use crate::metrics::Metrics;
@@ -64,8 +62,6 @@ const HOLD_MIN: Duration = Duration::from_millis(500);
 const HOLD_MAX: Duration = Duration::from_secs(2);
 /// From one hold to the next.
 const HOLD_PERIOD: Duration = Duration::from_millis(100);
-/// The file that tells the next process of the agent how many replicas there have to be.
-const NOTE: &str = "replicas";
 
 /// What is logged when writes wait.
 const WAIT: &str =
@@ -76,7 +72,6 @@ const WAIT: &str =
 pub(crate) struct Lease {
     dukes: Dukes,
     link: KeptLink,
-    note: Option<PathBuf>,
     metrics: Arc<Metrics>,
 }
 
@@ -95,32 +90,20 @@ impl Lease {
         Self {
             dukes,
             link: KeptLink::new(settings.server.clone(), settings.users.clone()),
-            note: settings
-                .lock
-                .as_ref()
-                .map(|lock: &PortLock| lock.beside(NOTE)),
             metrics,
         }
     }
 
     /// Renews it as long as the server is master, each time that it is.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
-        let mut noted = None;
-        tokio::select! {
-            biased;
-            () = monitor.wait_until(Knowledge::is_deposed) => self.leave_note(None),
-            // The process of the agent before this one may have ended because nobody stood by the master.
-            () = monitor.wait_until(Knowledge::is_master) => noted = self.note.as_deref().and_then(read_note),
-        }
         loop {
-            let mut replicas = noted.take();
+            let mut replicas = None;
             tokio::select! {
                 biased;
                 () = monitor.wait_until(Knowledge::is_master) => {}
                 never = self.look_around(&mut replicas) => never,
             }
             // It has as many replicas as the master before, and may be cut off before it hears of them.
-            self.leave_note(replicas);
             let (mandate, terms) = watch::channel(Mandate {
                 replicas,
                 is_refuted: false,
@@ -132,7 +115,6 @@ impl Lease {
                 never = self.enforce(terms) => never,
             }
             self.metrics.stop_writes(false);
-            self.leave_note(None);
         }
     }
 
@@ -167,9 +149,6 @@ impl Lease {
             let known = mandate.borrow().replicas;
             // They may still name the master before this one, which had as many replicas.
             let replicas = if is_named { told } else { known.or(told) };
-            if replicas != known {
-                self.leave_note(replicas);
-            }
             mandate.send_if_modified(|mandate| {
                 *mandate = Mandate {
                     replicas,
@@ -269,23 +248,6 @@ impl Lease {
             sleep(HOLD_PERIOD).await;
         }
     }
-
-    /// Tells the next process of the agent what the Dukes said, for it may not reach them.
-    fn leave_note(&self, replicas: Option<usize>) {
-        let Some(path) = &self.note else { return };
-        let left = match replicas {
-            Some(replicas) => fs::write(path, replicas.to_string()),
-            None if path.exists() => fs::remove_file(path),
-            None => Ok(()),
-        };
-        if let Err(error) = left {
-            warn!(%error, path = %path.display(), "cannot note how many replicas there are");
-        }
-    }
-}
-
-fn read_note(path: &Path) -> Option<usize> {
-    fs::read_to_string(path).ok()?.parse().ok()
 }
 
 /// Whether all these replicas can be connected to: a master takes one that was cut off for a follower for some time.

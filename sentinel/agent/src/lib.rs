@@ -1,7 +1,7 @@
-//! The agent beside a data server: says whether the server is in sync, and has its mastership handed
-//! over before it is stopped.
+//! The first process of a data server's container: runs the server, says whether it is in sync, and has its mastership
+//! handed over before it is stopped.
 //!
-//! It elects nobody and gives no server a role: it asks the server who it is ([`monitor`]),
+//! It elects nobody and gives no server a role: it starts the server (`supervisor`), asks it who it is ([`monitor`]),
 //! judges by that whether the server may be counted on ([`readiness`]), and, once it is told to stop,
 //! asks the Dukes to move the master elsewhere ([`handover`]). What others may ask of it ([`http`])
 //! changes nothing. While the server is not there it passes clients on to the new master (`relay`), and a master
@@ -12,7 +12,6 @@
 pub mod dukes;
 pub mod handover;
 pub mod http;
-pub mod launch;
 mod lease;
 pub mod lineage;
 mod link;
@@ -24,5 +23,7 @@ mod run;
 pub mod settings;
 #[cfg(test)]
 mod stage;
+mod supervisor;
 
-pub use run::run;
+pub use run::{idle, pre_stop::pre_stop, run};
+pub use supervisor::install::install;

@@ -241,18 +241,37 @@ pub(crate) fn shown(text: &Bytes) -> String {
 #[cfg(not(test))]
 mod network {
     use std::io;
+    use std::net::{SocketAddr, ToSocketAddrs as _};
 
     use tokio::net::{TcpStream, UnixStream};
+    use tokio::sync::Mutex;
+    use tokio::task::spawn_blocking;
 
     use super::Transport;
+
+    /// Held by the one look-up that may be under way. Look-ups block a thread and cannot be given up: while no names are
+    /// served they would pile up before all that needs the disk, the server's start included.
+    static LOOK_UP: Mutex<()> = Mutex::const_new(());
 
     /// Connects to `HOST:PORT`, or to a socket by its path.
     pub(super) async fn dial(address: &str) -> io::Result<Box<dyn Transport>> {
         if address.starts_with('/') {
             return Ok(Box::new(UnixStream::connect(address).await?));
         }
-        let stream = TcpStream::connect(address).await?;
+        let stream = TcpStream::connect(look_up(address).await?.as_slice()).await?;
         stream.set_nodelay(true)?;
         Ok(Box::new(stream))
+    }
+
+    async fn look_up(address: &str) -> io::Result<Vec<SocketAddr>> {
+        if let Ok(address) = address.parse() {
+            return Ok(vec![address]);
+        }
+        let (turn, name) = (LOOK_UP.lock().await, address.to_owned());
+        let found = spawn_blocking(move || {
+            let _turn = turn;
+            name.to_socket_addrs()
+        });
+        Ok(found.await??.collect())
     }
 }

@@ -12,6 +12,7 @@ use tracing::warn;
 pub struct Metrics {
     registry: Registry,
     server_ready: Gauge,
+    server_restarts: Counter,
     writes_waiting: Gauge,
     writes_stopped: Counter,
     relays: Counter,
@@ -31,6 +32,7 @@ impl Metrics {
         let mut metrics = Self {
             registry: Registry::with_prefix("duke_agent"),
             server_ready: Gauge::default(),
+            server_restarts: Counter::default(),
             writes_waiting: Gauge::default(),
             writes_stopped: Counter::default(),
             relays: Counter::default(),
@@ -46,6 +48,11 @@ impl Metrics {
             "server_ready",
             "Whether the server is a master or in sync with it (1) or not (0), as its readiness says",
             self.server_ready.clone(),
+        );
+        to.register(
+            "server_restarts",
+            "How often the agent started a server again that had ended; Kubernetes does not count these",
+            self.server_restarts.clone(),
         );
         to.register(
             "writes_waiting",
@@ -69,6 +76,11 @@ impl Metrics {
         );
         let build = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         to.register("build", "The version of this agent", build);
+    }
+
+    /// The server is started again.
+    pub(crate) fn restart_server(&self) {
+        self.server_restarts.inc();
     }
 
     /// Clients' writes wait from now on, or do no more.

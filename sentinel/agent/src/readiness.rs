@@ -127,6 +127,8 @@ pub struct Knowledge {
     pub answered: Option<(Instant, Said)>,
     /// When it was asked and said anything: that it is busy, too.
     pub heard: Option<Instant>,
+    /// When it was asked and told its role: it may be loading a copy since.
+    pub told_role: Option<Instant>,
 }
 
 /// An answer that tells something of the server's data.
@@ -145,6 +147,7 @@ impl Default for Knowledge {
             contact: Contact::Open,
             answered: None,
             heard: None,
+            told_role: None,
         }
     }
 }
@@ -164,7 +167,10 @@ impl Knowledge {
                 return;
             }
             Answer::Loading => Said::Loading,
-            Answer::Role(role) => Said::Role(role),
+            Answer::Role(role) => {
+                self.told_role = Some(asked);
+                Said::Role(role)
+            }
         };
         self.heard = Some(asked);
         self.answered = Some((asked, said));
@@ -183,6 +189,12 @@ impl Knowledge {
             (Contact::Absent, _) | (_, None | Some((_, Said::Loading))) => None,
             (_, Some((_, Said::Role(role)))) => Some(role),
         }
+    }
+
+    /// Whether the server, there or not, said last that it is a master with replicas: one of them can succeed it.
+    pub(crate) fn was_followed(&self) -> bool {
+        let said = self.answered.map(|(_, said)| said);
+        matches!(said, Some(Said::Role(Role::Master { replicas: 1.. })))
     }
 
     /// Whether the server is master, as far as is known.

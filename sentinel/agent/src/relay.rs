@@ -27,7 +27,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::info;
 
-use self::address::{Address, Claim};
+use self::address::Address;
 pub(crate) use self::late_clients::LateClients;
 use self::listener::{Listener, Tunnels};
 use crate::dukes::Dukes;
@@ -36,6 +36,7 @@ use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
 use crate::settings::Settings;
+use crate::supervisor::Supervisor;
 
 /// How long proxies may lead clients here. Kubernetes changes a Service's addresses once a second, and
 /// proxies take a second more at most.
@@ -52,6 +53,7 @@ pub(crate) struct Relay {
     dukes: Dukes,
     /// Those that cannot be passed on.
     late: LateClients,
+    supervisor: Arc<Supervisor>,
     metrics: Arc<Metrics>,
     /// Whether it stands in now.
     stands_in: watch::Sender<bool>,
@@ -59,11 +61,17 @@ pub(crate) struct Relay {
 
 impl Relay {
     /// For the server of these settings, if it may lose its address.
-    pub(crate) fn new(settings: &Settings, dukes: Dukes, metrics: &Arc<Metrics>) -> Option<Self> {
+    pub(crate) fn new(
+        settings: &Settings,
+        dukes: Dukes,
+        supervisor: &Arc<Supervisor>,
+        metrics: &Arc<Metrics>,
+    ) -> Option<Self> {
         Some(Self {
             address: Address::new(settings)?,
             dukes,
             late: LateClients::new(settings),
+            supervisor: Arc::clone(supervisor),
             metrics: Arc::clone(metrics),
             stands_in: watch::Sender::new(false),
         })
@@ -78,8 +86,6 @@ impl Relay {
 
     /// Stands in for the server whenever it is deposed.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
-        // An agent before this one may have left the server without its address.
-        self.address.give_back().await;
         loop {
             monitor.wait_until(Knowledge::is_master).await;
             monitor.wait_until(Knowledge::is_deposed).await;
@@ -107,8 +113,9 @@ impl Relay {
 
     /// Passes clients on to `master`, or to whoever takes its place, until proxies have followed.
     async fn stand_in(&self, master: SocketAddr, monitor: &Monitor) -> Result<Tunnels, LinkError> {
+        let held_back = self.supervisor.hold_back().await;
         let until = Instant::now() + TIME;
-        let mut claim = self.address.claim().await?;
+        let mut claim = self.address.claim(&self.supervisor).await?;
         let mut listener = Listener::open(&self.address, master).await?;
         let leads_to = listener.leads_to();
         claim.send_clients_away().await;
@@ -121,13 +128,13 @@ impl Relay {
                 () = self.follow(&leads_to) => break,
                 () = monitor.wait_until(Knowledge::is_master) => break,
                 () = sleep_until(until) => break,
-                // The Dukes cut all connections of a former master; or it died, and may be started again.
-                () = claim.end() => claim = self.address.claim().await?,
+                // The Dukes cut all connections of a former master; or it died.
+                () = claim.end() => claim = self.address.claim(&self.supervisor).await?,
             }
         }
         let tunnels = listener.close();
         // Not before: the server may be waiting for its port.
-        drop::<Claim>(claim);
+        drop(held_back);
         Ok(tunnels)
     }
 

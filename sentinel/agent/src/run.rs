@@ -1,182 +1,210 @@
 //! From settings to a running agent, and from the order to stop to its end.
+//!
+//! ```text
+//!  the server runs ── SIGTERM, or the hook ──▶ hand-over, and the user's script ── both are done, or a signal ──▶ it stops
+//! ```
 
 use std::io;
 use std::net::SocketAddr;
+use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
-use tracing::info;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tracing::{info, warn};
 
+use self::pre_stop::PreStop;
 use self::users::Users;
 use crate::dukes::Dukes;
-use crate::handover::{Handover, Outcome, Phase};
+use crate::handover::{Handover, Outcome};
 use crate::http::{Endpoints, passwords::Passwords, serve};
-use crate::launch::PortLock;
 use crate::lease::Lease;
 use crate::lineage::Keeper;
 use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
-use crate::readiness::Contact;
 use crate::relay::{self, LateClients, Relay};
 use crate::settings::Settings;
+use crate::supervisor::Supervisor;
 
+pub(crate) mod pre_stop;
 mod users;
 
-/// From one look for the server to the next, when only its end is awaited.
-const LOOK: Duration = Duration::from_millis(50);
-/// How long one such look may take.
+/// How long the last look at the server may take.
 const LOOK_PATIENCE: Duration = Duration::from_millis(500);
-/// How long a server that is not there may still be starting.
-const LATE: Duration = Duration::from_secs(3);
-/// Nobody is starting it if the lock of its port was free for so long: the first process of its container takes that.
-const UNLAUNCHED: Duration = Duration::from_secs(1);
+/// How long the signal may take that follows the hook. An agent that ends before the hook does makes that fail.
+const SIGNAL_PATIENCE: Duration = Duration::from_secs(2);
 
-/// Runs until the agent was told to stop and the server is gone.
+/// The signals that say stop.
+struct Signals {
+    terminate: Signal,
+    interrupt: Signal,
+}
+
+impl Signals {
+    fn hear() -> io::Result<Self> {
+        Ok(Self {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+        })
+    }
+
+    async fn next(&mut self) {
+        tokio::select! {
+            _ = self.terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+        }
+    }
+}
+
+/// The parts of a running agent that have a say in its server's end.
+struct Agent {
+    settings: Settings,
+    supervisor: Arc<Supervisor>,
+    monitor: Arc<Monitor>,
+    dukes: Dukes,
+    lineage: Option<Arc<Keeper>>,
+    relay: Option<Arc<Relay>>,
+}
+
+/// Runs the server until the agent is told to stop or gives it up. Returns the server's exit code.
+///
+/// # Errors
+///
+/// When the server's command cannot be started, or the signals of the operating system cannot be heard.
+pub async fn run(settings: Settings) -> io::Result<ExitCode> {
+    let mut signals = Signals::hear()?;
+    let pre_stop = PreStop::listen(settings.pre_stop.as_deref());
+    let agent = Agent::start(settings)?;
+    let make_way = async || agent.wait_for_relay(Instant::now() + relay::TIME).await;
+    let hook = tokio::select! {
+        biased;
+        () = signals.next() => None,
+        hook = pre_stop.called() => Some(hook),
+        code = agent.supervisor.keep_running(&agent.monitor, make_way) => return Ok(agent.end(code?).await),
+    };
+    info!("was told to stop");
+    let time_up = async {
+        signals.next().await;
+        // The kubelet signals at once when a hook fails, however much time is left.
+        if hook.as_ref().is_some_and(pre_stop::has_failed) {
+            signals.next().await;
+        }
+    };
+    tokio::select! {
+        () = time_up => warn!("stops the server before it is ready for that, since no time is left"),
+        () = agent.prepare_to_stop() => if let Some(hook) = hook {
+            drop(hook);
+            drop(timeout(SIGNAL_PATIENCE, signals.next()).await);
+        },
+    }
+    if let Some(lineage) = &agent.lineage {
+        // What the server writes last is judged by this.
+        drop(timeout(LOOK_PATIENCE, lineage.look_and_note()).await);
+    }
+    let code = agent.supervisor.stop().await;
+    Ok(agent.end(code).await)
+}
+
+/// Does nothing until it is told to stop.
 ///
 /// # Errors
 ///
 /// When the signals of the operating system cannot be heard.
-pub async fn run(settings: Settings) -> io::Result<()> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let monitor = Arc::new(Monitor::new(
-        settings.server.clone(),
-        settings.users.clone(),
-    ));
-    let dukes = Dukes::new(&settings);
-    let link = KeptLink::new(settings.server.clone(), settings.users.clone());
-    tokio::spawn(dukes.clone().encrypt_like(link));
-    tokio::spawn(Users::new(&settings).run());
-    let metrics = Arc::<Metrics>::default();
-    let relay = Relay::new(&settings, dukes.clone(), &metrics).map(Arc::new);
-    let passwords = Arc::new(Passwords::new(settings.users.clone()));
-    let lineage = Keeper::new(&settings).map(Arc::new);
-    let (phase, phases) = watch::channel(Phase::Running);
-    let endpoints = Endpoints {
-        monitor: Arc::clone(&monitor),
-        metrics: Arc::clone(&metrics),
-        passwords: Arc::clone(&passwords),
-        lineage: lineage.clone(),
-        phase: phases,
-        grace_period: settings.grace_period,
-        denied: AtomicBool::new(true),
-    };
-    let address = SocketAddr::new(settings.announce_ip, settings.port);
-    let asking = Arc::clone(&monitor);
-    tokio::spawn(async move { asking.run().await });
-    let certificate = dukes.tls.clone().map(|tls| tls as _);
-    tokio::spawn(serve(address, certificate, endpoints));
-    tokio::spawn(async move { passwords.run().await });
-    let lease = Lease::new(&settings, dukes.clone(), metrics);
-    let asking = Arc::clone(&monitor);
-    tokio::spawn(async move { lease.run(&asking).await });
-    if let Some(lineage) = lineage.clone() {
-        let watching = Arc::clone(&monitor);
-        tokio::spawn(async move { lineage.run(&watching).await });
-    }
-    let watching = Arc::clone(&monitor);
-    if let Some(relay) = relay.clone() {
-        tokio::spawn(async move { relay.run(&watching).await });
-    } else {
-        let late = LateClients::new(&settings);
-        tokio::spawn(async move { late.run(&watching).await });
-    }
-    tokio::select! {
-        _ = terminate.recv() => {}
-        _ = interrupt.recv() => {}
-    }
-    info!("was told to stop");
-    phase.send_replace(Phase::HandingOver);
-    hand_over(&settings, &monitor, &dukes, relay.as_deref()).await;
-    if let Some(lineage) = &lineage {
-        // What the server writes last is judged by this.
-        drop(timeout(LOOK_PATIENCE, lineage.look_and_note()).await);
-    }
-    phase.send_replace(Phase::Over);
-    while !is_gone(&monitor).await {
-        sleep(LOOK).await;
-    }
-    if let Some(relay) = &relay {
-        relay.wait_until(false).await;
-    }
-    info!("ended, for the server is gone");
-    Ok(())
+pub async fn idle() -> io::Result<ExitCode> {
+    Signals::hear()?.next().await;
+    Ok(ExitCode::SUCCESS)
 }
 
-/// Has another server made master, and stands in for this one until clients have followed.
-async fn hand_over(settings: &Settings, monitor: &Monitor, dukes: &Dukes, relay: Option<&Relay>) {
-    let handover = Handover::new(monitor, dukes, settings.grace_period);
-    let deadline = handover.deadline();
-    let late = deadline.min(Instant::now() + LATE);
-    wait_for_start(monitor, settings.lock.as_ref(), late).await;
-    if handover.run().await == Outcome::HandedOver {
-        // If the agent cannot stand in for it, the server goes on for as long as clients may still come: it tells them
-        // that it takes no writes, while connections to nobody would hang.
-        let until = deadline.min(Instant::now() + relay::TIME);
-        match relay {
+impl Agent {
+    /// Starts all that goes on beside the server.
+    fn start(settings: Settings) -> io::Result<Self> {
+        let metrics = Arc::<Metrics>::default();
+        let supervisor = Arc::new(Supervisor::new(&settings, Arc::clone(&metrics))?);
+        let (server, users) = (&settings.server, &settings.users);
+        let monitor = Arc::new(Monitor::new(server.clone(), users.clone()));
+        let asking = Arc::clone(&monitor);
+        tokio::spawn(async move { asking.run().await });
+        let dukes = Dukes::new(&settings);
+        let link = KeptLink::new(server.clone(), users.clone());
+        tokio::spawn(dukes.clone().encrypt_like(link));
+        tokio::spawn(Users::new(&settings).run());
+        let passwords = Arc::new(Passwords::new(users.clone()));
+        let lineage = Keeper::new(&settings).map(Arc::new);
+        let endpoints = Endpoints {
+            monitor: Arc::clone(&monitor),
+            metrics: Arc::clone(&metrics),
+            passwords: Arc::clone(&passwords),
+            lineage: lineage.clone(),
+            denied: AtomicBool::new(true),
+        };
+        let address = SocketAddr::new(settings.announce_ip, settings.port);
+        let certificate = dukes.tls.clone().map(|tls| tls as _);
+        tokio::spawn(serve(address, certificate, endpoints));
+        tokio::spawn(async move { passwords.run().await });
+        if let Some(lineage) = lineage.clone() {
+            let watching = Arc::clone(&monitor);
+            tokio::spawn(async move { lineage.run(&watching).await });
+        }
+        let relay = Relay::new(&settings, dukes.clone(), &supervisor, &metrics).map(Arc::new);
+        let watching = Arc::clone(&monitor);
+        if let Some(relay) = relay.clone() {
+            tokio::spawn(async move { relay.run(&watching).await });
+        } else {
+            let late = LateClients::new(&settings);
+            tokio::spawn(async move { late.run(&watching).await });
+        }
+        let lease = Lease::new(&settings, dukes.clone(), metrics);
+        let asking = Arc::clone(&monitor);
+        tokio::spawn(async move { lease.run(&asking).await });
+        Ok(Self {
+            settings,
+            supervisor,
+            monitor,
+            dukes,
+            lineage,
+            relay,
+        })
+    }
+
+    /// Has another server made master, and the user's script run.
+    async fn prepare_to_stop(&self) {
+        let handover = Handover::new(&self.monitor, &self.dukes, self.settings.grace_period);
+        let deadline = handover.deadline();
+        let succession = async {
+            let outcome = handover.run().await;
+            let has_died = outcome == Outcome::Gone && self.monitor.knowledge().was_followed();
+            if outcome == Outcome::HandedOver || has_died {
+                let until = deadline.min(Instant::now() + relay::TIME);
+                self.wait_for_relay(until).await;
+            }
+        };
+        let script = async {
+            if let Some(script) = &self.settings.shutdown {
+                self.supervisor.run_script(script, deadline).await;
+            }
+        };
+        tokio::join!(succession, script);
+    }
+
+    /// Waits until no client is passed on any more, after the server has ended for good with this code.
+    async fn end(&self, code: u8) -> ExitCode {
+        if let Some(relay) = &self.relay {
+            relay.wait_until(false).await;
+        }
+        code.into()
+    }
+
+    /// Waits until the agent stands in for its former master, or until the time by which clients have followed anyway.
+    ///
+    /// Without a relay a living server is worth keeping for so long: it tells clients that it takes no writes, while
+    /// connections to nobody would hang.
+    async fn wait_for_relay(&self, until: Instant) {
+        match &self.relay {
             Some(relay) => drop(timeout_at(until, relay.wait_until(true)).await),
             None => sleep_until(until).await,
         }
-    }
-}
-
-/// Waits until the server is there, for it may be starting. As the first process of its container it does not hear the
-/// order to stop before it has asked for it, and would be killed at the end of the grace period.
-async fn wait_for_start(monitor: &Monitor, lock: Option<&PortLock>, until: Instant) {
-    let mut launched = Instant::now();
-    while is_gone(monitor).await && Instant::now() < until {
-        if !lock.is_some_and(PortLock::is_free) {
-            launched = Instant::now();
-        }
-        if launched.elapsed() >= UNLAUNCHED {
-            return;
-        }
-        sleep(LOOK).await;
-    }
-}
-
-async fn is_gone(monitor: &Monitor) -> bool {
-    let knowledge = monitor.look(LOOK, LOOK_PATIENCE).await;
-    knowledge.contact == Contact::Absent
-}
-
-#[cfg(test)]
-mod tests {
-    use std::net::TcpListener;
-    use std::{env, fs};
-
-    use super::*;
-    use crate::settings::Server;
-
-    /// How long it waits for a server that is not there, three seconds at most, with and without somebody at its lock.
-    async fn waited(is_launched: bool) -> Duration {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let nobody = listener.local_addr().unwrap();
-        drop(listener);
-        let monitor = Monitor::new(Server::Tcp(nobody), env::temp_dir());
-        let name = format!("duke-agent-run-{}-{is_launched}", std::process::id());
-        let path = env::temp_dir().join(name);
-        let lock = PortLock::new(path.clone());
-        let held = is_launched.then(|| lock.try_take().unwrap().unwrap());
-        let begun = Instant::now();
-        tokio::select! {
-            never = monitor.run() => never,
-            () = wait_for_start(&monitor, Some(&lock), begun + LATE) => {}
-        }
-        drop(held);
-        fs::remove_file(path).unwrap();
-        begun.elapsed()
-    }
-
-    #[tokio::test]
-    async fn only_a_server_that_is_being_started_is_waited_for() {
-        let (launched, unlaunched) = tokio::join!(waited(true), waited(false));
-        assert!(launched >= LATE, "{launched:?}");
-        assert!(unlaunched < LATE, "{unlaunched:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! The command line: where the server, the Dukes and the password are.
+//! The command line: how the server is started, and where it, the Dukes and the password are.
 //!
 //! Decides only what words mean. No secret is among them: the password is in a file.
 
@@ -11,31 +11,19 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::launch::PortLock;
-
 /// What the command line asks for.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Arguments {
-    /// Run a command before the server is stopped, and wait until it may be.
-    Farewell {
-        /// The port of the agent beside the server.
-        port: u16,
-        /// The command.
-        command: Vec<OsString>,
-    },
     /// Print how the agent is started.
     Help,
+    /// Do nothing until told to stop.
+    Idle,
     /// Leave a copy of the program in this folder.
     Install(PathBuf),
-    /// Become the server once its port is free.
-    Launch {
-        /// Says whose the port is.
-        lock: PortLock,
-        /// The server's command.
-        command: Vec<OsString>,
-    },
+    /// Tell the agent at this socket to stop, and wait until its server may be stopped.
+    PreStop(PathBuf),
     /// Run.
-    Run(Settings),
+    Run(Box<Settings>),
     /// Print the version.
     Version,
 }
@@ -74,18 +62,24 @@ impl FromStr for Server {
 pub struct Settings {
     /// The address by which the Dukes know the server, without its port; probes are answered on it.
     pub announce_ip: IpAddr,
+    /// The server's program and its arguments.
+    pub command: Vec<OsString>,
     /// The folder with the server's data. Without it nobody notes where that comes from.
     pub data: Option<PathBuf>,
     /// `HOST:PORT` of the Dukes. Each connection may reach another one.
     pub dukes: String,
     /// How long the server and the agent have from being told to stop until they are killed.
     pub grace_period: Duration,
-    /// Says whose the server's port is, if the server is launched by it. Without it the agent stands in for nobody.
-    pub lock: Option<PortLock>,
-    /// The port of `/ready` and `/stopping`.
+    /// The port of `/ready` and the other pages.
     pub port: u16,
+    /// The socket at which `pre-stop` finds the agent.
+    pub pre_stop: Option<PathBuf>,
+    /// How often in a row a server that ends is started again, before the agent ends with it.
+    pub restarts: u32,
     /// The server.
     pub server: Server,
+    /// A shell script that is run before the server is stopped, beside the hand-over.
+    pub shutdown: Option<PathBuf>,
     /// The folder with the certificate by which Dukes are asked while the server encrypts its own links.
     pub tls: Option<PathBuf>,
     /// The port on which the server speaks TLS, if it does.
@@ -135,26 +129,29 @@ const SERVER_PORT: u16 = 6379;
 
 /// How the agent is started.
 pub const USAGE: &str =
-    "Usage: duke-agent --announce-ip IP --dukes HOST:PORT --users FOLDER [OPTION VALUE]...
-       duke-agent launch FILE COMMAND [ARGUMENT]...
-       duke-agent farewell PORT COMMAND [ARGUMENT]...
+    "Usage: duke-agent --announce-ip IP --dukes HOST:PORT --users FOLDER [OPTION VALUE]... -- COMMAND [ARGUMENT]...
        duke-agent install FOLDER
+       duke-agent idle
+       duke-agent pre-stop SOCKET
 
   --announce-ip IP        the address by which the Dukes know the server; /ready is served on it
   --dukes HOST:PORT       where Dukes answer
   --users FOLDER          holds the password of the user `agent`, in a file of that name, and maybe the server's users.acl
   --data FOLDER           the server's data, beside which is noted where it comes from
   --grace-period SECONDS  from the order to stop until the end by force (default 30)
-  --lock FILE             stand in for the server when another one is master; it is started by `launch FILE`
-  --port PORT             where /ready and /stopping are served (default 26381)
+  --port PORT             where /ready is served (default 26381)
+  --pre-stop SOCKET       where `pre-stop` finds the agent
+  --restarts NUMBER       how often in a row a server that ends is started again (default 5)
   --server IP:PORT        the server, or the path of its socket (default 127.0.0.1:6379)
+  --shutdown FILE         a script that /bin/sh runs before the server is stopped
   --tls FOLDER            holds tls.crt, tls.key, ca.crt and duke.names, for TLS to the Dukes while the server replicates by it
   --tls-port PORT         where the server speaks TLS, if it does
   -h, --help              prints this
   -v, --version           prints the version
 
-`launch` becomes the server that COMMAND starts. `farewell` runs COMMAND, then waits until the agent at PORT of the address
-in POD_IP lets the server stop. `install` leaves a copy of this program in FOLDER.
+COMMAND starts the server; the agent ends with its exit code. `install` leaves a copy of this program in FOLDER;
+`idle` does nothing until it is told to stop, in a container that is only there for that.
+`pre-stop` has the agent hand its server over as SIGTERM does, and waits for that; a signal meanwhile stops the server at once.
 ";
 
 /// Reads the words after the program's name.
@@ -164,45 +161,40 @@ in POD_IP lets the server stop. `install` leaves a copy of this program in FOLDE
 /// A word that is no option, a value that does not fit, or an option that is missing.
 pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Arguments, ArgumentError> {
     let mut words = words.into_iter().peekable();
-    let verb = words.next_if(|word| {
-        ["farewell", "install", "launch"]
-            .iter()
-            .any(|verb| word == verb)
-    });
-    let Some(verb) = verb else {
-        let text = |word: OsString| word.to_string_lossy().into_owned();
-        return parse_options(words.map(text));
-    };
-    let Some(path) = words.next().map(PathBuf::from) else {
-        return Err(ArgumentError::NoValue(verb.to_string_lossy().into_owned()));
-    };
-    if verb == "install" {
-        return Ok(Arguments::Install(path));
+    if words.next_if(|word| word == "idle").is_some() {
+        return Ok(Arguments::Idle);
     }
-    let command: Vec<_> = words.collect();
-    if command.is_empty() {
-        return Err(ArgumentError::Missing("the command"));
+    if let Some(verb) = words.next_if(|word| word == "install" || word == "pre-stop") {
+        let missing = || ArgumentError::NoValue(verb.to_string_lossy().into_owned());
+        let path = words.next().map(PathBuf::from).ok_or_else(missing)?;
+        return Ok(if verb == "install" {
+            Arguments::Install(path)
+        } else {
+            Arguments::PreStop(path)
+        });
     }
-    if verb == "farewell" {
-        let port = read("farewell", &path.to_string_lossy(), "a port")?;
-        return Ok(Arguments::Farewell { port, command });
-    }
-    let lock = PortLock::new(path);
-    Ok(Arguments::Launch { lock, command })
+    let options = words.by_ref().take_while(|word| word != "--");
+    let options: Vec<_> = options
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect();
+    parse_options(options.into_iter(), words.collect())
 }
 
-fn parse_options(mut words: impl Iterator<Item = String>) -> Result<Arguments, ArgumentError> {
+fn parse_options(
+    mut words: impl Iterator<Item = String>,
+    command: Vec<OsString>,
+) -> Result<Arguments, ArgumentError> {
     let (mut announce_ip, mut data, mut dukes) = (None, None, None);
-    let (mut lock, mut tls, mut users) = (None, None, None);
+    let (mut pre_stop, mut shutdown, mut tls, mut users) = (None, None, None, None);
     let mut grace_period = Duration::from_secs(30);
-    let (mut port, mut tls_port) = (26381, None);
+    let (mut port, mut restarts, mut tls_port) = (26381, 5, None);
     let mut server = Server::Tcp((Ipv4Addr::LOCALHOST, SERVER_PORT).into());
     while let Some(option) = words.next() {
         match option.as_str() {
             "-h" | "--help" => return Ok(Arguments::Help),
             "-v" | "--version" => return Ok(Arguments::Version),
-            "--announce-ip" | "--data" | "--dukes" | "--grace-period" | "--lock" | "--port"
-            | "--server" | "--tls" | "--tls-port" | "--users" => {}
+            "--announce-ip" | "--data" | "--dukes" | "--grace-period" | "--port" | "--pre-stop"
+            | "--restarts" | "--server" | "--shutdown" | "--tls" | "--tls-port" | "--users" => {}
             _ => return Err(ArgumentError::Unknown(option)),
         }
         let Some(value) = words.next() else {
@@ -224,26 +216,32 @@ fn parse_options(mut words: impl Iterator<Item = String>) -> Result<Arguments, A
             "--grace-period" => {
                 grace_period = Duration::from_secs(read::<u32>(&option, &value, "seconds")?.into());
             }
-            "--lock" => lock = Some(PortLock::new(PathBuf::from(value))),
             "--port" => port = read(&option, &value, "a port")?,
+            "--pre-stop" => pre_stop = Some(PathBuf::from(value)),
+            "--restarts" => restarts = read(&option, &value, "a number")?,
             "--server" => server = read(&option, &value, "IP:PORT or a path")?,
+            "--shutdown" => shutdown = Some(PathBuf::from(value)),
             "--tls" => tls = Some(PathBuf::from(value)),
             "--tls-port" => tls_port = Some(read(&option, &value, "a port")?),
             _ => users = Some(PathBuf::from(value)),
         }
     }
-    Ok(Arguments::Run(Settings {
+    let command = Some(command).filter(|words| !words.is_empty());
+    Ok(Arguments::Run(Box::new(Settings {
         announce_ip: announce_ip.ok_or(ArgumentError::Missing("--announce-ip"))?,
         data,
         dukes: dukes.ok_or(ArgumentError::Missing("--dukes"))?,
         grace_period,
-        lock,
         port,
+        pre_stop,
+        restarts,
         server,
+        shutdown,
         tls,
         tls_port,
         users: users.ok_or(ArgumentError::Missing("--users"))?,
-    }))
+        command: command.ok_or(ArgumentError::Missing("the server's command behind --"))?,
+    })))
 }
 
 fn read<T: FromStr>(option: &str, value: &str, wanted: &'static str) -> Result<T, ArgumentError> {
@@ -268,15 +266,18 @@ mod tests {
 
     #[test]
     fn what_is_not_said_has_a_default() {
-        let line = "--announce-ip fd00::7 --dukes duke-shop:26379 --users /etc/agent";
+        let line = "--announce-ip fd00::7 --dukes duke-shop:26379 --users /etc/agent -- server";
         let expected = Settings {
             announce_ip: "fd00::7".parse().unwrap(),
+            command: vec!["server".into()],
             data: None,
             dukes: "duke-shop:26379".to_owned(),
             grace_period: Duration::from_secs(30),
-            lock: None,
             port: 26381,
+            pre_stop: None,
+            restarts: 5,
             server: "127.0.0.1:6379".parse().unwrap(),
+            shutdown: None,
             tls: None,
             tls_port: None,
             users: "/etc/agent".into(),
@@ -287,7 +288,7 @@ mod tests {
         };
         assert_eq!(socket.announced(), expected.announced());
         assert_eq!(expected.announced(), "[fd00::7]:6379".parse().unwrap());
-        assert_eq!(parsed(line), Ok(Arguments::Run(expected)));
+        assert_eq!(parsed(line), Ok(Arguments::Run(Box::new(expected))));
     }
 
     #[test]
@@ -303,8 +304,11 @@ mod tests {
             ("--users", "--users needs a value"),
             ("--password secret", "'--password' is no option"),
             ("install", "install needs a value"),
-            ("launch /agent/port", "the command is missing"),
-            ("farewell /bin/sh script", "give a port"),
+            ("--restarts often", "give a number"),
+            (
+                "--announce-ip ::1 --dukes d:1 --users /u --",
+                "the server's command behind -- is missing",
+            ),
         ] {
             let error = parsed(line).unwrap_err().to_string();
             assert!(error.contains(said), "{line}: {error}");
@@ -313,19 +317,13 @@ mod tests {
 
     #[test]
     fn a_servers_command_is_taken_as_it_is() {
-        let launch = parsed("launch /agent/port redis-server --port 1 --help");
-        let words = ["redis-server", "--port", "1", "--help"];
-        let expected = Arguments::Launch {
-            lock: PortLock::new("/agent/port".into()),
-            command: words.map(OsString::from).to_vec(),
+        let line = "--announce-ip ::1 --dukes d:1 --users /u -- redis-server --port 1 -- --help";
+        let Ok(Arguments::Run(settings)) = parsed(line) else {
+            panic!("{:?}", parsed(line));
         };
-        assert_eq!(launch, Ok(expected));
-        let farewell = parsed("farewell 26381 /bin/sh --help");
-        let expected = Arguments::Farewell {
-            port: 26381,
-            command: ["/bin/sh", "--help"].map(OsString::from).to_vec(),
-        };
-        assert_eq!(farewell, Ok(expected));
+        let words = ["redis-server", "--port", "1", "--", "--help"];
+        assert_eq!(settings.command, words);
+        assert_eq!(settings.port, 26381);
     }
 
     #[test]

@@ -242,7 +242,7 @@ fn start_server(program: &Path, folder: &Path, port: u16) -> Result<Process> {
     // The rights of the Dukes are those an operator renders.
     let users = format!(
         "user default on nopass ~* &* +@all -replicaof -slaveof -failover -shutdown -debug -acl\n\
-         user duke on >{PASSWORD} resetkeys resetchannels -@all +ping +info +role +multi +exec +replicaof \
+         user duke on >{PASSWORD} resetkeys resetchannels -@all +ping +info +multi +exec +replicaof \
          +client|kill +client|setname +client|pause +client|unpause\n\
          user replica on >{PASSWORD} resetkeys resetchannels -@all +ping +psync +replconf\n\
          user operator on >{PASSWORD} ~* &* +@all\n"

@@ -14,12 +14,10 @@ use std::{
 };
 
 use duke_agent::{
-    handover::Phase,
     http::{Endpoints, passwords::Passwords, serve_at},
     monitor::Monitor,
     settings::Server,
 };
-use tokio::sync::watch;
 
 /// How long the agent may take to end a connection on which nothing more comes.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -60,7 +58,7 @@ fn ask(address: SocketAddr, request: &[u8], is_noise: bool) -> io::Result<Vec<u8
     }
 }
 
-/// Starts an agent that has neither a server nor passwords, and has handed over already: no page waits for long.
+/// Starts an agent that has neither a server nor passwords. No page waits for long.
 fn start() -> io::Result<SocketAddr> {
     let report = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {
@@ -79,8 +77,6 @@ fn start() -> io::Result<SocketAddr> {
         metrics: Arc::default(),
         passwords: Arc::new(Passwords::new(PathBuf::new())),
         lineage: None,
-        phase: watch::channel(Phase::Over).1,
-        grace_period: Duration::ZERO,
         denied: AtomicBool::new(false),
     };
     let agent = thread::Builder::new().name(THREAD.to_owned());

@@ -197,7 +197,7 @@ impl Node {
         let home = folder.display();
         let users = format!(
             "user default on nopass ~* &* +@all -replicaof -slaveof -failover -shutdown -debug -acl\n\
-             user duke on >{DUKE_PASSWORD} resetkeys resetchannels -@all +ping +info +role +multi \
+             user duke on >{DUKE_PASSWORD} resetkeys resetchannels -@all +ping +info +multi \
              +exec +replicaof +slaveof +client|setname +client|kill {PAUSE_RIGHTS} +auth\n\
              user replica on >{REPLICA_PASSWORD} resetkeys resetchannels -@all +ping +psync \
              +replconf\n\

@@ -9,6 +9,8 @@ use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod}
 const WORDS_MAX: usize = 300;
 /// How many lines are quoted of what a process said last.
 const LINES_MAX: usize = 4;
+/// How the agent's own lines begin, which stand among its server's and have a time each.
+const AGENT_LINE: &str = "{\"timestamp\":";
 
 /// Why a pod is not ready, if the scheduler or the kubelet says so.
 #[must_use]
@@ -83,12 +85,12 @@ fn end(state: &ContainerStateTerminated) -> String {
     }
 }
 
-/// The last lines of a log, without the times in them.
+/// The last lines of a log, without the times in them, and without what the agent said to its server's end.
 fn last_words(log: &str) -> String {
     let lines: Vec<&str> = log
         .lines()
         .map(|line| without_time(line.trim()))
-        .filter(|line| !line.is_empty())
+        .filter(|line| !line.is_empty() && !line.starts_with(AGENT_LINE))
         .collect();
     let from = lines.len().saturating_sub(LINES_MAX);
     let text = lines.get(from..).unwrap_or_default().join(" | ");
@@ -134,7 +136,8 @@ mod tests {
     fn what_keeps_a_pod_is_told_in_a_sentence() {
         let log = "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\n\
             Reading the configuration file, at line 17\n>>> 'maxmemory 1Gi'\n\
-            argument must be a memory value\n";
+            argument must be a memory value\n\
+            {\"timestamp\":\"2026-11-28T10:00:00Z\",\"message\":\"the server has ended\"}\n";
         let crashed = json!({ "terminated": { "exitCode": 1, "reason": "Error", "message": log } });
         let waits = |reason: &str, message: &str| json!({ "waiting": { "reason": reason, "message": message } });
         let none = json!({});

@@ -86,8 +86,16 @@ fn a_data_pod_sees_no_password_but_what_its_containers_need() {
     assert_eq!(
         seen,
         [
-            named("agent", &["agent", user::USERS_ACL]),
-            named("pipeline", &[user::USERS_ACL, user::REPLICATION_CONF]),
+            named("installer", &[]),
+            named(
+                "pipeline",
+                &[
+                    user::USERS_ACL,
+                    user::REPLICATION_CONF,
+                    "agent",
+                    user::USERS_ACL
+                ]
+            ),
             named("exporter", &[user::EXPORTER_JSON]),
         ]
     );
@@ -128,20 +136,22 @@ fn another_image_of_the_dukes_touches_no_data_pod() {
 }
 
 #[test]
-fn a_script_of_the_users_waits_for_the_agents_word_too() {
-    let hook = |spec: Value| {
-        let objects = render(spec);
-        let mut containers = pods(&objects)[0].containers.iter();
-        let server = containers.find(|one| one.name == "pipeline").unwrap();
-        let hook = server.lifecycle.clone().unwrap().pre_stop.unwrap();
-        let command = hook.exec.and_then(|exec| exec.command);
-        (
-            hook.http_get.is_some(),
-            command.map(|words| words.join(" ")),
-        )
+fn the_agent_is_the_first_process_whatever_the_command() {
+    let started = |spec: Value| {
+        let objects = render(json!({ "pipeline": spec }));
+        let server = &pods(&objects)[0].containers[1];
+        let line = server.command.clone().unwrap().join(" ");
+        assert!(line.starts_with("/launch/duke-agent "), "{line}");
+        line.split_once("127.0.0.1:6379 ").unwrap().1.to_owned()
     };
-    assert_eq!(hook(json!({})), (true, None));
-    let script = json!({ "pipeline": { "shutdownConfigMap": "careful" } });
-    let command = "/launch/duke-agent farewell 26381 /bin/sh /pipeline-shutdown/shutdown.sh";
-    assert_eq!(hook(script), (false, Some(command.to_owned())));
+    let server = "-- redis-server /etc/pipeline-config/$(POD_NAME).conf";
+    assert_eq!(started(json!({})), server);
+    assert_eq!(
+        started(json!({ "shutdownConfigMap": "careful" })),
+        format!("--shutdown /pipeline-shutdown/shutdown.sh {server}")
+    );
+    assert_eq!(
+        started(json!({ "command": ["/start.sh"] })),
+        "--restarts 0 -- /start.sh"
+    );
 }

@@ -32,7 +32,7 @@ impl Server {
         let login = protection.login();
         let users = format!(
             "user default on {login} ~* &* +@all -replicaof -slaveof -failover -shutdown -debug -acl\n\
-             user duke on >{PASSWORD} resetkeys resetchannels -@all +ping +info +role +multi +exec +replicaof \
+             user duke on >{PASSWORD} resetkeys resetchannels -@all +ping +info +multi +exec +replicaof \
              +client|setname +client|kill +client|pause +client|unpause\n\
              user replica on >{PASSWORD} resetkeys resetchannels -@all +ping +psync +replconf\n\
              user operator on >{PASSWORD} ~* &* +@all\n"

@@ -22,6 +22,7 @@ use pipeline_operator::{
 use serde_json::json;
 
 use super::{
+    container::WITH_PARENT,
     schedule::{DUKES, Schedule},
     stranger::KEY,
 };
@@ -137,16 +138,14 @@ impl Configuration {
             .collect()
     }
 
-    /// How a data server is started.
-    pub(super) fn server_command(&self, ip: Ipv4Addr) -> Vec<String> {
-        let command = agent::launch(&self.resolved.data.container.command);
-        self.command(&command, ip)
-    }
-
-    /// How the agent beside it is started.
-    pub(super) fn agent_command(&self, ip: Ipv4Addr) -> Vec<String> {
-        let container = agent::container(&self.resolved);
-        self.command(&container.command.unwrap_or_default(), ip)
+    /// How a data server is started, below its agent.
+    pub(super) fn data_command(&self, ip: Ipv4Addr) -> Vec<String> {
+        let words = [
+            agent::command(&self.resolved),
+            WITH_PARENT.map(str::to_owned).to_vec(),
+            self.resolved.data.container.command.clone(),
+        ];
+        self.command(&words.concat(), ip)
     }
 
     /// How a Duke is started.
@@ -183,7 +182,7 @@ impl Configuration {
         let dukes = Names::new(NAME).duke();
         let translate = |word: &String| match word.as_str() {
             "/duke" => ours("duke"),
-            "/duke-agent" | "/launch/duke-agent" => ours("duke-agent"),
+            "/launch/duke-agent" => ours("duke-agent"),
             "$(POD_IP)" => ip.to_string(),
             _ if Some(word) == server => self.programs.server_program.display().to_string(),
             path if path.starts_with('/') => inside(path),
@@ -222,11 +221,7 @@ mod tests {
         };
         let pods = Configuration::new(&schedule, programs).unwrap();
         let ip = Ipv4Addr::new(100, 64, 0, 11);
-        let commands = [
-            pods.server_command(ip),
-            pods.agent_command(ip),
-            pods.duke_command(ip),
-        ];
+        let commands = [pods.data_command(ip), pods.duke_command(ip)];
         for words in commands {
             let known = |word: &String| {
                 let places = [ROOT, "/ours/", "/servers/"];

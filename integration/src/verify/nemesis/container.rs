@@ -6,12 +6,13 @@ use std::{
     process::{ExitStatus, Stdio},
     sync::{
         Arc, Mutex, PoisonError,
-        atomic::{AtomicBool, AtomicU32, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
 use anyhow::{Context, Result};
+use futures::future::try_join_all;
 use rustix::process::Signal;
 use tokio::{sync::watch, time::sleep};
 use tokio_util::task::AbortOnDropHandle;
@@ -24,6 +25,8 @@ use crate::{
 
 /// Between a program's end and its next start.
 const PAUSE: Duration = Duration::from_millis(100);
+/// What ends a program with its parent.
+pub(super) const WITH_PARENT: [&str; 3] = ["setpriv", "--pdeathsig", "KILL"];
 
 /// How a program is started.
 #[derive(Debug)]
@@ -48,8 +51,6 @@ struct State {
     process: Mutex<Option<Identity>>,
     /// Whether it is being started, or runs.
     is_on: AtomicBool,
-    /// How many of its processes have ended.
-    ends: AtomicU32,
 }
 
 impl State {
@@ -87,9 +88,15 @@ impl Container {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How many of its processes have ended.
-    pub(super) fn ends(&self) -> u32 {
-        self.state.ends.load(Ordering::Relaxed)
+    /// The child of its process, if there is one: an agent's server.
+    pub(super) fn child(&self) -> Option<Identity> {
+        self.process()?.children().first().copied()
+    }
+
+    /// Its process and that one's children.
+    pub(super) fn processes(&self) -> Vec<Identity> {
+        let children = self.process().into_iter().flat_map(Identity::children);
+        self.process().into_iter().chain(children).collect()
     }
 
     /// Sends its process a signal, if it has one.
@@ -102,7 +109,11 @@ impl Container {
     pub(super) async fn kill(&self) -> Result<()> {
         self.hold();
         self.is_settled().await?;
-        self.signal(Signal::KILL)?;
+        // No more children are started by it, and those that there are do not outlive it, as in a container.
+        self.signal(Signal::STOP)?;
+        let all = self.processes();
+        all.iter().try_for_each(|one| one.signal(Signal::KILL))?;
+        try_join_all(all.into_iter().map(Identity::end)).await?;
         self.is_gone(Duration::from_secs(10)).await
     }
 
@@ -150,7 +161,6 @@ async fn keep(
             Ok(status) => history.note(&format!("{name} ended: {status}")),
             Err(error) => history.note(&format!("{name} cannot be run: {error:#}")),
         }
-        state.ends.fetch_add(1, Ordering::Relaxed);
         state.set(None);
         state.is_on.store(false, Ordering::SeqCst);
         sleep(PAUSE).await;
@@ -164,8 +174,8 @@ impl Program {
         let log = log.with_context(|| format!("opening {}", self.log.display()))?;
         let mut child = self
             .machine
-            .command("setpriv")
-            .args(["--pdeathsig", "KILL"])
+            .command(WITH_PARENT[0])
+            .args(&WITH_PARENT[1..])
             .args(&self.words)
             .stdin(Stdio::null())
             .stdout(log.try_clone().context("sharing the log")?)

@@ -36,7 +36,7 @@ const DISK: &str = "size=24m";
 pub(super) struct Group {
     pub(super) machines: Machines,
     /// What data pods run, on each machine that may have one.
-    pub(super) pods: Vec<Pod>,
+    pub(super) pods: Vec<Container>,
     /// What Dukes run, on each machine that may have one.
     pub(super) dukes: Vec<Container>,
     pub(super) operator: Operator,
@@ -44,13 +44,6 @@ pub(super) struct Group {
     strangers: Strangers,
     configuration: Configuration,
     history: Arc<History>,
-}
-
-/// A data pod.
-#[derive(Debug)]
-pub(super) struct Pod {
-    pub(super) server: Container,
-    pub(super) agent: Container,
 }
 
 impl Group {
@@ -82,16 +75,9 @@ impl Group {
             }
             Ok(container)
         };
-        let pod = |index: usize| -> Result<Pod> {
-            let (ip, number) = (Machines::address(index)?, index + 1);
-            let (server, agent) = (
-                configuration.server_command(ip),
-                configuration.agent_command(ip),
-            );
-            Ok(Pod {
-                server: start(index, format!("server-{number}"), server)?,
-                agent: start(index, format!("agent-{number}"), agent)?,
-            })
+        let pod = |index: usize| {
+            let command = configuration.data_command(Machines::address(index)?);
+            start(index, format!("data-{}", index + 1), command)
         };
         let duke = |number: usize| {
             let command = configuration.duke_command(Machines::address(data + number)?);
@@ -150,13 +136,9 @@ impl Group {
             .get(self.pods.len() + self.dukes.len() + number)
     }
 
-    /// All programs on a machine.
-    pub(super) fn containers(&self, machine: usize) -> Vec<&Container> {
-        match (self.pods.get(machine), machine.checked_sub(self.pods.len())) {
-            (Some(pod), _) => vec![&pod.server, &pod.agent],
-            (None, Some(duke)) => self.dukes.get(duke).into_iter().collect(),
-            (None, None) => Vec::new(),
-        }
+    /// What a pod on this machine runs. Clients' machines have none.
+    pub(super) fn container(&self, machine: usize) -> Option<&Container> {
+        self.pods.iter().chain(&self.dukes).nth(machine)
     }
 
     /// A machine's disk, as this program finds it.

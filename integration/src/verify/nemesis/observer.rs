@@ -14,8 +14,11 @@ use pipeline_operator::{
 use tokio::{sync::watch, time::sleep};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{group::Group, history::History, verdict::Reign};
-use crate::{client::listen::now_us, cluster::bare::Machines, verify::operator::has_all_of};
+use super::{container::Container, group::Group, history::History, verdict::Reign};
+use crate::{
+    client::listen::now_us, cluster::bare::Machines, process::Identity,
+    verify::operator::has_all_of,
+};
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -31,8 +34,8 @@ pub(super) struct View {
     pub(super) reigns: Vec<Reign>,
     /// Who has all that it has at this moment, itself included.
     in_touch: Vec<bool>,
-    /// By how many processes of its server had ended when it was last known to have that.
-    whole: Vec<Option<u32>>,
+    /// The process of its server that was last known to have that.
+    whole: Vec<Option<Identity>>,
 }
 
 impl View {
@@ -42,8 +45,8 @@ impl View {
         let homes = group.homes();
         let others = || homes.data().iter().copied().filter(|other| *other != pod);
         let is_whole = |other: &usize| {
-            let ends = group.pods.get(*other).map(|pod| pod.server.ends());
-            ends.is_some() && self.whole.get(*other).copied().flatten() == ends
+            let server = group.pods.get(*other).and_then(Container::child);
+            server.is_some() && self.whole.get(*other).copied().flatten() == server
         };
         let is_near = |other: usize| self.in_touch.get(other) == Some(&true);
         let needed = homes.data().len().div_ceil(2);
@@ -87,8 +90,8 @@ impl Observer {
 struct Seen {
     master: Option<usize>,
     in_touch: Vec<bool>,
-    /// How many processes of each server had ended before.
-    ends: Vec<u32>,
+    /// The process of each server before.
+    processes: Vec<Option<Identity>>,
     /// All of it in words.
     text: String,
 }
@@ -108,13 +111,14 @@ impl View {
             since.fill(None);
         }
         self.in_touch.clone_from(&seen.in_touch);
-        let pods = seen.ends.iter().zip(&seen.in_touch);
-        for ((ends, is_in_touch), (since, whole)) in pods.zip(since.iter_mut().zip(&mut self.whole))
+        let pods = seen.processes.iter().zip(&seen.in_touch);
+        for ((process, is_in_touch), (since, whole)) in
+            pods.zip(since.iter_mut().zip(&mut self.whole))
         {
             if !is_in_touch {
                 *since = None;
             } else if since.get_or_insert_with(Instant::now).elapsed() >= KNOWN {
-                *whole = Some(*ends);
+                *whole = *process;
             }
         }
     }
@@ -122,7 +126,7 @@ impl View {
 
 async fn look(group: &Group) -> Seen {
     let (operator, homes) = (&group.operator, group.homes());
-    let ends = group.pods.iter().map(|pod| pod.server.ends()).collect();
+    let processes = group.pods.iter().map(Container::child).collect();
     let servers: Vec<SocketAddr> = (0..group.pods.len())
         .filter_map(|machine| Machines::socket(machine, REDIS_PORT).ok())
         .collect();
@@ -165,7 +169,7 @@ async fn look(group: &Group) -> Seen {
     Seen {
         master,
         in_touch: in_touch.collect(),
-        ends,
+        processes,
         text: format!(
             "servers: {}; Dukes name {}",
             roles.join(", "),

@@ -4,11 +4,7 @@
 use std::{fs, io, path::Path, time::Duration};
 
 use anyhow::{Context, Result, bail};
-use futures::future::try_join_all;
-use pipeline_operator::{
-    api::{AGENT_PORT, REDIS_PORT},
-    redis_client::duke,
-};
+use pipeline_operator::{api::REDIS_PORT, redis_client::duke};
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 
@@ -16,9 +12,7 @@ use super::{
     schedule::{Host, Volume},
     strike::{FILLER, Nemesis, empty},
 };
-use crate::{
-    client::probe, cluster::bare::Machines, scene::eventually, verify::operator::PATIENCE,
-};
+use crate::{cluster::bare::Machines, scene::eventually, verify::operator::PATIENCE};
 
 /// How long the kubelet waits for a server that was told to stop.
 const GRACE: Duration = Duration::from_secs(30);
@@ -63,7 +57,7 @@ impl Nemesis {
         let _order = self.order.lock().await;
         let stopped = self.stop(host).await?;
         if let Some(machine) = stopped {
-            self.start(machine);
+            self.container(machine)?.release();
         }
         Ok(stopped.is_some())
     }
@@ -90,8 +84,7 @@ impl Nemesis {
         if !self.may_lose(machine) {
             return Ok(false);
         }
-        let containers = self.group.containers(machine);
-        try_join_all(containers.iter().map(|one| one.kill())).await?;
+        self.container(machine)?.kill().await?;
         self.go_elsewhere(machine, volume, after).await?;
         Ok(true)
     }
@@ -112,39 +105,18 @@ impl Nemesis {
         if !self.may_lose(machine) {
             return Ok(None);
         }
-        let containers = self.group.containers(machine);
-        for one in &containers {
-            one.hold();
-            one.is_settled().await?;
-        }
-        if let Some(pod) = self.group.pods.get(machine) {
-            pod.agent.signal(Signal::TERM)?;
-            let hook = format!("{}:{AGENT_PORT}", Machines::address(machine)?);
-            // Both may be cut off, frozen or killed by now, and the kubelet goes on.
-            let allowed = timeout(GRACE, async {
-                while probe::fetch(&hook, "/stopping").await.is_err()
-                    && pod.agent.process().is_some()
-                {
-                    sleep(Duration::from_millis(100)).await;
-                }
-            });
-            drop(allowed.await);
-        }
+        let container = self.container(machine)?;
+        container.hold();
+        container.is_settled().await?;
         self.history
             .note(&format!("the pod on machine {} is stopped", machine + 1));
-        for one in containers {
-            one.signal(Signal::TERM)?;
-            if one.is_gone(GRACE).await.is_err() {
-                one.signal(Signal::KILL)?;
-            }
+        container.signal(Signal::TERM)?;
+        // It may be cut off or frozen by now, and the kubelet goes on.
+        if container.is_gone(GRACE).await.is_err() {
+            container.kill().await?;
+            container.release();
         }
         Ok(Some(machine))
-    }
-
-    fn start(&self, machine: usize) {
-        for one in self.group.containers(machine) {
-            one.release();
-        }
     }
 
     /// Has a pod that was stopped go on at another address, and tells the Dukes.
@@ -159,7 +131,7 @@ impl Nemesis {
         }
         empty(&from)?;
         sleep(after).await;
-        self.start(next);
+        self.container(next)?.release();
         let what = format!("the pod of machine {} is on {}", machine + 1, next + 1);
         self.history.note(&what);
         if is_data {

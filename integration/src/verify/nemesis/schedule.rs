@@ -95,16 +95,16 @@ pub(super) enum Host {
 /// What goes wrong, or is done on purpose.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// A data server's process dies.
+    /// A data server's process dies, and its agent starts another.
     KillServer(Host),
-    /// The agent beside it dies.
-    KillAgent(Host),
     /// All processes on a machine die.
     KillAll(Host),
     /// A data server's process dies, and its disk is lost.
     EmptyServer(Host),
     /// A data server's process is not run.
     FreezeServer(Host),
+    /// Its agent is not run.
+    FreezeAgent(Host),
     /// Nothing is run on these machines.
     Freeze(Vec<Host>),
     /// Nothing passes between two machines.
@@ -230,7 +230,7 @@ impl Schedule {
     pub(super) fn without_agents(&self) -> Duration {
         let has_agent = |host: &Host| matches!(host, Host::Master | Host::Replica(_));
         let touches = |strike: &&Strike| match &strike.fault {
-            Fault::KillAgent(host)
+            Fault::FreezeAgent(host)
             | Fault::KillAll(host)
             | Fault::FreezeServer(host)
             | Fault::Starve(host, _) => has_agent(host),
@@ -327,7 +327,7 @@ impl Draw<'_> {
             2 => Fault::EmptyServer(replica),
             3 => Fault::Isolate(replica),
             4 => Fault::Freeze(vec![replica, duke]),
-            5 => Fault::KillAgent(Host::Master),
+            5 => Fault::FreezeAgent(Host::Master),
             6 => Fault::Starve(duke, 5),
             7 => Fault::Starve(replica, 5),
             8 => Fault::FillDisk(pick(self.0, &[replica, duke])),
@@ -350,7 +350,7 @@ impl Draw<'_> {
         let (host, data) = (self.host(), self.data());
         match self.0.random_range(0..26) {
             0..=2 => Fault::KillServer(data),
-            3 => Fault::KillAgent(data),
+            3 => Fault::FreezeAgent(data),
             4 | 5 => Fault::KillAll(host),
             6 | 7 => Fault::EmptyServer(data),
             8 => Fault::FreezeServer(data),

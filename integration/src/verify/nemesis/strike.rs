@@ -9,7 +9,6 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use futures::future::try_join_all;
 use rustix::process::Signal;
 use tokio::{
     sync::{Mutex, watch},
@@ -24,7 +23,7 @@ use super::{
     observer::View,
     schedule::{Fault, Host, Strike},
 };
-use crate::cluster::cgroup;
+use crate::{cluster::cgroup, process::Identity};
 
 /// What fills a disk.
 pub(super) const FILLER: &str = "filler";
@@ -63,15 +62,17 @@ impl Nemesis {
             Fault::KillServer(host) | Fault::KillAll(host) | Fault::EmptyServer(host) => {
                 return self.kill(fault, self.machine(*host), lasts).await;
             }
-            Fault::KillAgent(host) => {
-                let containers = self.group.containers(self.machine(*host));
-                let agent = containers.last().context("a data pod has an agent")?;
-                agent.kill().await?;
-                sleep(lasts).await;
-                agent.release();
+            Fault::FreezeAgent(host) => {
+                freeze(self.container(self.machine(*host))?.process(), lasts).await?;
             }
-            Fault::FreezeServer(host) => self.freeze(&[self.machine(*host)], true, lasts).await?,
-            Fault::Freeze(hosts) => self.freeze(&self.all(hosts), false, lasts).await?,
+            Fault::FreezeServer(host) => {
+                freeze(self.container(self.machine(*host))?.child(), lasts).await?;
+            }
+            Fault::Freeze(hosts) => {
+                let all = self.all(hosts).into_iter();
+                let all = all.filter_map(|machine| self.group.container(machine));
+                freeze(all.flat_map(Container::processes), lasts).await?;
+            }
             Fault::Cut(one, other) => {
                 let (one, other) = (self.machine(*one), self.machine(*other));
                 self.cut(&[(one, other), (other, one)], lasts).await?;
@@ -140,32 +141,28 @@ impl Nemesis {
         if !self.may_lose(machine) {
             return Ok(false);
         }
-        let mut dying = self.group.containers(machine);
-        if !matches!(fault, Fault::KillAll(_)) {
-            dying.truncate(1);
+        let container = self.container(machine)?;
+        if matches!(fault, Fault::KillAll(_)) {
+            container.kill().await?;
+            sleep(lasts).await;
+            container.release();
+            return Ok(true);
         }
-        try_join_all(dying.iter().map(|one| one.kill())).await?;
+        let Some(server) = container.child() else {
+            return Ok(false);
+        };
         if matches!(fault, Fault::EmptyServer(_)) {
+            // Frozen first: it writes nothing more, and its agent starts no other before its files are gone.
+            server.signal(Signal::STOP)?;
             empty(&self.group.disk(machine)?)?;
         }
-        sleep(lasts).await;
-        for one in dying {
-            one.release();
-        }
+        server.end().await?;
         Ok(true)
     }
 
-    async fn freeze(&self, hosts: &[usize], only_server: bool, lasts: Duration) -> Result<()> {
-        let containers = hosts.iter().flat_map(|host| {
-            let all = self.group.containers(*host);
-            let count = if only_server { 1 } else { all.len() };
-            all.into_iter().take(count)
-        });
-        // Somebody else may have been started in the meantime, and need not be thawed.
-        let frozen: Vec<_> = containers.filter_map(Container::process).collect();
-        frozen.iter().try_for_each(|one| one.signal(Signal::STOP))?;
-        sleep(lasts).await;
-        frozen.iter().try_for_each(|one| one.signal(Signal::CONT))
+    /// What the pod on a machine runs.
+    pub(super) fn container(&self, machine: usize) -> Result<&Container> {
+        self.group.container(machine).context("it is a pod's")
     }
 
     /// Has nothing pass between these machines and all others.
@@ -200,8 +197,7 @@ impl Nemesis {
     async fn starve(&self, machine: usize, percent: u32, lasts: Duration) -> Result<()> {
         let group = self.group.machines.group(machine);
         cgroup::create(&group)?;
-        let processes = self.group.containers(machine).into_iter();
-        for process in processes.filter_map(Container::process) {
+        for process in self.container(machine)?.processes() {
             // One that has just ended needs nothing.
             cgroup::admit(&group, process.pid).ok();
         }
@@ -225,6 +221,14 @@ impl Nemesis {
         }
         Ok(true)
     }
+}
+
+/// Keeps processes from being run for so long. Whoever is started meanwhile runs.
+async fn freeze(processes: impl IntoIterator<Item = Identity>, lasts: Duration) -> Result<()> {
+    let frozen: Vec<_> = processes.into_iter().collect();
+    frozen.iter().try_for_each(|one| one.signal(Signal::STOP))?;
+    sleep(lasts).await;
+    frozen.iter().try_for_each(|one| one.signal(Signal::CONT))
 }
 
 /// Removes everything on a disk.

@@ -1,12 +1,9 @@
 //! What goes wrong with processes, without a word to Kubernetes.
 
 use anyhow::Result;
-use integration::{fault::Container, scene::Scene};
+use integration::{fault::Container, process::Identity, scene::Scene};
 
 use super::Bed;
-
-/// The container of the agent beside a server.
-const AGENT: &str = "agent";
 
 impl Bed {
     /// Kills the server process of a data pod: signal 9.
@@ -25,19 +22,13 @@ impl Bed {
     }
 
     /// The server of a data pod, to be killed later.
-    pub(crate) async fn server(&self, scene: &Scene, pod: &str) -> Result<Container> {
-        self.cluster.container(&scene.namespace, pod, None).await
+    pub(crate) async fn server(&self, scene: &Scene, pod: &str) -> Result<Identity> {
+        self.cluster.server(&scene.namespace, pod).await
     }
 
-    /// The agent beside it.
-    pub(crate) async fn agent(&self, scene: &Scene, pod: &str) -> Result<Container> {
-        let name = Some(AGENT);
-        self.cluster.container(&scene.namespace, pod, name).await
-    }
-
-    /// Kills a container's first process: signal 9.
-    pub(crate) async fn kill(&self, container: &Container) -> Result<()> {
-        self.cluster.kill(container).await
+    /// The main container of a pod. The first process of a data pod's is its agent.
+    pub(crate) async fn container(&self, scene: &Scene, pod: &str) -> Result<Container> {
+        self.cluster.container(&scene.namespace, pod).await
     }
 
     /// Removes all pods of the operator by force, and waits until another one works.

@@ -1,6 +1,7 @@
 //! Stories that concern whole nodes or the operator itself, or whose times a busy cluster would spoil.
 
 mod absence;
+mod agent;
 mod cut_off;
 mod drained_together;
 mod drains;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use integration::{client::probe::Report, scene::patiently};
+use integration::{client::probe::Report, process::Identity, scene::patiently};
 use jiff::Timestamp;
 use pipeline_operator::{
     api::names::Names,
@@ -131,10 +131,14 @@ pub(super) async fn are_refused(group: &Group<'_>, former: &Passwords) -> Result
     group.has_counted(REFUSED_LOGINS, refused + 3).await
 }
 
-/// All pods of the group, and how often their containers were restarted.
-pub(super) async fn everybody(group: &Group<'_>) -> Result<BTreeMap<String, i32>> {
-    let pods = group.data().await?.into_iter().chain(group.dukes().await?);
-    Ok(pods.map(|pod| (pod.uid, pod.restarts)).collect())
+/// All pods of the group, each with the process of its server or Duke: agents restart servers unseen by Kubernetes.
+pub(super) async fn everybody(group: &Group<'_>) -> Result<BTreeMap<String, (i32, Identity)>> {
+    let mut all = BTreeMap::new();
+    for pod in group.data().await?.into_iter().chain(group.dukes().await?) {
+        let process = group.bed.server(&group.scene, &pod.name).await?;
+        all.insert(pod.uid, (pod.restarts, process));
+    }
+    Ok(all)
 }
 
 /// No command of this client failed, and no login was refused.

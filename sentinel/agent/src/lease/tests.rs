@@ -65,7 +65,6 @@ fn start(server: &Stage, dukes: &Electorate) -> AbortHandle {
     let lease = Lease {
         dukes: dukes.seen_by(&server.address().to_string()),
         link: KeptLink::new(server.address(), server.users.clone()),
-        note: Some(server.users.join(NOTE)),
         metrics: Arc::default(),
     };
     let agent = async move {
@@ -137,16 +136,6 @@ async fn a_master_in_whose_place_another_is_named_is_held() {
     let scene = Scene::new("bounded").await;
     let other = scene.replicas[0].address().to_string();
     scene.dukes.name(&[None, Some(&other), Some(&other)]);
-    assert!(scene.is_held(BOUND).await);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_master_that_was_cut_off_before_its_agent_started_is_held() {
-    let scene = Scene::new("bounded").await;
-    scene.agent.abort();
-    scene.dukes.name(&[Some(&scene.own), None, None]);
-    scene.replicas[1].stop();
-    start(&scene.server, &scene.dukes);
     assert!(scene.is_held(BOUND).await);
 }
 

@@ -1,10 +1,9 @@
 //! Whose the server's address is: the server's own, or the agent's for a while.
 //!
 //! A living server gives it up by listening on loopback alone, where the agent and its other neighbours
-//! in the pod find it; who is connected stays. That of a dead one is taken by the lock without which
-//! it is not started again ([`crate::launch`]).
+//! in the pod find it; who is connected stays. That of a dead one is free, and the supervisor
+//! is kept from starting it again.
 
-use std::fs::File;
 use std::future::pending;
 use std::io;
 use std::iter;
@@ -15,9 +14,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
-use crate::launch::PortLock;
 use crate::link::{Link, LinkError};
 use crate::settings::{Server, Settings};
+use crate::supervisor::Supervisor;
 
 /// Where a server listens that was not told otherwise.
 const EVERYWHERE: &str = "* -::*";
@@ -42,7 +41,6 @@ pub(super) struct Address {
     /// How the agent reaches the server in any case.
     server: Server,
     users: PathBuf,
-    lock: PortLock,
 }
 
 /// One of the server's ports.
@@ -70,16 +68,15 @@ impl Port {
 /// Why the agent may listen at the server's address.
 #[derive(Debug)]
 pub(super) enum Claim {
-    /// The server is dead, and not started again while this is open.
-    Dead { _lock: File },
+    /// The server is dead.
+    Dead,
     /// The server agreed; the connection ends with it.
     Living(Link),
 }
 
 impl Address {
-    /// Of a server that is launched by its lock, and whose ports are known.
+    /// Of a server whose ports are known.
     pub(super) fn new(settings: &Settings) -> Option<Self> {
-        let lock = settings.lock.clone()?;
         let announced = settings.announced();
         let loopback = match &settings.server {
             Server::Tcp(address) => address.ip(),
@@ -100,16 +97,15 @@ impl Address {
             loopback,
             server: settings.server.clone(),
             users: settings.users.clone(),
-            lock,
         })
     }
 
     /// Takes the address, whether the server lives or not.
-    pub(super) async fn claim(&self) -> Result<Claim, LinkError> {
+    pub(super) async fn claim(&self, supervisor: &Supervisor) -> Result<Claim, LinkError> {
         let begun = Instant::now();
         loop {
-            if let Some(lock) = self.lock.try_take()? {
-                return Ok(Claim::Dead { _lock: lock });
+            if !supervisor.has_server() {
+                return Ok(Claim::Dead);
             }
             match self.listen_on(&self.loopback.to_string()).await {
                 Ok(link) => return Ok(Claim::Living(link)),
@@ -195,7 +191,7 @@ impl Claim {
     /// Waits until it holds no more.
     pub(super) async fn end(&mut self) {
         match self {
-            Self::Dead { .. } => pending().await,
+            Self::Dead => pending().await,
             Self::Living(link) => drop(link.end().await),
         }
     }
@@ -216,7 +212,6 @@ mod tests {
             loopback: Ipv4Addr::LOCALHOST.into(),
             server: server.address(),
             users: server.users.clone(),
-            lock: PortLock::new("/nowhere/lock".into()),
         };
         let refused = address.listen_on("127.0.0.1").await.unwrap_err();
         assert!(matches!(refused, LinkError::Refused(_)), "{refused}");

@@ -6,22 +6,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::agent;
-use crate::port::free_port;
-use crate::process::{PATIENCE, Process, wait_for};
+use crate::process::{PATIENCE, Pod, Process, wait_for};
 
 /// The most memory the agent may hold of its own, whatever happens, in KiB.
 const OWN_KIB_MAX: u64 = 5 * 1024;
 /// How long the kubelet waits.
 const PROBE_PATIENCE: Duration = Duration::from_secs(1);
 
-/// A master, and its agent to be attacked.
-fn victim(name: &str) -> (Process, Process) {
-    let port = free_port();
-    let server = Process::server(&format!("{name}-server"), port, "");
-    let agent = agent(name, port);
+/// The agent of a master, to be attacked.
+fn victim(name: &str) -> Process {
+    let agent = Pod::named(name).start();
     agent.becomes(200, "master");
-    (server, agent)
+    agent
 }
 
 /// The kubelet is answered in time, and nothing was piled up.
@@ -46,8 +42,8 @@ fn send(agent: &Process, bytes: &[u8]) -> TcpStream {
 
 #[test]
 fn connections_that_are_held_keep_nobody_out() {
-    let (_server, agent) = victim("held");
-    for begun in ["", "GET /re", "GET /stopping HTTP/1.1\r\n\r\n"] {
+    let agent = victim("held");
+    for begun in ["", "GET /re", "GET /ready HTTP/1.1\r\n\r\n"] {
         let held: Vec<_> = (0..300)
             .map(|_| {
                 let stream = send(&agent, begun.as_bytes());
@@ -62,8 +58,8 @@ fn connections_that_are_held_keep_nobody_out() {
 
 #[test]
 fn requests_of_any_size_and_kind_are_refused() {
-    let (_server, agent) = victim("size");
-    let head = "POST /stopping HTTP/1.1\r\nContent-Length: 1000000000\r\n\r\n";
+    let agent = victim("size");
+    let head = "POST /ready HTTP/1.1\r\nContent-Length: 1000000000\r\n\r\n";
     for bytes in [
         [head.as_bytes(), &vec![b'x'; 4 * 1024 * 1024]].concat(),
         [b"GET /".as_slice(), &vec![b'a'; 4 * 1024 * 1024]].concat(),
@@ -85,7 +81,7 @@ fn requests_of_any_size_and_kind_are_refused() {
 
 #[test]
 fn who_asks_and_never_reads_is_dropped() {
-    let (_server, agent) = victim("deaf");
+    let agent = victim("deaf");
     let deaf: Vec<_> = (0..100)
         .map(|_| send(&agent, b"GET /ready HTTP/1.1\r\n\r\n"))
         .collect();
@@ -96,10 +92,11 @@ fn who_asks_and_never_reads_is_dropped() {
 #[test]
 fn whoever_is_where_the_dukes_were_learns_no_password() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let port = free_port();
-    let _server = Process::server("impostor-server", port, "");
-    let dukes = listener.local_addr().unwrap().port();
-    let agent = Process::agent("impostor", port, dukes, 60);
+    let agent = Pod {
+        dukes: listener.local_addr().unwrap().port(),
+        ..Pod::named("impostor")
+    }
+    .start();
     agent.becomes(200, "master");
     agent.signal("TERM");
     // It agrees to everything, or says that it is a Duke and agrees to the rest.
@@ -130,10 +127,10 @@ fn heard(listener: &TcpListener, answer: &str) -> String {
 
 #[test]
 fn a_flood_does_not_have_the_server_asked_without_end() {
-    let (server, agent) = victim("flood");
+    let agent = victim("flood");
     let over = AtomicBool::new(false);
     let commands = || {
-        let info = server.ask(&["INFO", "commandstats"]).unwrap();
+        let info = agent.ask(&["INFO", "commandstats"]).unwrap();
         let text = String::from_utf8_lossy(info.as_text().unwrap()).into_owned();
         let line = text
             .lines()
@@ -180,7 +177,7 @@ fn a_flood_does_not_have_the_server_asked_without_end() {
 
 #[test]
 fn noise_is_nothing() {
-    let (_server, agent) = victim("noise");
+    let agent = victim("noise");
     let mut state = 1_u64;
     for _ in 0..500 {
         let noise: Vec<u8> = (0..4096)
@@ -199,7 +196,12 @@ fn noise_is_nothing() {
 #[test]
 fn a_server_that_is_none_fills_nothing() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let agent = agent("fake", listener.local_addr().unwrap().port());
+    let agent = Pod {
+        port: listener.local_addr().unwrap().port(),
+        command: &["sleep", "1000"],
+        ..Pod::named("fake")
+    }
+    .start();
     let junk: [(&[u8], Vec<u8>); 4] = [
         (b"$2000000000\r\n", vec![b'x'; 64 * 1024]),
         (b"+", vec![b'x'; 64 * 1024]),

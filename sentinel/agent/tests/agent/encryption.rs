@@ -16,8 +16,7 @@ use rustls::{
 };
 
 use crate::duke::converse;
-use crate::port::free_port;
-use crate::process::{PATIENCE, Process, wait_for};
+use crate::process::{PATIENCE, Pod, Process, folder, wait_for};
 
 /// The group's name in certificates.
 const NAME: &str = "duke-tea.shop";
@@ -117,20 +116,15 @@ impl Duke {
 #[test]
 fn dukes_are_asked_by_tls_while_the_server_encrypts_and_strangers_not_at_all() {
     let (ours, next) = (Authority::new(), Authority::new());
-    let server = Process::launched("tls-server", Ipv4Addr::new(127, 0, 0, 31), free_port());
-    wait_for("the server", || server.ask(&["PING"]).is_some());
-    ours.furnish(&server.folder);
-    let encrypt = |word: &str| {
-        let order = format!(
-            "CONFIG SET tls-cert-file tls.crt tls-key-file tls.key tls-ca-cert-file ca.crt tls-replication {word}"
-        );
-        let words: Vec<&str> = order.split(' ').collect();
-        assert_eq!(server.ask(&words), Some(Frame::ok()));
-    };
-    encrypt("yes");
+    ours.furnish(&folder("tls"));
     let duke = Duke::start(ours.server(NAME, &ours));
-    let folder = ["--tls", server.folder.to_str().unwrap()];
-    let agent = Process::agent_of_with(&server, "tls", duke.port, &folder);
+    let agent = Pod {
+        dukes: duke.port,
+        lines: "tls-cert-file tls.crt\ntls-key-file tls.key\ntls-ca-cert-file ca.crt\ntls-replication yes\n",
+        options: &["--tls", "."],
+        ..Pod::named("tls")
+    }
+    .start();
     let mut calls = duke.is_called(Call::AskedByTls);
 
     for stranger in [
@@ -146,14 +140,15 @@ fn dukes_are_asked_by_tls_while_the_server_encrypts_and_strangers_not_at_all() {
     assert_eq!(log.matches("invalid peer certificate").count(), 2, "{log}");
 
     // Files that are half changed change nothing; whole ones are read without a restart.
-    fs::write(server.folder.join("tls.key"), "").unwrap();
+    fs::write(agent.folder.join("tls.key"), "").unwrap();
     calls.extend(duke.is_called(Call::AskedByTls));
-    next.furnish(&server.folder);
+    next.furnish(&agent.folder);
     *duke.shown.lock().unwrap() = next.server(NAME, &next);
     calls.extend(duke.is_called(Call::AskedByTls));
     assert!(!calls.contains(&Call::AskedInClear), "{calls:?}");
 
-    encrypt("no");
+    let order = ["CONFIG", "SET", "tls-replication", "no"];
+    assert_eq!(agent.ask(&order), Some(Frame::ok()));
     duke.is_called(Call::AskedInClear);
 }
 
@@ -174,10 +169,12 @@ fn page(agent: &Process, believed: &Authority) -> anyhow::Result<String> {
 #[test]
 fn its_own_port_shows_the_certificate_of_the_moment_whoever_else_is_shaking_hands() {
     let (ours, next) = (Authority::new(), Authority::new());
-    let server = Process::launched("tls-port-server", Ipv4Addr::new(127, 0, 0, 32), free_port());
-    ours.furnish(&server.folder);
-    let folder = ["--tls", server.folder.to_str().unwrap()];
-    let agent = Process::agent_of_with(&server, "tls-port", free_port(), &folder);
+    ours.furnish(&folder("tls-port"));
+    let agent = Pod {
+        options: &["--tls", "."],
+        ..Pod::named("tls-port")
+    }
+    .start();
     let is_told = |by| page(&agent, by).is_ok_and(|page| page.starts_with("HTTP/1.1 200"));
     wait_for("the page", || is_told(&ours));
     assert!(!is_told(&next));
@@ -188,7 +185,7 @@ fn its_own_port_shows_the_certificate_of_the_moment_whoever_else_is_shaking_hand
         stranger
     };
     let _half_done: Vec<TcpStream> = (0..100).map(begin).collect();
-    next.furnish(&server.folder);
+    next.furnish(&agent.folder);
     assert!(is_told(&next));
     assert!(!is_told(&ours));
 }

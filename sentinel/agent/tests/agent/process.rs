@@ -1,4 +1,4 @@
-//! Real processes on loopback: servers, and the agent beside one of them.
+//! Real processes on loopback: servers, by themselves or below an agent.
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
@@ -19,6 +19,8 @@ pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_millis(5);
 /// Where the agent's kubelet is: nobody else asks from there.
 const KUBELET: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
+/// A server's configuration, in the folder in which it runs.
+const CONFIGURATION: &str = "it.conf";
 
 /// Waits until `condition` holds; panics with `what` if it never does.
 pub(crate) fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
@@ -29,13 +31,83 @@ pub(crate) fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
+/// What ends a program with its parent, as the end of a container would.
+const WITH_PARENT: [&str; 3] = ["setpriv", "--pdeathsig", "KILL"];
+
+/// An agent and its server, before they are started.
+#[derive(Debug)]
+pub(crate) struct Pod<'a> {
+    pub(crate) name: &'a str,
+    /// Where others find both. The server listens on loopback, too.
+    pub(crate) ip: Ipv4Addr,
+    /// The server's port.
+    pub(crate) port: u16,
+    /// The port of the Dukes.
+    pub(crate) dukes: u16,
+    /// Further lines of the server's configuration.
+    pub(crate) lines: &'a str,
+    /// Further options of the agent.
+    pub(crate) options: &'a [&'a str],
+    /// What starts the server.
+    pub(crate) command: &'a [&'a str],
+}
+
+impl<'a> Pod<'a> {
+    /// With a plain server, and without Dukes.
+    pub(crate) fn named(name: &'a str) -> Self {
+        Self {
+            name,
+            ip: Ipv4Addr::new(127, 0, 0, 3),
+            port: free_port(),
+            dukes: free_port(),
+            lines: "",
+            options: &[],
+            command: &["redis-server", CONFIGURATION],
+        }
+    }
+
+    /// Starts the agent, and waits until it listens.
+    pub(crate) fn start(&self) -> Process {
+        let agent = self.launch();
+        wait_for("the agent to listen", || {
+            TcpStream::connect(agent.address()).is_ok()
+        });
+        agent
+    }
+
+    /// Starts the agent.
+    pub(crate) fn launch(&self) -> Process {
+        let Self { name, ip, .. } = self;
+        self.configure();
+        fs::write(folder(name).join("agent"), "secret\n").unwrap();
+        let (dukes, server, port) = (self.dukes, self.port, free_port());
+        let options = format!(
+            "--announce-ip {ip} --dukes 127.0.0.1:{dukes} --grace-period 60 --port {port} --server 127.0.0.1:{server} --users ."
+        );
+        let options: Vec<&str> = options.split(' ').collect();
+        let words = [&options, self.options, &["--"], &WITH_PARENT, self.command].concat();
+        let mut agent = Process::start(name, port, env!("CARGO_BIN_EXE_duke-agent"), &words);
+        (agent.ip, agent.server) = (*ip, (*ip, server).into());
+        agent
+    }
+
+    /// Writes the configuration with which its server is started from now on.
+    pub(crate) fn configure(&self) {
+        let own = format!("127.0.0.1 {}", self.ip);
+        let bind = own.strip_suffix(" 127.0.0.1").unwrap_or(&own);
+        configure(self.name, self.port, bind, self.lines);
+    }
+}
+
 /// A child that cannot outlive its test, in a folder that goes with it.
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
     pub(crate) folder: PathBuf,
-    pub(crate) ip: Ipv4Addr,
+    ip: Ipv4Addr,
     pub(crate) port: u16,
+    /// Where it listens if it is a server, or else where its server does.
+    pub(crate) server: SocketAddr,
 }
 
 impl Process {
@@ -46,8 +118,9 @@ impl Process {
             .append(true)
             .open(folder.join("log"))
             .unwrap();
-        let child = Command::new("setpriv")
-            .args(["--pdeathsig", "KILL", program])
+        let child = Command::new(WITH_PARENT[0])
+            .args(&WITH_PARENT[1..])
+            .arg(program)
             .args(arguments)
             .current_dir(&folder)
             .stdin(Stdio::null())
@@ -60,89 +133,21 @@ impl Process {
             folder,
             ip: Ipv4Addr::LOCALHOST,
             port,
+            server: (Ipv4Addr::LOCALHOST, port).into(),
         }
     }
 
-    /// A data server with further lines of configuration, which lets the agent in.
+    /// A data server without an agent, with further lines of configuration.
     pub(crate) fn server(name: &str, port: u16, lines: &str) -> Self {
-        let conf = configure(name, port, "127.0.0.1", "", lines);
-        Self::start(name, port, "redis-server", &[&conf])
-    }
-
-    /// A data server as a pod has it: launched by the agent's program, reached at `ip`, too, and obedient to its agent.
-    pub(crate) fn launched(name: &str, ip: Ipv4Addr, port: u16) -> Self {
-        let rights = "+config|get +config|set +client|kill";
-        let conf = configure(name, port, &format!("127.0.0.1 {ip}"), rights, "");
-        let lock = lock(name);
-        let words = ["launch", &lock, "redis-server", &conf];
-        let mut server = Self::start(name, port, env!("CARGO_BIN_EXE_duke-agent"), &words);
-        server.ip = ip;
+        configure(name, port, "127.0.0.1", lines);
+        let server = Self::start(name, port, "redis-server", &[CONFIGURATION]);
+        server.waits_for_server();
         server
     }
 
-    /// The agent beside a server that was launched, with Dukes on `dukes`.
-    pub(crate) fn agent_of(server: &Self, name: &str, dukes: u16) -> Self {
-        Self::agent_of_with(server, name, dukes, &[])
-    }
-
-    /// The same with further options.
-    pub(crate) fn agent_of_with(server: &Self, name: &str, dukes: u16, more: &[&str]) -> Self {
-        let ip = server.ip.to_string();
-        let lock = server.folder.join("port");
-        let extra = ["--announce-ip", &ip, "--lock", lock.to_str().unwrap()];
-        let extra = [&extra, more].concat();
-        Self::agent_with(name, server.port, dukes, (60, server.ip), &extra)
-    }
-
-    /// The agent beside the server on `server`, with Dukes on `dukes`.
-    pub(crate) fn agent(name: &str, server: u16, dukes: u16, grace_seconds: u32) -> Self {
-        let ip = Ipv4Addr::LOCALHOST;
-        Self::agent_with(
-            name,
-            server,
-            dukes,
-            (grace_seconds, ip),
-            &["--announce-ip", "127.0.0.1"],
-        )
-    }
-
-    /// The agent of a server that has a socket at this path.
-    pub(crate) fn agent_at(name: &str, socket: &str) -> Self {
-        let extra = ["--announce-ip", "127.0.0.1", "--server", socket];
-        Self::agent_with(name, 0, free_port(), (60, Ipv4Addr::LOCALHOST), &extra)
-    }
-
-    fn agent_with(
-        name: &str,
-        server: u16,
-        dukes: u16,
-        (grace_seconds, ip): (u32, Ipv4Addr),
-        extra: &[&str],
-    ) -> Self {
-        let port = free_port();
-        let users = folder(name);
-        let [port_text, grace] = [port.to_string(), grace_seconds.to_string()];
-        let [server, dukes] = [server, dukes].map(|port| format!("127.0.0.1:{port}"));
-        let arguments = [
-            "--dukes",
-            &dukes,
-            "--grace-period",
-            &grace,
-            "--port",
-            &port_text,
-            "--server",
-            &server,
-            "--users",
-            users.to_str().unwrap(),
-        ];
-        fs::write(users.join("agent"), "secret\n").unwrap();
-        let arguments = [&arguments, extra].concat();
-        let mut agent = Self::start(name, port, env!("CARGO_BIN_EXE_duke-agent"), &arguments);
-        agent.ip = ip;
-        wait_for("the agent to listen", || {
-            TcpStream::connect(agent.address()).is_ok()
-        });
-        agent
+    /// Waits until its server answers.
+    pub(crate) fn waits_for_server(&self) {
+        wait_for("the server", || self.ask(&["PING"]).is_some());
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
@@ -151,11 +156,21 @@ impl Process {
 
     /// Sends `signal`, for example `TERM`.
     pub(crate) fn signal(&self, signal: &str) {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("sh")
-            .args(["-c", &format!("kill -{signal} {pid}")])
-            .status();
-        assert!(sent.unwrap().success(), "could not send {signal} to {pid}");
+        send(signal, self.child.id());
+    }
+
+    /// The processes whose parent it is, those that have ended and are not reaped included.
+    pub(crate) fn children(&self) -> Vec<u32> {
+        children(self.child.id())
+    }
+
+    /// Kills an agent's only child.
+    pub(crate) fn kill_server(&self) {
+        let [server] = self.children()[..] else {
+            panic!("its children are {:?}", self.children());
+        };
+        send("KILL", server);
+        wait_for("its end", || !self.children().contains(&server));
     }
 
     pub(crate) fn kill(&mut self) {
@@ -163,15 +178,17 @@ impl Process {
         self.child.wait().unwrap();
     }
 
-    /// Whether it has ended by itself, and well; panics if it ended otherwise.
-    pub(crate) fn is_over(&mut self) -> bool {
-        let status = self.child.try_wait().unwrap();
-        assert!(
-            status.is_none_or(|status| status.success()),
-            "{status:?}: {}",
-            self.log()
-        );
-        status.is_some()
+    /// Its exit code, if it has ended.
+    pub(crate) fn exit_code(&mut self) -> Option<i32> {
+        let status = self.child.try_wait().unwrap()?;
+        assert!(status.code().is_some(), "{status}: {}", self.log());
+        status.code()
+    }
+
+    /// Waits until it has ended by itself, with this exit code.
+    pub(crate) fn ends_with(&mut self, code: i32) {
+        wait_for("it to end", || self.exit_code().is_some());
+        assert_eq!(self.exit_code(), Some(code), "{}", self.log());
     }
 
     pub(crate) fn log(&self) -> String {
@@ -186,9 +203,9 @@ impl Process {
         word.unwrap().parse().unwrap()
     }
 
-    /// What a server answers; nothing if it cannot be reached.
+    /// What its server answers; nothing if that cannot be reached.
     pub(crate) fn ask(&self, words: &[&str]) -> Option<Frame> {
-        ask(&mut TcpStream::connect(self.address()).ok()?, words)
+        ask(&mut TcpStream::connect(self.server).ok()?, words)
     }
 
     /// What an agent answers to the kubelet: status and body.
@@ -216,12 +233,9 @@ impl Process {
 
     /// Waits until `/ready` is answered with this status and a body that begins like this.
     pub(crate) fn becomes(&self, status: u16, body: &str) {
-        let mut last = None;
         wait_for(&format!("{status} {body}"), || {
             let said = self.get("/ready");
-            let is_it = said.0 == status && said.1.starts_with(body);
-            last = Some(said);
-            is_it
+            said.0 == status && said.1.starts_with(body)
         });
     }
 }
@@ -272,21 +286,28 @@ pub(crate) fn answer(patience: Duration, stream: &mut TcpStream) -> Option<Frame
     }
 }
 
-/// Writes a server's configuration, with further rights of the agent's; returns its path.
-fn configure(name: &str, port: u16, bind: &str, rights: &str, lines: &str) -> String {
-    let path = folder(name).join("it.conf");
-    let user =
-        "user agent on >secret resetkeys resetchannels -@all +ping +info +role +client|pause";
-    let conf = format!(
-        "port {port}\nbind {bind}\nsave \"\"\nrepl-diskless-sync-delay 0\n{user} {rights}\n{lines}"
-    );
-    fs::write(&path, conf).unwrap();
-    path.to_str().unwrap().to_owned()
+/// Sends a process `signal`, for example `TERM`.
+pub(crate) fn send(signal: &str, pid: u32) {
+    let sent = Command::new("sh")
+        .args(["-c", &format!("kill -{signal} {pid}")])
+        .status();
+    assert!(sent.unwrap().success(), "could not send {signal} to {pid}");
 }
 
-/// The file that says whose the port of the server `name` is.
-fn lock(name: &str) -> String {
-    folder(name).join("port").to_str().unwrap().to_owned()
+/// The processes that one has started or adopted, and not reaped.
+pub(crate) fn children(pid: u32) -> Vec<u32> {
+    let listed = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap();
+    let pids = listed.split_whitespace();
+    pids.map(|pid| pid.parse().unwrap()).collect()
+}
+
+/// Writes a server's configuration, by which it obeys an agent.
+fn configure(name: &str, port: u16, bind: &str, lines: &str) {
+    let rights = "+ping +info +role +client|pause +config|get +config|set +client|kill";
+    let user = format!("user agent on >secret resetkeys resetchannels -@all {rights}");
+    let conf =
+        format!("port {port}\nbind {bind}\nsave \"\"\nrepl-diskless-sync-delay 0\n{user}\n{lines}");
+    fs::write(folder(name).join(CONFIGURATION), conf).unwrap();
 }
 
 pub(crate) fn folder(name: &str) -> PathBuf {

@@ -2,94 +2,105 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::thread;
 
-use duke_agent::launch::PortLock;
 use duke_resp::Frame;
 
 use crate::duke::Duke;
 use crate::hello::hello;
 use crate::port::free_port;
-use crate::process::{PATIENCE, Process, ask, wait_for};
+use crate::process::{PATIENCE, Pod, Process, ask, wait_for};
 
-/// What a pod's address is to a server that also listens on loopback.
-const POD: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 3);
-
-/// A master with its agent, and the one that is to take its place.
+/// A master with its agent, and the replica that is to take its place.
 struct Scene {
-    server: Process,
-    successor: Process,
     agent: Process,
+    successor: Process,
     duke: Duke,
 }
 
-fn scene(name: &str) -> Scene {
-    let (port, other) = (free_port(), free_port());
-    let successor = Process::server(&format!("{name}-successor"), other, "");
-    let server = Process::launched(&format!("{name}-server"), POD, port);
-    let duke = Duke::start(port, other, 0);
-    let agent = Process::agent_of(&server, name, duke.port);
-    wait_for("the successor", || successor.ask(&["PING"]).is_some());
-    agent.becomes(200, "master");
+fn scene(name: &str, options: &[&str]) -> Scene {
+    let mut pod = Pod {
+        options,
+        ..Pod::named(name)
+    };
+    let lines = format!("replicaof 127.0.0.1 {}\n", pod.port);
+    let other = free_port();
+    let duke = Duke::start(pod.port, other, 0);
+    pod.dukes = duke.port;
+    let agent = pod.start();
+    agent.waits_for_server();
+    let successor = Process::server(&format!("{name}-successor"), other, &lines);
+    let says = |words: &[&str]| format!("{:?}", agent.ask(words));
+    wait_for("the replica", || says(&["INFO"]).contains("state=online"));
+    // It asks again when it is cut off, and has heard of the replica by the time that it asks twice.
+    for _ in 0..2 {
+        agent.ask(&["CONFIG", "RESETSTAT"]);
+        agent.ask(&["CLIENT", "KILL", "USER", "agent"]);
+        let is_asked = || says(&["INFO", "commandstats"]).contains("cmdstat_role");
+        wait_for("the agent to ask", is_asked);
+    }
     Scene {
-        server,
-        successor,
         agent,
+        successor,
         duke,
+    }
+}
+
+impl Scene {
+    /// Kills the server, and has the replica take its place.
+    fn fail_over(&self) {
+        self.agent.kill_server();
+        assert!(self.agent.ask(&["PING"]).is_none(), "nobody is master yet");
+        self.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+        self.duke.fail_over();
     }
 }
 
 /// Whether a client that comes to the server's address writes at its successor.
 fn is_passed_on(scene: &Scene, key: &str) -> bool {
-    scene.server.ask(&["SET", key, "1"]) == Some(Frame::ok())
+    scene.agent.ask(&["SET", key, "1"]) == Some(Frame::ok())
         && scene.successor.ask(&["EXISTS", key]) == Some(Frame::Integer(1))
 }
 
 #[test]
 fn clients_of_a_killed_master_are_passed_on_until_it_may_start() {
-    let mut scene = scene("killed");
-    scene.server.kill();
-    assert!(
-        scene.server.ask(&["PING"]).is_none(),
-        "nobody is master yet"
-    );
-    scene.duke.fail_over();
+    let scene = scene("killed", &[]);
+    scene.fail_over();
     wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
-    let mut client = TcpStream::connect(scene.server.address()).unwrap();
+    let mut client = TcpStream::connect(scene.agent.server).unwrap();
     assert_eq!(ask(&mut client, &["SET", "b", "1"]), Some(Frame::ok()));
     for login in [["AUTH", "duke", "secret"], ["AUTH", "operator", "secret"]] {
         assert_eq!(
-            scene.server.ask(&login),
+            scene.agent.ask(&login),
             None,
             "it takes another for this server"
         );
     }
-    // The container is started again at once.
-    let again = Process::launched("killed-server", POD, scene.server.port);
-    assert!(is_passed_on(&scene, "c"), "{}", again.log());
+    assert!(scene.agent.children().is_empty(), "the server has to wait");
+    assert!(is_passed_on(&scene, "c"), "{}", scene.agent.log());
     scene.agent.becomes(200, "master");
-    assert_eq!(again.ask(&["EXISTS", "c"]), Some(Frame::Integer(0)));
+    assert_eq!(scene.agent.ask(&["EXISTS", "c"]), Some(Frame::Integer(0)));
     assert_eq!(client.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
 }
 
 /// Whoever listens at the server's address is the server itself again.
 fn has_its_address_back(scene: &Scene) {
     wait_for("the server to have its address back", || {
-        let refused = scene.server.ask(&["SET", "b", "1"]);
+        let refused = scene.agent.ask(&["SET", "b", "1"]);
         refused.is_some_and(|reply| reply.as_error().is_some())
     });
 }
 
 #[test]
 fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
-    let scene = scene("aside");
-    let mut client = TcpStream::connect(scene.server.address()).unwrap();
-    let mut duke = TcpStream::connect(scene.server.address()).unwrap();
+    let scene = scene("aside", &[]);
+    let mut client = TcpStream::connect(scene.agent.server).unwrap();
+    let mut duke = TcpStream::connect(scene.agent.server).unwrap();
     assert_eq!(ask(&mut client, &["SET", "a", "1"]), Some(Frame::ok()));
     assert_eq!(
         ask(&mut duke, &["AUTH", "agent", "secret"]),
         Some(Frame::ok())
     );
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
     scene.duke.move_master();
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     assert_eq!(client.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
@@ -99,7 +110,7 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
         role.as_array().unwrap()[0].as_text().unwrap() == "slave"
     };
     assert!(is_replica(&mut duke), "who was there stays");
-    let mut duke = TcpStream::connect(scene.server.address()).unwrap();
+    let mut duke = TcpStream::connect(scene.agent.server).unwrap();
     assert_eq!(
         ask(&mut duke, &["AUTH", "agent", "secret"]),
         Some(Frame::ok())
@@ -111,53 +122,53 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
 
 #[test]
 fn a_server_that_is_stopped_goes_while_its_clients_are_passed_on() {
-    let mut scene = scene("stopped");
-    thread::scope(|scope| {
-        let hook = scope.spawn(|| scene.agent.get("/stopping"));
-        scene.agent.signal("TERM");
-        assert_eq!(hook.join().unwrap().0, 200);
+    let mut scene = scene("stopped", &[]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.agent.signal("TERM");
+    wait_for("the server to be gone", || {
+        scene.agent.children().is_empty()
     });
-    assert!(is_passed_on(&scene, "a"));
-    scene.server.kill();
-    // The kubelet would not start it again, and never within milliseconds; somebody who does waits for the port.
-    let lock = PortLock::new(scene.server.folder.join("port"));
-    wait_for("the agent to have the port", || {
-        lock.try_take().unwrap().is_none()
-    });
-    let again = Process::launched("stopped-server", POD, scene.server.port);
-    assert!(is_passed_on(&scene, "b"), "{}", again.log());
-    wait_for("the server to have its port", || {
-        again.ask(&["EXISTS", "b"]) == Some(Frame::Integer(0))
-    });
-    drop(again);
-    wait_for("the agent to end", || scene.agent.is_over());
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    scene.agent.ends_with(0);
 }
 
 #[test]
-fn an_agent_that_dies_leaves_the_server_without_its_address_until_the_next_one() {
-    let mut scene = scene("dies");
-    scene.duke.move_master();
+fn clients_of_a_master_that_died_just_before_its_pod_stops_are_passed_on() {
+    let mut scene = scene("late", &[]);
+    scene.agent.kill_server();
+    scene.agent.signal("TERM");
+    wait_for("the hand-over to be over", || {
+        scene.agent.log().contains("the hand-over is over")
+    });
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.fail_over();
     wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
-    scene.agent.kill();
-    assert_eq!(scene.server.ask(&["PING"]), None);
-    let _next = Process::agent_of(&scene.server, "next", scene.duke.port);
-    has_its_address_back(&scene);
+    wait_for("the agent to end", || scene.agent.exit_code().is_some());
+}
+
+#[test]
+fn an_agent_that_gives_its_server_up_passes_clients_on_first() {
+    let mut scene = scene("last", &["--restarts", "0"]);
+    scene.fail_over();
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    scene.agent.ends_with(137);
+}
+
+#[test]
+fn a_master_whom_nobody_succeeds_is_started_again_all_the_same() {
+    let scene = scene("nobody", &[]);
+    scene.agent.kill_server();
+    scene.agent.waits_for_server();
 }
 
 #[test]
 fn by_tls_those_are_passed_on_who_name_the_host_they_look_for() {
-    let (port, other, tls_port) = (free_port(), free_port(), free_port());
-    let _successor = Process::server("named-successor", other, "");
-    let mut server = Process::launched("named-server", POD, port);
-    let duke = Duke::start(port, other, 0);
-    let extra = ["--tls-port", &tls_port.to_string()];
-    let agent = Process::agent_of_with(&server, "named", duke.port, &extra);
-    agent.becomes(200, "master");
-    server.kill();
+    let tls_port = free_port();
+    let scene = scene("named", &["--tls-port", &tls_port.to_string()]);
     // Whoever is master there has the same port, and is spoken to from the first byte on.
     let master = TcpListener::bind((Ipv4Addr::LOCALHOST, tls_port)).unwrap();
-    duke.fail_over();
-    let connect = || TcpStream::connect((POD, tls_port)).ok();
+    scene.fail_over();
+    let connect = || TcpStream::connect((scene.agent.server.ip(), tls_port)).ok();
     let mut client = None;
     wait_for("the agent to listen", || {
         client = connect();

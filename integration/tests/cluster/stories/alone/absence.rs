@@ -51,7 +51,7 @@ async fn a_master_is_replaced_while_there_is_no_api_server() -> Result<()> {
     let writer = group.writes_by_sentinel(200).await?;
     let server = bed.server(&group.scene, &master.name).await?;
     let struck = async || {
-        bed.kill(&server).await?;
+        server.end().await?;
         group.has_master(MASTERLESS).await
     };
     bed.without_api(struck).await?;

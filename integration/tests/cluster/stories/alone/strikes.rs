@@ -3,11 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use futures::future::try_join;
-use integration::{
-    client::{listen::now_us, probe::Report},
-    scene::patiently,
-};
+use integration::client::{listen::now_us, probe::Report};
+use rustix::process::Signal;
 use serde_json::json;
 
 use crate::{
@@ -18,6 +15,9 @@ use crate::{
 /// The longest that writes may take at one and the same master: Dukes and agents hold them for longer if they do so in
 /// vain, and a busy machine for less.
 const PAUSE: u64 = 1_000;
+/// The longest that clients of the Service may wait where no agent is left to pass them on: for kube-proxy, which writes
+/// its rules once a second.
+const UNRELAYED: u64 = 1_400;
 /// From so many values on 95 of 100 can be told from the greatest.
 const MANY: usize = 20;
 
@@ -32,8 +32,10 @@ enum Blow {
     Kill,
     /// Its server is killed, and comes back without its data.
     Loss,
-    /// Its server is killed, and the agent beside it.
-    KillOfBoth,
+    /// Its agent is killed, with which the container ends.
+    KillOfAgent,
+    /// All in its container is killed at once, as for want of memory.
+    KillOfContainer,
 }
 
 /// What happens again and again, and the longest that 95 of 100 times may keep a client from writing, in milliseconds.
@@ -95,44 +97,26 @@ async fn a_master_that_comes_back_empty_takes_no_key_with_it() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "told in the long form"]
-async fn clients_of_a_master_that_dies_with_its_agent_write_on_at_the_next_one() -> Result<()> {
+async fn clients_of_a_master_whose_agent_dies_write_on_at_the_next_one() -> Result<()> {
     let strike = Strike {
-        name: "kills-of-both",
-        blow: Blow::KillOfBoth,
+        name: "kills-of-agents",
+        blow: Blow::KillOfAgent,
         sentinel_p95: 300,
-        service_p95: 500,
+        service_p95: UNRELAYED,
     };
     strike.again_and_again().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "told in the long form"]
-async fn nobody_notices_that_a_masters_agent_died() -> Result<()> {
-    let bed = Bed::alone().await?;
-    let group = Group::whole(&bed, "agents", &json!({})).await?;
-    let sentinel = group.writes_by_sentinel(200).await?;
-    let service = group.writes_by_service(200).await?;
-    let master = group.settled().await?;
-    for _ in 0..Bed::often(7, 50) {
-        let agent = bed.agent(&group.scene, &master.name).await?;
-        bed.kill(&agent).await?;
-        patiently("there is another agent", SETTLE, async || {
-            let now = bed.agent(&group.scene, &master.name).await?;
-            ensure!(now != agent, "it is the same");
-            Ok(())
-        })
-        .await?;
-        let now = group.settled().await?;
-        ensure!(now.uid == master.uid, "{} is master", now.name);
-    }
-    for (by, writer) in [("Sentinel", sentinel), ("the Service", service)] {
-        let report = writer.stop().await?;
-        let longest = report.gap_ms;
-        figure(&format!("agents: the longest pause by {by}, ms"), longest);
-        nothing_lost(by, &report)?;
-        ensure!(longest < PAUSE, "clients by {by} waited {longest} ms");
-    }
-    group.end().await
+async fn clients_of_a_master_whose_container_is_killed_write_on_at_the_next_one() -> Result<()> {
+    let strike = Strike {
+        name: "kills-of-containers",
+        blow: Blow::KillOfContainer,
+        sentinel_p95: 300,
+        service_p95: UNRELAYED,
+    };
+    strike.again_and_again().await
 }
 
 impl Blow {
@@ -143,12 +127,11 @@ impl Blow {
             Self::ForcedDeletion => scene.delete_pod(master, true).await,
             Self::Kill => bed.kill_server(scene, master).await,
             Self::Loss => bed.empty_server(scene, master).await,
-            Self::KillOfBoth => {
-                let agent = bed.agent(scene, master).await?;
-                let server = bed.server(scene, master).await?;
-                try_join(bed.kill(&agent), bed.kill(&server)).await?;
-                Ok(())
+            Self::KillOfAgent => {
+                let agent = bed.container(scene, master).await?.first;
+                agent.signal(Signal::KILL)
             }
+            Self::KillOfContainer => bed.container(scene, master).await?.kill(),
         }
     }
 }

@@ -37,13 +37,14 @@ async fn mended(group: &Group<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Kills the server of each of these pods and waits until its container was started again, or tried to.
+/// Kills the container of each of these pods and waits until it was started again, or tried to.
 async fn crash(group: &Group<'_>, pods: &[&PodView]) -> Result<()> {
-    try_join_all(
-        pods.iter()
-            .map(|pod| group.bed.kill_server(&group.scene, &pod.name)),
-    )
-    .await?;
+    let containers = pods
+        .iter()
+        .map(|pod| group.bed.container(&group.scene, &pod.name));
+    for container in try_join_all(containers).await? {
+        container.kill()?;
+    }
     for before in pods {
         patiently(
             &format!("{} was started again", before.name),

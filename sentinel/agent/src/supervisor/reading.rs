@@ -35,7 +35,7 @@ const RECENT: u64 = 3600;
 /// # Errors
 ///
 /// When something is there that cannot be looked at: the server will say so itself.
-pub(crate) fn appendonly(folder: &Path, now: SystemTime) -> io::Result<Option<&'static str>> {
+pub(super) fn appendonly(folder: &Path, now: SystemTime) -> io::Result<Option<&'static str>> {
     let snapshot = written(&folder.join(SNAPSHOT))?;
     let log = last_logged(folder)?;
     let kept = Lineage::read(folder).map(|noted| noted.keeps_log);

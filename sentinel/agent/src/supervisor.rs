@@ -1,0 +1,205 @@
+//! The server as the agent's child: started, started again when it ends, and stopped.
+//!
+//! ```text
+//!             it ends             its clients have followed, and the pause is over
+//!  ─▶ runs ──────────▶ is away ─┬─────────────────────────────────────────────────▶ runs
+//!                               └─ it never came up, or ends again and again ─────▶ the agent ends with its exit code
+//! ```
+//!
+//! The relay may listen at the server's address meanwhile. It keeps the server from being started for so long, so that
+//! neither finds the port taken by the other.
+
+mod backoff;
+mod child;
+pub(crate) mod install;
+mod reading;
+
+use std::ffi::OsString;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use rustix::process::Signal;
+use tokio::sync::{Mutex as Gate, MutexGuard as Closed};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tracing::{info, warn};
+
+use self::backoff::{Backoff, Life};
+use self::child::{Child, ExitCode, Reaper};
+use crate::metrics::Metrics;
+use crate::monitor::Monitor;
+use crate::settings::Settings;
+
+/// When a server is told again to stop. One that cannot save its data goes on, and does not try again by itself.
+const INSIST: Duration = Duration::from_secs(5);
+
+/// Keeps one server running.
+#[derive(Debug)]
+pub(crate) struct Supervisor {
+    command: Vec<OsString>,
+    /// The folder with the server's data, if that is known.
+    data: Option<PathBuf>,
+    /// How often in a row it is started again.
+    restarts: u32,
+    reaper: Arc<Reaper>,
+    /// From its start until nothing of it is left.
+    server: Mutex<Option<Child>>,
+    /// Passed for each start.
+    gate: Gate<()>,
+    metrics: Arc<Metrics>,
+}
+
+impl Supervisor {
+    /// For the server of these settings, which is not started yet.
+    pub(crate) fn new(settings: &Settings, metrics: Arc<Metrics>) -> io::Result<Self> {
+        Ok(Self {
+            command: settings.command.clone(),
+            data: settings.data.clone(),
+            restarts: settings.restarts,
+            reaper: Reaper::start()?,
+            server: Mutex::default(),
+            gate: Gate::default(),
+            metrics,
+        })
+    }
+
+    /// Whether the server has a process, which may hold its port.
+    pub(crate) fn has_server(&self) -> bool {
+        self.server().as_ref().is_some_and(Child::has_processes)
+    }
+
+    /// Keeps the server from being started for as long as the result lives.
+    pub(crate) async fn hold_back(&self) -> Closed<'_, ()> {
+        self.gate.lock().await
+    }
+
+    /// Runs the server until it is given up, and says how it ended last. If this is dropped the server goes on.
+    ///
+    /// `make_way` is awaited after the end of a master whom another node can succeed: its clients come first.
+    pub(crate) async fn keep_running(
+        &self,
+        monitor: &Monitor,
+        make_way: impl AsyncFn(),
+    ) -> io::Result<ExitCode> {
+        let mut backoff = Backoff::new(self.restarts);
+        loop {
+            let server = self.start().await?;
+            let started = Instant::now();
+            let code = server.ended().await;
+            let (ended, known) = (Instant::now(), monitor.knowledge());
+            // Whoever was writing a snapshot for it would put that over the next server's.
+            server.end_group(Signal::KILL).await;
+            *self.server() = None;
+            let pause = backoff.after(Life {
+                length: ended - started,
+                came_up: known.told_role >= Some(started),
+            });
+            warn!(code, starts_again = pause.is_some(), "the server has ended");
+            if known.was_followed() {
+                make_way().await;
+            }
+            let Some(pause) = pause else {
+                return Ok(code);
+            };
+            sleep_until(ended + pause).await;
+            self.metrics.restart_server();
+        }
+    }
+
+    /// Tells the server to stop, and waits until nothing of it is left, however long it takes to save its data.
+    pub(crate) async fn stop(&self) -> ExitCode {
+        let Some(server) = self.server().clone() else {
+            return 0;
+        };
+        let code = loop {
+            server.signal(Signal::TERM);
+            if let Ok(code) = timeout(INSIST, server.ended()).await {
+                break code;
+            }
+        };
+        // A shell that is told to stop does not tell the server which it has started.
+        server.end_group(Signal::TERM).await;
+        *self.server() = None;
+        info!(code, "the server has stopped");
+        code
+    }
+
+    /// Runs a script by the shell of the server's image, and kills it if it has not ended by the `deadline`.
+    pub(crate) async fn run_script(&self, script: &Path, deadline: Instant) {
+        let child = match self.reaper.spawn(Command::new("/bin/sh").arg(script)) {
+            Ok(child) => child,
+            Err(error) => return warn!(%error, "cannot run the shutdown script by /bin/sh"),
+        };
+        match timeout_at(deadline, child.ended()).await {
+            Ok(0) => info!("the shutdown script has ended"),
+            Ok(code) => warn!(code, "the shutdown script has failed"),
+            Err(_) => {
+                warn!("kills the shutdown script: the rest of the grace period is the server's");
+                child.end_group(Signal::KILL).await;
+            }
+        }
+    }
+
+    async fn start(&self) -> io::Result<Child> {
+        let (program, arguments) = self.command.split_first().ok_or(io::ErrorKind::NotFound)?;
+        let mut command = Command::new(program);
+        command.args(arguments);
+        let _gate = self.gate.lock().await;
+        if let Some(value) = self.appendonly().await {
+            command.args(["--appendonly", value]);
+        }
+        let server = self.reaper.spawn(&mut command).map_err(|error| {
+            let text = format!("cannot start {}: {error}", program.display());
+            io::Error::new(error.kind(), text)
+        })?;
+        *self.server() = Some(server.clone());
+        Ok(server)
+    }
+
+    /// What has the server read the newer of its log and its snapshot, if it can be told and has to be.
+    async fn appendonly(&self) -> Option<&'static str> {
+        let folder = self.data.clone().filter(|_| takes_options(&self.command))?;
+        // The disk may hang, and the kubelet is to be answered meanwhile.
+        let read = spawn_blocking(move || reading::appendonly(&folder, SystemTime::now()));
+        read.await.ok()?.ok()?
+    }
+
+    fn server(&self) -> MutexGuard<'_, Option<Child>> {
+        self.server.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether what stands behind a command is for the server, and says nothing of its log. A shell makes something else of it.
+fn takes_options(command: &[OsString]) -> bool {
+    let words = || command.iter().map(|word| word.to_string_lossy());
+    let is_shell = words().any(|word| word == "-c");
+    !is_shell
+        && words().any(|word| word.ends_with("-server"))
+        && !words().any(|word| word.eq_ignore_ascii_case("--appendonly"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_server_is_given_options() {
+        for (line, takes) in [
+            ("redis-server /etc/pipeline/redis.conf", true),
+            ("/usr/bin/valkey-server /x.conf --loadmodule /y.so", true),
+            (
+                "docker-entrypoint.sh redis-server /x.conf --appendfsync always",
+                true,
+            ),
+            ("redis-server /x.conf --appendonly yes", false),
+            ("/bin/sh -c redis-server", false),
+            ("/start.sh /x.conf", false),
+        ] {
+            let command: Vec<OsString> = line.split(' ').map(OsString::from).collect();
+            assert_eq!(takes_options(&command), takes, "{line}");
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Whether a server that has ended is started again by its agent, and how soon: pure.
+//!
+//! What does not heal by a restart is left to whoever runs the container. Kubernetes then shows it: with the exit code, the
+//! last words and a count of restarts.
+
+use std::time::Duration;
+
+/// Before the first restart; each further one in a row waits twice as long.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+/// The longest pause.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// Whoever has run for so long has no part in what happened before.
+const STEADY: Duration = Duration::from_mins(1);
+
+/// How one process of the server fared.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Life {
+    pub(super) length: Duration,
+    /// Whether it had read its configuration and its data, and told its role.
+    pub(super) came_up: bool,
+}
+
+/// The restarts of one server.
+#[derive(Debug)]
+pub(super) struct Backoff {
+    /// How many there may be in a row.
+    allowed: u32,
+    in_a_row: u32,
+}
+
+impl Backoff {
+    /// With so many restarts in a row.
+    pub(super) const fn new(allowed: u32) -> Self {
+        Self {
+            allowed,
+            in_a_row: 0,
+        }
+    }
+
+    /// The pause after this life; nothing if there is to be no other.
+    pub(super) fn after(&mut self, life: Life) -> Option<Duration> {
+        if life.length >= STEADY {
+            self.in_a_row = 0;
+        }
+        if !life.came_up || self.in_a_row >= self.allowed {
+            return None;
+        }
+        let pause = FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(self.in_a_row));
+        self.in_a_row += 1;
+        Some(pause.min(PAUSE_MAX))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The pauses in milliseconds after lives of so many seconds, of which those of none never came up.
+    fn pauses(allowed: u32, lives: &[u64]) -> Vec<u128> {
+        let mut backoff = Backoff::new(allowed);
+        let pauses = lives.iter().map_while(|seconds| {
+            backoff.after(Life {
+                length: Duration::from_secs(*seconds),
+                came_up: *seconds > 0,
+            })
+        });
+        pauses.map(|pause| pause.as_millis()).collect()
+    }
+
+    #[test]
+    fn pauses_grow_until_the_agent_gives_up() {
+        assert_eq!(pauses(5, &[1; 9]), [100, 200, 400, 800, 1600]);
+        assert_eq!(pauses(99, &[1; 99]).last(), Some(&5000));
+        assert!(pauses(0, &[3600]).is_empty());
+    }
+
+    #[test]
+    fn a_steady_life_makes_a_new_beginning() {
+        assert_eq!(pauses(2, &[1, 59, 60, 1, 1]), [100, 200, 100, 200]);
+    }
+
+    #[test]
+    fn a_server_that_never_came_up_is_not_tried_again() {
+        assert_eq!(pauses(5, &[3600, 0, 1]), [100]);
+    }
+}

@@ -1,0 +1,255 @@
+//! The server as the agent's child: how it is started again, how it is stopped, and what a container's runtime sees.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Child, Command};
+
+use duke_resp::Frame;
+
+use crate::duke::Duke;
+use crate::fill;
+use crate::port::free_port;
+use crate::process::{Pod, Process, children, folder, send, wait_for};
+
+/// The exit code of whoever was killed.
+const KILLED: i32 = 137;
+/// Has a server save its data when it stops.
+const SAVES: &str = "save 3600 1\n";
+
+fn is_there(pid: u32) -> bool {
+    Path::new(&format!("/proc/{pid}")).exists()
+}
+
+/// Where these words are first in a log.
+fn place(log: &str, words: &str) -> usize {
+    log.find(words)
+        .unwrap_or_else(|| panic!("no '{words}' in {log}"))
+}
+
+#[test]
+fn a_server_that_dies_again_and_again_is_given_up_with_its_exit_code() {
+    let mut agent = Pod {
+        options: &["--restarts", "2"],
+        ..Pod::named("again")
+    }
+    .start();
+    for restarts in 0..=2 {
+        let counted = format!("duke_agent_server_restarts_total {restarts}\n");
+        wait_for(&counted, || agent.get("/metrics").1.contains(&counted));
+        let is_up = || agent.log().matches("the server is ready").count() > restarts;
+        wait_for("the server to come up", is_up);
+        agent.kill_server();
+    }
+    agent.ends_with(KILLED);
+}
+
+#[test]
+fn a_server_that_refuses_its_configuration_ends_the_agent_with_its_last_words() {
+    let mut agent = Pod {
+        lines: "maxmemory 1Gi\n",
+        ..Pod::named("refused")
+    }
+    .launch();
+    agent.ends_with(1);
+    let log = agent.log();
+    assert_eq!(log.matches("must be a memory value").count(), 1, "{log}");
+}
+
+#[test]
+fn a_command_that_cannot_be_started_is_told() {
+    let options =
+        "--announce-ip 127.0.0.1 --dukes 127.0.0.1:1 --port 0 --users . -- /nowhere/server";
+    let mut agent = Command::new(env!("CARGO_BIN_EXE_duke-agent"));
+    let ended = agent.args(options.split(' ')).output().unwrap();
+    let said = String::from_utf8_lossy(&ended.stderr);
+    assert!(said.starts_with("cannot start /nowhere/server: "), "{said}");
+    assert_eq!(ended.status.code(), Some(1));
+}
+
+#[test]
+fn whoever_writes_a_snapshot_for_a_dead_server_is_gone_before_the_next_one_starts() {
+    let agent = Pod {
+        lines: "rdb-key-save-delay 1000000\n",
+        ..Pod::named("orphan")
+    }
+    .start();
+    agent.becomes(200, "master");
+    fill(&agent, 1000);
+    agent.ask(&["BGSAVE"]);
+    let server = agent.children()[0];
+    let writer = children(server)[0];
+    send("KILL", server);
+    let is_new = |pid: &u32| ![server, writer].contains(pid);
+    wait_for("the next server", || agent.children().iter().any(is_new));
+    assert!(!is_there(writer));
+}
+
+#[test]
+fn orphans_are_reaped() {
+    let script = "(setsid sh -c 'echo $$ > orphan' &); exec redis-server it.conf";
+    let agent = Pod {
+        command: &["sh", "-c", script],
+        ..Pod::named("zombie")
+    }
+    .start();
+    wait_for("the orphan to be reaped", || {
+        let orphan = fs::read_to_string(agent.folder.join("orphan")).unwrap_or_default();
+        orphan.trim().parse().is_ok_and(|pid| !is_there(pid))
+    });
+    agent.becomes(200, "master");
+}
+
+/// A master with one key, and a Duke that refuses so often to hand it over to this successor.
+fn master(name: &str, successor: &Process, refusals: usize) -> (Process, Duke) {
+    let mut pod = Pod {
+        lines: SAVES,
+        options: &["--pre-stop", "hook"],
+        ..Pod::named(name)
+    };
+    let duke = Duke::start(pod.port, successor.port, refusals);
+    pod.dukes = duke.port;
+    let agent = pod.start();
+    agent.becomes(200, "master");
+    assert_eq!(agent.ask(&["SET", "a", "1"]), Some(Frame::ok()));
+    (agent, duke)
+}
+
+/// Starts the hook of an agent's container.
+fn hook(agent: &Process) -> Child {
+    let mut hook = Command::new(env!("CARGO_BIN_EXE_duke-agent"));
+    let hook = hook.arg("pre-stop").arg(agent.folder.join("hook"));
+    hook.spawn().unwrap()
+}
+
+#[test]
+fn a_master_is_handed_over_before_it_may_be_stopped() {
+    let successor = Process::server("stop-successor", free_port(), "");
+    for by_hook in [false, true] {
+        let (mut agent, duke) = master(&format!("stop-{by_hook}"), &successor, 2);
+        if by_hook {
+            assert!(hook(&agent).wait().unwrap().success());
+            assert_eq!(duke.orders(), 3, "the hook ended too soon");
+        }
+        agent.signal("TERM");
+        agent.ends_with(0);
+        assert_eq!(duke.orders(), 3);
+        let log = agent.log();
+        assert!(
+            place(&log, "REPLICAOF 127.0.0.1") < place(&log, "Received SIGTERM"),
+            "{log}"
+        );
+    }
+}
+
+/// As when its pod is deleted with a shorter grace period than its own, while nobody can succeed it.
+#[test]
+fn a_master_whose_hook_is_cut_short_saves_its_data_at_once() {
+    let successor = Process::server("short-successor", free_port(), "");
+    let (mut agent, duke) = master("short", &successor, usize::MAX);
+    let mut hook = hook(&agent);
+    wait_for("the hand-over to go on", || duke.orders() > 2);
+    assert!(hook.try_wait().unwrap().is_none());
+    agent.signal("TERM");
+    agent.ends_with(0);
+    hook.wait().unwrap();
+    let log = agent.log();
+    assert!(!log.contains("the hand-over is over"), "{log}");
+    assert!(agent.folder.join("dump.rdb").exists(), "{log}");
+}
+
+#[test]
+fn a_hook_that_dies_does_not_cut_the_hand_over_short() {
+    let successor = Process::server("failed-successor", free_port(), "");
+    let (mut agent, duke) = master("failed", &successor, 20);
+    let mut hook = hook(&agent);
+    wait_for("the hand-over to begin", || duke.orders() > 0);
+    hook.kill().unwrap();
+    hook.wait().unwrap();
+    agent.signal("TERM");
+    agent.ends_with(0);
+    assert_eq!(duke.orders(), 21);
+}
+
+#[test]
+fn a_server_that_could_not_save_its_data_is_told_again_to_stop() {
+    let mut agent = Pod {
+        lines: &format!("{SAVES}replicaof 127.0.0.1 1\n"),
+        ..Pod::named("insist")
+    }
+    .start();
+    agent.becomes(503, "no Duke has given the server a role yet");
+    let snapshot = agent.folder.join("dump.rdb");
+    fs::create_dir(&snapshot).unwrap();
+    agent.signal("TERM");
+    wait_for("its refusal", || agent.log().contains("can't exit"));
+    fs::remove_dir(&snapshot).unwrap();
+    agent.ends_with(0);
+    assert!(snapshot.is_file());
+}
+
+#[test]
+fn a_server_below_a_shell_is_stopped_in_order_too() {
+    // It outlives the shell, and a test that fails by two minutes at most.
+    let script = "timeout --foreground -s KILL 120 redis-server it.conf; echo never";
+    let mut agent = Pod {
+        lines: &format!("{SAVES}rdb-key-save-delay 100000\n"),
+        command: &["sh", "-c", script],
+        ..Pod::named("shell")
+    }
+    .start();
+    agent.becomes(200, "master");
+    fill(&agent, 5);
+    agent.signal("TERM");
+    wait_for("the agent to end", || agent.exit_code().is_some());
+    assert!(agent.folder.join("dump.rdb").exists(), "{}", agent.log());
+}
+
+/// An agent with this shutdown script, whose server saves its data; both have so many seconds to stop.
+fn stopped_with(name: &str, script: &str, seconds: &str) -> Process {
+    let pod = Pod {
+        lines: SAVES,
+        options: &["--shutdown", "script", "--grace-period", seconds],
+        ..Pod::named(name)
+    };
+    let script = script.replace("PORT", &pod.port.to_string());
+    fs::write(folder(name).join("script"), script).unwrap();
+    let agent = pod.start();
+    agent.becomes(200, "master");
+    assert_eq!(agent.ask(&["SET", "a", "1"]), Some(Frame::ok()));
+    agent.signal("TERM");
+    agent
+}
+
+#[test]
+fn a_shutdown_script_finds_the_server_running() {
+    let script = "until [ -e go ]; do sleep 0.01; done; redis-cli -p PORT GET a > found; exit 3";
+    let mut agent = stopped_with("script", script, "60");
+    wait_for("the hand-over to be over", || {
+        agent.log().contains("the hand-over is over")
+    });
+    fs::write(agent.folder.join("go"), "").unwrap();
+    agent.ends_with(0);
+    let found = fs::read_to_string(agent.folder.join("found")).unwrap();
+    assert_eq!(found, "1\n");
+    assert!(agent.log().contains("the shutdown script has failed"));
+}
+
+#[test]
+fn a_shutdown_script_that_hangs_leaves_the_server_its_time_to_save() {
+    let mut agent = stopped_with("hangs", "sleep 100", "2");
+    agent.ends_with(0);
+    assert!(agent.log().contains("kills the shutdown script"));
+    assert!(agent.folder.join("dump.rdb").exists(), "{}", agent.log());
+}
+
+#[test]
+fn a_server_that_does_not_listen_yet_is_stopped_at_once() {
+    let mut agent = Pod {
+        command: &["sleep", "1000"],
+        ..Pod::named("early")
+    }
+    .start();
+    agent.becomes(503, "nobody listens on the server's port");
+    agent.signal("TERM");
+    agent.ends_with(143);
+}
