@@ -150,7 +150,8 @@ impl Open {
         let said = NodeView {
             info,
             is_fresh: server.is_known(),
-            is_down: server.down.is_some(),
+            // A replica that will not say what it is would be waited for in vain.
+            is_down: server.down.is_some() || (server.refuses_info && server.id != own.id),
             is_spared: master.tenure.is_spared(now, server.id, info),
             kept: None,
             data: worth(info.offset),

@@ -118,3 +118,30 @@ fn a_master_that_became_a_replica_is_made_master_again_if_nobody_else_is_left() 
     stage.ask("SENTINEL REPLICAS pond");
     assert_eq!(stage.answers(), [Frame::Array(Vec::new())]);
 }
+
+#[test]
+fn a_replica_that_has_begun_to_refuse_info_keeps_nobody_from_becoming_master() {
+    let mut stage = Stage::new(
+        "port 26379\nsentinel monitor pond 10.0.0.1 6379 1\nsentinel down-after-milliseconds pond 1000\n\
+         sentinel known-replica pond 10.0.0.2 6380\n",
+    );
+    stage.written();
+    let link = stage.command_link(6379, &master("a"));
+    let other = stage.command_link(6380, &replica("c"));
+    stage.pass(200);
+    let refusal = Frame::error("NOPERM this user has no permissions to run the 'info' command");
+    stage.tell(Input::Link(other, LinkInput::Down(LinkError::Reset)));
+    stage.pass(200);
+    let other = stage.command_link(6380, &refusal);
+    let link = restarted(&mut stage, link, &replica("b"));
+    let is_promoted = (0..500).any(|_| {
+        stage.pass(10);
+        stage.written();
+        for (link, says) in [(link, &replica("b")), (other, &refusal)] {
+            stage.reply(link, "PING", &Frame::simple("PONG"));
+            stage.reply(link, "INFO", says);
+        }
+        !stage.requests(link, "SLAVEOF").is_empty()
+    });
+    assert!(is_promoted);
+}
