@@ -2,9 +2,10 @@
 //!
 //! Measures three things: a new Pipeline until it is Ready; the time without writes after the master's
 //! process is killed, with stock Sentinel in pods of the same images on the same nodes, turn by turn;
-//! and how long after Duke's `+switch-master` the new master stands in labels, slices and status.
+//! and how long after Duke's `+switch-master` the new master stands in labels, slices and status. Besides, what agents take at rest.
 //! Prints a table, to be kept in `docs/measurements.md`.
 
+mod footprint;
 mod group;
 mod record;
 mod secured;
@@ -17,6 +18,7 @@ use anyhow::Result;
 use clap::Args;
 use serde_json::json;
 
+pub use self::table::percentile;
 use self::{group::Group, record::Recorder, table::Sample};
 use crate::{
     build::source::Source,
@@ -118,6 +120,8 @@ struct Kills {
     duke: Outages,
     stock: Outages,
     record: Recorded,
+    /// What agents took before, in sentences.
+    agents: Vec<String>,
 }
 
 /// The outages of one kind of group.
@@ -179,6 +183,9 @@ impl Kills {
         self.stock.gaps.print();
         self.duke.print("Duke");
         self.stock.print("Stock");
+        for agent in &self.agents {
+            progress::print(agent);
+        }
     }
 }
 
@@ -198,11 +205,14 @@ async fn kills(cluster: &Cluster, plan: &Plan) -> Result<Kills> {
             slice: Sample::new("+switch-master → slice"),
             status: Sample::new("+switch-master → status"),
         },
+        agents: Vec::new(),
     };
     let [ours, stock] = NAMESPACES;
     let client = cluster.client().await?;
     let duke = Group::duke(Scene::open(client.clone(), ours).await?).await?;
     let mut rival = Group::stock(Scene::open(client.clone(), stock).await?).await?;
+    let master = duke.settled(PATIENCE).await?;
+    found.agents = footprint::of_agents(cluster, &duke.scene, &master).await?;
     for round in 1..=rounds {
         let master = duke.settled(PATIENCE).await?;
         let recorder = Recorder::start(cluster, &duke.scene).await?;

@@ -19,7 +19,8 @@ pub(super) fn head() -> String {
 }
 
 /// The smallest number that at least `percent` of all do not exceed: by nearest rank.
-pub(super) fn percentile(all: &[u64], percent: usize) -> Option<u64> {
+#[must_use]
+pub fn percentile(all: &[u64], percent: usize) -> Option<u64> {
     let mut sorted = all.to_vec();
     sorted.sort_unstable();
     let rank = sorted.len().saturating_mul(percent).div_ceil(100).max(1);

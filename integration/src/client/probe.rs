@@ -72,7 +72,7 @@ pub struct Report {
     /// How often a server refused what the prober logs in with, or asked for it.
     #[serde(default)]
     pub refused_logins: u64,
-    /// Every pause between two acknowledged writes of at least 20 ms, oldest first.
+    /// Every outage, and every other pause between two acknowledged writes of at least 20 ms, oldest first.
     #[serde(default)]
     pub gaps: Vec<Gap>,
     /// Every acknowledged write, if that was asked for.
@@ -107,7 +107,7 @@ pub struct Gap {
 }
 
 impl Report {
-    /// The longest outage that began between two times, or lasted into them; 0 when there was none to speak of.
+    /// The longest outage that began between two times, or lasted into them; 0 when there was none.
     #[must_use]
     pub fn outage_between(&self, from_us: u64, to_us: u64) -> u64 {
         let touches = |gap: &&Gap| {
@@ -252,11 +252,12 @@ impl Ledger {
             if self.has_failed {
                 self.outage_ended = Some(now);
             }
-            if gap >= NOTED {
+            let is_outage = self.has_failed || last.master != master;
+            if gap >= NOTED || is_outage {
                 self.report.gaps.push(Gap {
                     at_us: last.at_us,
                     ms,
-                    is_outage: self.has_failed || last.master != master,
+                    is_outage,
                     failures: std::mem::take(&mut self.failures),
                 });
             }

@@ -172,7 +172,7 @@ pub(super) const SUITES: &[Suite] = &[
     check("switchovers", 40, "testbed switchovers").long(),
     check("release", 90, "testbed release --twice").long(),
     cluster("cluster", 37, "--test-threads=2"),
-    cluster("stories-long", 180, "--test-threads=2 --include-ignored")
+    cluster("stories-long", 240, "--test-threads=2 --include-ignored")
         .long()
         .with(&[("STORIES_LONG", "1")]),
 ];

@@ -1,9 +1,15 @@
-//! The master's pod is deleted, or what runs in it killed, again and again, while clients of both kinds write.
+//! The master is moved, its pod deleted, or what runs in it killed, again and again, while clients of both kinds write.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use integration::client::{listen::now_us, probe::Report};
+use integration::{
+    bench::percentile,
+    client::{listen::now_us, probe::Report},
+    scene::patiently,
+};
+use k8s_openapi::api::core::v1::Pod;
+use kube::{Api, api::EvictParams};
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -24,8 +30,14 @@ const MANY: usize = 20;
 /// What happens to the master.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Blow {
+    /// The Dukes are told to move it.
+    Order,
     /// Its pod is deleted as people do it.
     Deletion,
+    /// Its pod is evicted, as soon as the disruption budget allows it.
+    Eviction,
+    /// Its node is drained.
+    Drain,
     /// Its pod is deleted by force: Kubernetes forgets it at once, and its kubelet kills what is left.
     ForcedDeletion,
     /// Its server is killed.
@@ -54,6 +66,42 @@ async fn a_deleted_masters_pod_hands_over_without_losing_a_write() -> Result<()>
     let strike = Strike {
         name: "deletions",
         blow: Blow::Deletion,
+        sentinel_p95: 100,
+        service_p95: 200,
+    };
+    strike.again_and_again().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
+async fn masters_that_are_moved_by_order_lose_no_write() -> Result<()> {
+    let strike = Strike {
+        name: "orders",
+        blow: Blow::Order,
+        sentinel_p95: 50,
+        service_p95: 200,
+    };
+    strike.again_and_again().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
+async fn an_evicted_masters_pod_hands_over_without_losing_a_write() -> Result<()> {
+    let strike = Strike {
+        name: "evictions",
+        blow: Blow::Eviction,
+        sentinel_p95: 100,
+        service_p95: 200,
+    };
+    strike.again_and_again().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
+async fn a_master_whose_node_is_drained_hands_over_without_losing_a_write() -> Result<()> {
+    let strike = Strike {
+        name: "drained-masters",
+        blow: Blow::Drain,
         sentinel_p95: 100,
         service_p95: 200,
     };
@@ -120,9 +168,23 @@ async fn clients_of_a_master_whose_container_is_killed_write_on_at_the_next_one(
 }
 
 impl Blow {
+    /// Whether the master is told before: then no write may be lost.
+    fn is_planned(self) -> bool {
+        [Self::Order, Self::Deletion, Self::Eviction, Self::Drain].contains(&self)
+    }
+
     async fn strike(self, group: &Group<'_>, master: &str) -> Result<()> {
         let Group { bed, scene, .. } = group;
         match self {
+            Self::Order => order_move(group, master).await,
+            Self::Eviction => {
+                let pods: Api<Pod> = Api::namespaced(scene.client.clone(), &scene.namespace);
+                let evict = async || Ok(pods.evict(master, &EvictParams::default()).await?);
+                patiently("it may be evicted", SETTLE, evict)
+                    .await
+                    .map(drop)
+            }
+            Self::Drain => bed.drain(&scene.pod(master).await?.node).await,
             Self::Deletion => scene.delete_pod(master, false).await,
             Self::ForcedDeletion => scene.delete_pod(master, true).await,
             Self::Kill => bed.kill_server(scene, master).await,
@@ -136,6 +198,15 @@ impl Blow {
     }
 }
 
+/// Has the Dukes move the master, by a client in its pod.
+async fn order_move(group: &Group<'_>, master: &str) -> Result<()> {
+    let order = ["-h", "duke-demo", "-p", "26379", "DUKE", "SWITCHOVER"];
+    let give = async || group.bed.as_operator(&group.scene, master, &order).await;
+    patiently("a Duke takes the order", SETTLE, give)
+        .await
+        .map(drop)
+}
+
 impl Strike {
     async fn again_and_again(&self) -> Result<()> {
         let bed = Bed::alone().await?;
@@ -145,7 +216,8 @@ impl Strike {
         let service = group.writes_by_service(200).await?;
         let newcomers = group.writes_by_service_anew(100).await?;
         let mut times = Vec::new();
-        for _ in 0..Bed::often(7, 50) {
+        let often = if self.blow == Blow::Order { 500 } else { 50 };
+        for _ in 0..Bed::often(7, often) {
             let master = group.settled().await?;
             let from = now_us();
             self.blow.strike(&group, &master.name).await?;
@@ -163,8 +235,16 @@ impl Strike {
             ),
         ];
         for (by, report, _) in &clients {
-            let outages = format!("{:?}", outages(report, &times));
-            figure(&format!("{}: outages by {by}, ms", self.name), outages);
+            let outages = outages(report, &times);
+            let shares = [0, 50, 95, 99, 100].map(|share| percentile(&outages, share));
+            let what = format!(
+                "{}: outages by {by}, ms (min, p50, p95, p99, max)",
+                self.name
+            );
+            figure(
+                &what,
+                format!("{:?}", shares.map(Option::unwrap_or_default)),
+            );
             let most = report.gaps.iter().filter(|gap| gap.is_outage);
             if let Some(worst) = most.max_by_key(|gap| gap.ms) {
                 figure(
@@ -183,7 +263,7 @@ impl Strike {
                 "writes flowed"
             );
             // Who dies without a word may take a write along that no replica had.
-            if self.blow == Blow::Deletion {
+            if self.blow.is_planned() {
                 nothing_lost(by, report)?;
             }
             let longest = longest_pause(report);
@@ -191,7 +271,7 @@ impl Strike {
                 longest < PAUSE,
                 "clients by {by} waited {longest} ms at one master"
             );
-            let found = p95_or_median(outages(report, &times))?;
+            let found = p95_or_median(&outages(report, &times))?;
             ensure!(found <= *most, "clients by {by}: {found} ms");
         }
         group.end().await
@@ -213,9 +293,7 @@ fn outages(report: &Report, times: &[(u64, u64)]) -> Vec<u64> {
 
 /// The value that 95 of 100 do not exceed; of a handful the middle one, since its greatest tells more of the machine
 /// than of the group.
-fn p95_or_median(mut values: Vec<u64>) -> Result<u64> {
-    values.sort_unstable();
+fn p95_or_median(values: &[u64]) -> Result<u64> {
     let share = if values.len() < MANY { 50 } else { 95 };
-    let rank = (values.len() * share).div_ceil(100).saturating_sub(1);
-    values.get(rank).copied().context("nothing was measured")
+    percentile(values, share).context("nothing was measured")
 }
