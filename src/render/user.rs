@@ -1,7 +1,7 @@
 //! The users of a Pipeline's servers: their passwords, their rights, and the Secret that holds both.
 //!
 //! Everything derived from passwords is rendered anew each time. Data servers see hashes, and in clear text only the
-//! password that replicas show to their master; each other reader gets its own files.
+//! password that replicas show to their master, and that of the agent in their container; each other reader gets its own files.
 
 use std::collections::BTreeMap;
 
@@ -48,8 +48,9 @@ fn client_rights(clients: &ClientAccess) -> String {
 const DUKE_RIGHTS: &str = "+ping +info +multi +exec +replicaof +client|kill +client|setname \
      +client|pause +client|unpause";
 
-/// The rights of a replica at its master: following.
-const REPLICA_RIGHTS: &str = "+ping +psync +replconf";
+/// The rights of a replica at its master: following. Valkey asks for a copy by `SYNC` where it takes that by a second
+/// connection (`dual-channel-replication-enabled`). A replica's `PING` comes before its login.
+const REPLICA_RIGHTS: &str = "+psync +sync +replconf";
 
 /// The rights of the operator: watching, applying configuration and the users of clients, and seeding a
 /// group.
@@ -57,7 +58,7 @@ const OPERATOR_RIGHTS: &str = "+ping +info +config|get +config|set +acl|list +ac
      +acl|deluser +replicaof";
 
 /// The rights of the exporter: reading what it shows.
-const EXPORTER_RIGHTS: &str = "+ping +info +config|get +client|list +client|setname +slowlog|get \
+const EXPORTER_RIGHTS: &str = "+info +config|get +client|setname +slowlog|get \
      +slowlog|len +latency|latest +latency|histogram";
 
 /// The rights of the agent: seeing whether its server is there, who it is and who follows it; when that was deposed,

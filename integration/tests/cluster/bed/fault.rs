@@ -1,7 +1,7 @@
 //! What goes wrong with processes, without a word to Kubernetes.
 
 use anyhow::Result;
-use integration::{fault::Container, process::Identity, scene::Scene};
+use integration::{cluster::operator, fault::Container, process::Identity, scene::Scene};
 
 use super::Bed;
 
@@ -37,6 +37,18 @@ impl Bed {
         self.kubectl(&["delete", "pod", "-A", all, "--force", "--grace-period=0"])
             .await?;
         self.operator_leads().await
+    }
+
+    /// Does something while no operator runs. What it has installed stays.
+    pub(crate) async fn operator_stopped(
+        &self,
+        work: impl AsyncFnOnce() -> Result<()>,
+    ) -> Result<()> {
+        self.scale_operator(0).await?;
+        let outcome = work().await;
+        self.scale_operator(operator::REPLICAS).await?;
+        self.operator_leads().await?;
+        outcome
     }
 
     /// Does something while there is no API server.

@@ -7,6 +7,7 @@ mod drained_together;
 mod drains;
 mod encryption_load;
 mod reasons;
+mod rights;
 mod rollout;
 mod rotation;
 mod rotation_load;
