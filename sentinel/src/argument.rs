@@ -6,6 +6,7 @@
 
 use std::path::PathBuf;
 
+use duke_core::sentinel_conf::quote;
 use thiserror::Error;
 
 /// What the command line asks for.
@@ -63,35 +64,13 @@ pub fn parse(words: impl IntoIterator<Item = String>) -> Result<Arguments, Argum
             (Some(option), _) => lines.push(option.to_owned()),
             (None, Some(line)) => {
                 line.push(' ');
-                line.push_str(&quoted(&word));
+                line.push_str(&quote(&word));
             }
             (None, None) => return Err(ArgumentError::StrayValue(word)),
         }
     }
     lines.retain(|line| !line.eq_ignore_ascii_case("sentinel"));
     Ok(Arguments::Run { config, lines })
-}
-
-/// `word` as the grammar of a configuration line reads it back.
-fn quoted(word: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'\'' | b'\\');
-    if !word.is_empty() && word.bytes().all(plain) {
-        return word.to_owned();
-    }
-    let mut quoted = String::from("\"");
-    for byte in word.bytes() {
-        match byte {
-            b'"' | b'\\' => quoted.extend(['\\', char::from(byte)]),
-            b' '..=b'~' => quoted.push(char::from(byte)),
-            other => {
-                let escape = [other >> 4, other & 0xf]
-                    .map(|digit| char::from_digit(u32::from(digit), 16).unwrap_or('0'));
-                quoted.extend(['\\', 'x'].into_iter().chain(escape));
-            }
-        }
-    }
-    quoted.push('"');
-    quoted
 }
 
 #[cfg(test)]
@@ -115,7 +94,7 @@ mod tests {
     #[test]
     fn values_survive_the_grammar_of_a_line() {
         for word in ["", "a b", "q\"'\\", "ü\n", "plain"] {
-            let line = quoted(word);
+            let line = quote(word);
             let words = duke_resp::split_words(line.as_bytes()).unwrap();
             assert_eq!(words, [word.as_bytes()], "{line}");
         }
