@@ -111,9 +111,7 @@ impl Container {
         self.is_settled().await?;
         // No more children are started by it, and those that there are do not outlive it, as in a container.
         self.signal(Signal::STOP)?;
-        let all = self.processes();
-        all.iter().try_for_each(|one| one.signal(Signal::KILL))?;
-        try_join_all(all.into_iter().map(Identity::end)).await?;
+        try_join_all(self.processes().into_iter().map(Identity::end)).await?;
         self.is_gone(Duration::from_secs(10)).await
     }
 

@@ -302,6 +302,13 @@ impl<'a> Group<'a> {
         Ok(())
     }
 
+    /// Tells one of the Dukes to move the master, by a client in this data pod.
+    pub(super) async fn order_move(&self, pod: &str) -> Result<()> {
+        let order = ["-h", "duke-demo", "-p", "26379", "DUKE", "SWITCHOVER"];
+        let given = self.bed.as_operator(&self.scene, pod, &order);
+        given.await.map(drop)
+    }
+
     /// Moves the master by order until it is on a node: nobody else may be promoted meanwhile.
     pub(super) async fn master_on(&self, node: &str) -> Result<()> {
         let login = self.bed.operator_login(&self.scene).await?;

@@ -128,7 +128,7 @@ impl<'a> Audit<'a> {
 
     /// Everything that the group's own users are there for. No server is started anew, which would have all rights again.
     async fn live(&self) -> Result<()> {
-        let Group { bed, scene, .. } = self.group;
+        let bed = self.group.bed;
         let nothing = async || Ok(());
         let scrape = async || bed.fetch_from(&self.pods[0].ip, 9121, "/metrics").await;
         self.until(("exporter", "slowlog|get"), async || {
@@ -149,10 +149,8 @@ impl<'a> Audit<'a> {
         .await?;
         self.group.change(&spec("allkeys-lru", &json!([]))).await?;
         self.until(("operator", "acl|deluser"), nothing).await?;
-        let order = ["-h", "duke-demo", "-p", "26379", "DUKE", "SWITCHOVER"];
-        let give = async || bed.as_operator(scene, &self.pods[0].name, &order).await;
-        self.until(("agent", "client|kill"), async || give().await.map(drop))
-            .await?;
+        let order = async || self.group.order_move(&self.pods[0].name).await;
+        self.until(("agent", "client|kill"), order).await?;
         bed.operator_stopped(async || self.renew_file().await)
             .await?;
         self.lose_dukes().await?;

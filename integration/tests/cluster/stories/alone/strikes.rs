@@ -176,7 +176,10 @@ impl Blow {
     async fn strike(self, group: &Group<'_>, master: &str) -> Result<()> {
         let Group { bed, scene, .. } = group;
         match self {
-            Self::Order => order_move(group, master).await,
+            Self::Order => {
+                let order = async || group.order_move(master).await;
+                patiently("a Duke takes the order", SETTLE, order).await
+            }
             Self::Eviction => {
                 let pods: Api<Pod> = Api::namespaced(scene.client.clone(), &scene.namespace);
                 let evict = async || Ok(pods.evict(master, &EvictParams::default()).await?);
@@ -196,15 +199,6 @@ impl Blow {
             Self::KillOfContainer => bed.container(scene, master).await?.kill(),
         }
     }
-}
-
-/// Has the Dukes move the master, by a client in its pod.
-async fn order_move(group: &Group<'_>, master: &str) -> Result<()> {
-    let order = ["-h", "duke-demo", "-p", "26379", "DUKE", "SWITCHOVER"];
-    let give = async || group.bed.as_operator(&group.scene, master, &order).await;
-    patiently("a Duke takes the order", SETTLE, give)
-        .await
-        .map(drop)
 }
 
 impl Strike {
