@@ -655,7 +655,8 @@ spec:
                   customConfig:
                     description: |-
                       Settings of `SENTINEL SET mymaster`, one `option value` per line, applied without a restart:
-                      `down-after-milliseconds`, `failover-timeout`, `parallel-syncs`.
+                      `down-after-milliseconds` (a master that has long answered at once is missed up to a quarter
+                      sooner), `failover-timeout`, `parallel-syncs`.
                     items:
                       maxLength: 256
                       type: string

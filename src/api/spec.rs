@@ -144,7 +144,8 @@ pub enum Durability {
     Async,
     /// They wait when neither a majority of the Dukes nor all replicas stand by the master, 0.7 s after
     /// it was cut off at most. So they do where a majority of the Dukes is lost together with a replica,
-    /// until there is one again.
+    /// until there is one again. No replica that is seconds behind is promoted while a better one is out of
+    /// reach.
     Bounded,
     /// The same as `Bounded`; and no write is lost that a majority of the data pods has, the master among
     /// them. If too many pods are lost at once to be sure of that, nobody takes the master's place before
@@ -307,7 +308,8 @@ pub struct DukeSpec {
     pub resources: Option<ResourceRequirements>,
 
     /// Settings of `SENTINEL SET mymaster`, one `option value` per line, applied without a restart:
-    /// `down-after-milliseconds`, `failover-timeout`, `parallel-syncs`.
+    /// `down-after-milliseconds` (a master that has long answered at once is missed up to a quarter
+    /// sooner), `failover-timeout`, `parallel-syncs`.
     #[schemars(length(max = 32), inner(length(max = 256)))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(

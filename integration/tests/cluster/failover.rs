@@ -97,7 +97,13 @@ async fn a_killed_master_process_is_replaced_and_comes_back_as_a_replica() -> Re
         let (scene, master) = begin(&bed, &format!("kill-{name}"), image).await?;
         bed.kill_server(&scene, &master).await?;
         replaced(&scene, &master).await?;
-        told(&scene, "Outage", Some("were refused by it")).await?;
+        // By its agent's report or by refused connections, whichever came first.
+        told(
+            &scene,
+            "Outage",
+            Some("its replicas had lost touch with it"),
+        )
+        .await?;
         let now = scene.settled("demo", 3, SETTLE).await?;
         ensure!(now.name != master, "the killed process became master again");
         kept(&scene).await?;

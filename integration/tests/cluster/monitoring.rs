@@ -153,8 +153,9 @@ async fn raise_alerts(scene: &Scene, prometheus: &Prometheus<'_>) -> Result<()> 
         prometheus.bed.kill_server(scene, &master.name).await?;
     }
     is_raised("PipelineChangesMasterOften").await?;
-    let evidence =
-        format!("duke_evidence_total{{namespace=\"{NAMESPACE}\",kind=\"connection_refused\"}} > 0");
+    let evidence = format!(
+        "duke_evidence_total{{namespace=\"{NAMESPACE}\",kind=~\"connection_refused|exited\"}} > 0"
+    );
     eventually("Dukes tell what they went by", SETTLE, async || {
         prometheus.has_data(&evidence).await
     })

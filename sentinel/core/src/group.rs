@@ -8,6 +8,7 @@ pub(crate) mod choice;
 pub(crate) mod evidence;
 pub(crate) mod hello;
 pub(crate) mod history;
+pub(crate) mod latency;
 pub(crate) mod leadership;
 pub(crate) mod ledger;
 pub(crate) mod roster;

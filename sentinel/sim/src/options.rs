@@ -62,6 +62,8 @@ pub struct Options {
     pub persistence: Persistence,
     /// Whether servers can hold their clients' writes, as they can since Redis 6.2, and let Dukes have them do so.
     pub hands_over: bool,
+    /// How late agents tell the Dukes of a closed group that a server's process has exited, at most; nothing if they do not.
+    pub reports_within: Option<Micros>,
     /// Whether servers want a password of the Dukes of an open group.
     pub password: bool,
     /// How many replicas have to confirm a client's write, if clients rely on that: so many that a majority of the nodes has
@@ -101,6 +103,10 @@ const CHANGING: [RangeInclusive<u64>; 4] = [27..=32, 74..=77, 79..=82, 92..=95];
 const REJECTING: [RangeInclusive<u64>; 5] = [0..=3, 22..=23, 40..=41, 53..=55, 62..=63];
 /// The same of those whose clients have their writes confirmed.
 const CONFIRMING: [u64; 12] = [20, 34, 36, 38, 43, 46, 51, 57, 59, 65, 84, 85];
+/// The same of those whose agents report their servers' ends.
+const REPORTING: [u64; 18] = [
+    0, 2, 7, 14, 23, 27, 32, 38, 41, 51, 54, 57, 62, 65, 79, 81, 85, 94,
+];
 /// Free places where Dukes are replaced.
 const SPARES: usize = 3;
 
@@ -109,6 +115,7 @@ impl Options {
     #[must_use]
     pub fn swarm(seed: u64) -> Self {
         let mut base = Self::base(seed);
+        base.reports_within = REPORTING.contains(&(seed % 100)).then_some(4 * SECOND);
         if CONFIRMING.contains(&(seed % 100)) {
             base.nodes = base.nodes.max(2);
             base.confirmations = Some(base.nodes / 2);
@@ -231,6 +238,7 @@ impl Options {
                 ],
             ),
             hands_over: true,
+            reports_within: None,
             password: false,
             confirmations: None,
             faults,
@@ -379,8 +387,8 @@ impl fmt::Display for Options {
             f,
             "seed={:#x} group={:?} dukes={} spares={} nodes={} quorum={} down-after={}ms failover-timeout={}ms parallel-syncs={} \
              delay={} loss={}/1000 disk={} drift={}/1000 clients={} write-pause={}ms min-replicas={} copying={}ms \
-             loading={}ms replication-timeout={}s persistence={:?} hands-over={} password={} confirmations={:?} \
-             faults={:?} fault-pause={}ms aim={}% chaos={}s core={}",
+             loading={}ms replication-timeout={}s persistence={:?} hands-over={} reports={} password={} \
+             confirmations={:?} faults={:?} fault-pause={}ms aim={}% chaos={}s core={}",
             self.seed,
             self.group,
             self.dukes,
@@ -402,6 +410,7 @@ impl fmt::Display for Options {
             self.replication_timeout / SECOND,
             self.persistence,
             self.hands_over,
+            self.reports_within.is_some(),
             self.password,
             self.confirmations,
             self.faults,

@@ -120,6 +120,12 @@ pub(crate) enum Event {
         turn: u64,
         master: Option<SocketAddr>,
     },
+    /// An agent's report that a server's process has exited, at a Duke.
+    Exited {
+        duke: usize,
+        node: usize,
+        run_id: String,
+    },
     /// The operator looks after the group.
     Operate,
     /// A fault begins, drawn when it does.
@@ -319,6 +325,7 @@ impl World {
                 turn,
                 master,
             } => self.discovered(client, turn, master),
+            Event::Exited { duke, node, run_id } => self.exit_reported(duke, node, &run_id),
             Event::Operate => self.operate(),
             Event::Trouble => self.trouble(),
             Event::Undo(undo) => self.undo(undo),

@@ -13,6 +13,7 @@ use crate::{
         Closed,
         link::purpose::Purpose,
         node::{Arrival, Node},
+        settings::Durability,
     },
     group::{
         choice::{GroupView, NodeView, Order, Terms},
@@ -107,6 +108,9 @@ impl Closed {
             None if !node.replicates(master) => {
                 Data::Useless("has lost touch with the master, which lives")
             }
+            Some(_) if self.is_left_behind(whole, master) => Data::Withheld(
+                "lacks the last second of writes, and a replica that had more is out of reach",
+            ),
             Some(_) if is_outdated => whole.outdated(self.master_data(master)),
             None | Some(_) => whole,
         };
@@ -127,6 +131,21 @@ impl Closed {
         let patience = self.master_settings().failover_timeout;
         let is_awaited = since.is_none_or(|since| self.now.since(since) <= patience);
         said.weighed(is_reached, is_awaited)
+    }
+
+    /// Whether data of this worth lacks more than the group may lose, which a replica out of reach was seen to have. That lasts
+    /// until that one or the master is heard again, it leaves the group, or a person accepts the loss.
+    fn is_left_behind(&self, worth: Data, master: SocketAddr) -> bool {
+        let is_bounded = self.master_settings().durability == Durability::Bounded;
+        let (Data::Sure(part), Reign::Holds, true) = (worth, self.reign, is_bounded) else {
+            return false;
+        };
+        let due = self.history.due_where_bounded();
+        let is_away = |node: &&Node| node.down.is_some() || !node.is_known();
+        let would_do = |Node { address, info, .. }: &Node| {
+            *address != master && info.priority > 0 && self.history.part(info, false) >= Some(due)
+        };
+        part < due && self.nodes.values().filter(is_away).any(would_do)
     }
 
     /// What a node has kept of all that it confirmed, if its data is worth this much. While the master lives others may have

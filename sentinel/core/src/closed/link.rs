@@ -141,8 +141,7 @@ impl Closed {
                 let node = self.nodes.get_mut(&address);
                 let hung_up = node.is_some_and(|node| node.link_lost(now, stood, error));
                 if hung_up && self.durable.master == Some(address) {
-                    self.accounts.master_hung_up(now);
-                    self.nodes.call_witnesses(address);
+                    self.suspect_death(address);
                 }
                 self.decide(|succession, now, group| {
                     succession.link_lost(now, group, address, stood);
@@ -163,6 +162,7 @@ impl Closed {
         let Some(owner) = self.links.owner(id) else {
             return true;
         };
+        let patience = self.patience();
         let found = match owner {
             Owner::Node(at) => self.nodes.get_mut(at).map(|it| (&mut it.link, it.down)),
             Owner::Peer(id) => self.peers.get_mut(id).map(|it| (&mut it.link, it.down)),
@@ -177,7 +177,8 @@ impl Closed {
                 let due = link.deadline();
                 let next = match owner {
                     Owner::Node(at) => self.nodes.get_mut(at).and_then(|node| {
-                        node.ponged(self.now, reply, self.durable.master == Some(*at));
+                        let is_master = self.durable.master == Some(*at);
+                        node.ponged(self.now, reply, is_master.then_some(patience));
                         node.link.deadline()
                     }),
                     Owner::Host(_) | Owner::Peer(_) => {

@@ -1,6 +1,6 @@
 //! Is somebody down? Alone (`S_DOWN`) by silence or by evidence, and together (`O_DOWN`) by asking.
 
-use std::time::Duration;
+use std::{net::SocketAddr, time::Duration};
 
 use duke_resp::Frame;
 
@@ -52,6 +52,22 @@ impl Closed {
         }
         self.reign.reset();
         self.remember_process();
+    }
+
+    /// There is a first sign that the master's process has ended.
+    pub(super) fn suspect_death(&mut self, master: SocketAddr) {
+        self.accounts.master_hung_up(self.now);
+        self.nodes.call_witnesses(master);
+    }
+
+    /// An agent saw the process with this run id end. That tells something only if it is the master's: the report may be late,
+    /// and another process at its address by now.
+    pub(super) fn process_exited(&mut self, run_id: &str) {
+        if let Some(master) = self.durable.master
+            && self.nodes.note_exit(master, run_id)
+        {
+            self.suspect_death(master);
+        }
     }
 
     /// Marks who is down and who is back.
@@ -120,13 +136,13 @@ impl Closed {
     pub(crate) fn finding(&self) -> Finding {
         let master = self.master().filter(|master| master.down.is_some());
         master.map_or_else(Finding::default, |master| Finding {
-            down: master.evidence != Evidence::ConnectionRefused,
-            gone: master.evidence == Evidence::RoleLost || master.contact.is_refused(),
+            down: !master.evidence.may_become_silence(),
+            gone: master.evidence == Evidence::RoleLost || master.contact.is_gone(),
         })
     }
 
-    /// Since when the others have been asked about a master that refuses connections.
-    pub(super) fn refusal_told(&self) -> Option<Time> {
+    /// Since when the others have been asked about a master that is gone.
+    pub(super) fn death_told(&self) -> Option<Time> {
         let master = self.master()?;
         master.contact.asked()
     }
@@ -189,7 +205,7 @@ impl Closed {
     /// How many Dukes find the master down, by the kind of evidence that decides.
     pub(crate) fn decisive_count(&self) -> Count {
         let quorum = usize::try_from(self.durable.roster.quorum().max(1)).unwrap_or(usize::MAX);
-        // A refusal needs a majority, however low the quorum is: one Duke may be refused by its own firewall.
+        // That it is gone needs a majority, however low the quorum is: one Duke may be refused by its own firewall.
         let several = if self.broken.is(Mutant::BelieveOneRefusal) {
             1
         } else {
@@ -240,7 +256,7 @@ impl Closed {
             &roster,
         ];
         self.ask_peer(id, Purpose::Opinion(epoch), &words);
-        let told = self.refusal_told();
+        let told = self.death_told();
         if let Some(peer) = self.peers.get_mut(id) {
             let knows = peer.opinion.finding(now, OPINION_LIFE).is_bad();
             let soon = told.filter(|_| !knows);

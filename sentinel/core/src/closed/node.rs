@@ -16,6 +16,7 @@ use crate::{
     closed::link::purpose::Purpose,
     group::{
         evidence::{Contact, Evidence, Testimony, mark},
+        latency::Latency,
         standing::{Process, Standing},
         veto::{Patience, Vetoes},
     },
@@ -61,9 +62,11 @@ pub(crate) struct Node {
     pub(crate) contact: Contact,
     /// What speaks for it while it is silent.
     vetoes: Vetoes,
+    /// How long it takes to answer, while it is master. One that was missed early stays so until it answers.
+    latency: Latency,
     /// The last INFO since which it is known to have got more from its master.
     advanced: Option<Time>,
-    /// What it has to say of a master that refuses connections.
+    /// What it has to say of a master that is gone.
     pub(crate) testimony: Testimony,
     /// What this Duke saw of its data set.
     pub(crate) standing: Standing,
@@ -124,6 +127,7 @@ impl Node {
             evidence: Evidence::default(),
             contact: Contact::default(),
             vetoes: Vetoes::default(),
+            latency: Latency::default(),
             advanced: None,
             testimony: Testimony::default(),
             standing: Standing::default(),
@@ -334,12 +338,13 @@ impl Node {
         role_lost: bool,
     ) -> bool {
         let was_down = self.down.is_some();
-        // A refused connection is evidence only against the master, and against a node that is down already.
+        // That a process is gone is evidence only against the master, and against a node that is down already.
         let contact = Some(self.contact).filter(|_| is_master || was_down);
         let silent = self.link.is_silent(now, self.allowance(patience));
         let evidence = Evidence::of(role_lost, silent, contact.unwrap_or_default());
-        // A refusal does not replace the stronger evidence by which it was found down.
-        let weaker = was_down && evidence == Some(Evidence::ConnectionRefused);
+        // That it is gone does not replace the evidence that needs no witness, if it was found down by that.
+        let was_certain = was_down && !self.evidence.may_become_silence();
+        let weaker = was_certain && evidence.is_some_and(Evidence::may_become_silence);
         self.evidence = evidence.filter(|_| !weaker).unwrap_or(self.evidence);
         // A master is back only once it has answered INFO: it may be another process than before.
         let stays_down = was_down && is_master && self.informed.is_none();
@@ -406,7 +411,7 @@ impl Nodes {
         gone
     }
 
-    /// The master closed its connection. If it died, the replicas that it served until now can tell. They are noted now,
+    /// There is a first sign of the master's end. If it died, the replicas that it served until now can tell. They are noted now,
     /// because one may report its link down before this Duke tries to reconnect and is refused.
     pub(crate) fn call_witnesses(&mut self, master: SocketAddr) {
         for node in self.values_mut() {
@@ -418,14 +423,24 @@ impl Nodes {
         }
     }
 
-    /// If the master has just begun to refuse connections, has all nodes asked anew and returns true: what the witnesses
-    /// said before that tells nothing.
-    pub(crate) fn question_witnesses(&mut self, now: Time, master: SocketAddr) -> bool {
-        let is_new = |node: &&mut Node| node.contact == Contact::Refused(None);
-        let Some(node) = self.get_mut(&master).filter(is_new) else {
+    /// The process with this run id has exited. Returns whether that is the master's, and the first sign of its end.
+    pub(crate) fn note_exit(&mut self, master: SocketAddr, run_id: &str) -> bool {
+        let is_it = |node: &&mut Node| !run_id.is_empty() && node.info.run_id == run_id;
+        let Some(node) = self.get_mut(&master).filter(is_it) else {
             return false;
         };
-        node.contact = Contact::Refused(Some(now));
+        let before = node.contact;
+        node.contact = before.exited();
+        before == Contact::Usual
+    }
+
+    /// If the master has just been found gone, has all nodes asked anew and returns true: what the witnesses said before
+    /// that tells nothing.
+    pub(crate) fn question_witnesses(&mut self, now: Time, master: SocketAddr) -> bool {
+        let master_node = self.get_mut(&master);
+        if !master_node.is_some_and(|node| node.contact.ask(now)) {
+            return false;
+        }
         for node in self.values_mut() {
             node.invalidate(now);
             if node.testimony != Testimony::None || node.is_served_by(master) {
@@ -460,6 +475,7 @@ impl Nodes {
             if node.address == new {
                 (node.down, node.lacks, node.next_cut) = (None, None, None);
                 node.standing = Standing::Unseen;
+                node.latency.reset();
             } else if old == Some(node.address) {
                 node.standing = Standing::Former;
                 node.lacks = restarted.then(|| Lack::new(now));

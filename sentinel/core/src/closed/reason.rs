@@ -50,7 +50,7 @@ impl Closed {
         if !self.agreement.is_reached() {
             let finding = self.finding();
             if finding.gone && !finding.down {
-                return "the master refuses this Duke's connections: that counts only if a majority finds so, and all \
+                return "this Duke finds the master's process gone: that counts only if a majority finds so, and all \
                         its replicas in reach have lost touch with it"
                     .to_owned();
             }

@@ -1,8 +1,8 @@
 //! One client's connection: who it is, what it may do, what it subscribed to.
 //!
 //! Four kinds of clients: anybody may discover the master, or whoever knows a client's password; a data node's agent may
-//! ask that the master be moved away from its node; another Duke may vote and say hello, too; the operator may do
-//! everything.
+//! tell that its server has exited, or ask that the master be moved away from it; another Duke may vote and say hello, too; the
+//! operator may do everything.
 
 pub(crate) mod stranger;
 

@@ -90,14 +90,14 @@ impl Encryption {
     }
 }
 
-/// What becomes of writes at a master that is cut off, and so may have been replaced. Duke only tells it: the agent
-/// beside the master asks.
+/// What becomes of writes at a master that is cut off, and so may have been replaced. The agent beside the master asks
+/// for it.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Durability {
     /// It takes them.
     #[default]
     Async,
-    /// They wait after a moment.
+    /// They wait after a moment. And no replica that is far behind becomes master while a better one is out of reach.
     Bounded,
 }
 
@@ -119,7 +119,7 @@ impl Durability {
 /// What `SENTINEL SET` can change on a running Duke.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct MasterSettings {
-    /// Silence longer than this is down.
+    /// Silence longer than this is down. A master that has long answered at once is missed up to a quarter sooner.
     pub down_after: Duration,
     /// The longest a failover may take before it is given up.
     pub failover_timeout: Duration,

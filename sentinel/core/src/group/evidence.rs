@@ -1,9 +1,10 @@
 //! Is the master down? What a Duke goes by, what each says of it, and whether enough of them agree (`O_DOWN`).
 //!
-//! There are two kinds of evidence. Silence is none of death: it takes its time (`down-after-milliseconds`) before it
-//! counts. A process that ended its connections, and where nobody listens any more, is dead, and that is known at
-//! once; unless a firewall says so in its name. So one Duke's word is never enough for it, and the master's replicas
-//! are asked, who lose touch with it at the same moment. The two are counted apart: doubts of two kinds never add up.
+//! There are two kinds of evidence. Silence is none of death: it takes its time ([`super::latency`]) before it counts. A
+//! process is gone if its agent saw it exit, or if it ended its connections and nobody listens there any more; that is known
+//! at once. But a firewall may say so in its name: so one Duke's word is never enough for it, and the master's replicas are
+//! asked, who lose touch with it at the same moment, when they have read all that it sent. The two are counted apart: doubts
+//! of two kinds never add up.
 
 use std::time::Duration;
 
@@ -28,23 +29,23 @@ pub(crate) enum Evidence {
     RoleLost,
     /// It ended a connection that stood, and nobody has listened there since.
     ConnectionRefused,
+    /// Its agent saw its process end.
+    Exited,
 }
 
 impl Evidence {
     /// What there is, the kind that needs no further witness first.
     pub(crate) fn of(restarted: bool, silent: bool, contact: Contact) -> Option<Self> {
-        let refused = contact.is_refused();
-        match (restarted, silent, refused) {
-            (true, _, _) => Some(Self::RoleLost),
-            (false, true, _) => Some(Self::Silence),
-            (false, false, true) => Some(Self::ConnectionRefused),
-            (false, false, false) => None,
+        match (restarted, silent) {
+            (true, _) => Some(Self::RoleLost),
+            (false, true) => Some(Self::Silence),
+            (false, false) => contact.evidence(),
         }
     }
 
     /// Whether silence may still come to tell more than this does.
     pub(crate) fn may_become_silence(self) -> bool {
-        self == Self::ConnectionRefused
+        matches!(self, Self::ConnectionRefused | Self::Exited)
     }
 
     /// What `+sdown` says of it besides: nothing of what stock means by it, too, nor of what `+reboot` tells.
@@ -52,11 +53,12 @@ impl Evidence {
         match self {
             Self::Silence | Self::RoleLost => "",
             Self::ConnectionRefused => "#connection-refused",
+            Self::Exited => "#exited",
         }
     }
 }
 
-/// What the last connections to a server tell of its process.
+/// What the last connections to a server, and its agent, tell of its process.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Contact {
     /// Nothing, or that it is there.
@@ -64,42 +66,65 @@ pub(crate) enum Contact {
     Usual,
     /// It ended one that stood: what becomes of the next one tells more.
     Ended,
-    /// Nobody has listened there since; when others were asked about it, if they were.
-    Refused(Option<Time>),
+    /// It is gone `by` this evidence; others were `asked` about it then, if they were.
+    Gone { by: Evidence, asked: Option<Time> },
 }
 
 impl Contact {
     /// A connection ended, or never came to stand; `stood` if we had been let in.
     pub(crate) fn after(self, stood: bool, error: LinkError) -> Self {
+        use LinkError::{Closed, Refused, Reset, TimedOut, Unreachable};
+        let (by, asked) = (Evidence::ConnectionRefused, None);
         match (self, error) {
+            // Whoever takes connections in its place, a proxy or its agent, does not bring it back.
+            _ if self.evidence() == Some(Evidence::Exited) => self,
             (Self::Usual, _) if !stood => Self::Usual,
             // Also one that was taken and ended before we were let in: it may just have been dying.
-            (_, LinkError::Closed | LinkError::Reset) => Self::Ended,
-            (Self::Ended, LinkError::Refused) => Self::Refused(None),
+            (_, Closed | Reset) => Self::Ended,
+            (Self::Ended, Refused) => Self::Gone { by, asked },
             // A pod that is gone takes its address with it in the end.
-            (
-                Self::Refused(asked),
-                LinkError::Refused | LinkError::TimedOut | LinkError::Unreachable,
-            ) => Self::Refused(asked),
+            (Self::Gone { .. }, Refused | TimedOut | Unreachable) => self,
             // A time-out, or no way there, is silence.
             _ => Self::Usual,
         }
     }
 
-    pub(crate) fn is_refused(self) -> bool {
-        matches!(self, Self::Refused(_))
+    /// Its agent saw it end.
+    pub(crate) fn exited(self) -> Self {
+        let (by, asked) = (Evidence::Exited, self.asked());
+        Self::Gone { by, asked }
+    }
+
+    /// What says that it is gone, if anything does.
+    fn evidence(self) -> Option<Evidence> {
+        match self {
+            Self::Gone { by, .. } => Some(by),
+            Self::Usual | Self::Ended => None,
+        }
+    }
+
+    pub(crate) fn is_gone(self) -> bool {
+        self.evidence().is_some()
+    }
+
+    /// If it is gone and nobody was asked about that yet, notes that they are `now`, and returns true.
+    pub(crate) fn ask(&mut self, now: Time) -> bool {
+        match self {
+            Self::Gone { asked, .. } if asked.is_none() => asked.replace(now).is_none(),
+            Self::Gone { .. } | Self::Usual | Self::Ended => false,
+        }
     }
 
     /// Since when others have been asked about it.
     pub(crate) fn asked(self) -> Option<Time> {
         match self {
-            Self::Refused(asked) => asked,
+            Self::Gone { asked, .. } => asked,
             Self::Usual | Self::Ended => None,
         }
     }
 }
 
-/// What a replica has to say of a master that refuses connections.
+/// What a replica has to say of a master that is gone.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Testimony {
     /// Nothing: it was not in touch with the master when that began.
@@ -121,7 +146,7 @@ impl Testimony {
     }
 }
 
-/// When to ask once more who had not noticed that the master refuses connections: within milliseconds, then ever
+/// When to ask once more who had not noticed that the master is gone: within milliseconds, then ever
 /// later. After one usual period of questions nothing is hurried any more.
 pub(crate) fn pause_of_doubt(now: Time, asked: Time) -> Option<Duration> {
     let passed = now.since(asked);
@@ -140,7 +165,7 @@ pub(crate) fn is_confirmed_by(mut replicas: impl Iterator<Item = Option<bool>>) 
 pub(crate) struct Finding {
     /// It is silent, or lost its role.
     pub(crate) down: bool,
-    /// The master that it was is gone: it refuses connections, or lost its role.
+    /// The master that it was is gone: it has exited, refuses connections, or lost its role.
     pub(crate) gone: bool,
 }
 
@@ -343,139 +368,4 @@ impl Agreement {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn at(millis: u64) -> Time {
-        Time::from_millis(millis)
-    }
-
-    #[test]
-    fn only_a_connection_that_ended_and_was_refused_then_tells_of_a_death() {
-        use LinkError::{Closed, Other, Refused, Reset, TimedOut, Unreachable};
-        let told = |ends: &[(bool, LinkError)]| {
-            let usual = Contact::default();
-            let contact = ends.iter().fold(usual, |contact, (stood, error)| {
-                contact.after(*stood, *error)
-            });
-            contact.is_refused()
-        };
-        for end in [Closed, Reset] {
-            assert!(told(&[(true, end), (false, Refused)]));
-            assert!(told(&[(true, end), (false, Refused), (false, Refused)]));
-            // It was taken by a process that was dying, or is full.
-            assert!(told(&[(true, end), (false, Reset), (false, Refused)]));
-            assert!(!told(&[(true, end)]), "it may only have dropped us");
-            for silence in [TimedOut, Unreachable, Other] {
-                assert!(!told(&[(true, end), (false, silence), (false, Refused)]));
-                let stays = told(&[(true, end), (false, Refused), (false, silence)]);
-                assert_eq!(stays, silence != Other, "{silence:?}");
-            }
-        }
-        assert!(!told(&[(false, Refused)]), "nobody was there before");
-        assert!(
-            !told(&[(true, TimedOut), (false, Refused)]),
-            "we gave it up"
-        );
-    }
-
-    #[test]
-    fn silence_and_restarts_outweigh_refused_connections() {
-        let refused = Contact::Refused(None);
-        let of = |restarted, silent| Evidence::of(restarted, silent, refused);
-        assert_eq!(of(true, true), Some(Evidence::RoleLost));
-        assert_eq!(of(false, true), Some(Evidence::Silence));
-        assert_eq!(of(false, false), Some(Evidence::ConnectionRefused));
-        assert_eq!(Evidence::of(false, false, Contact::Ended), None);
-    }
-
-    #[test]
-    fn a_replica_in_touch_or_without_an_answer_vetoes_a_death() {
-        let confirmed = |replicas: &[Option<bool>]| is_confirmed_by(replicas.iter().copied());
-        assert!(confirmed(&[Some(false)]) && confirmed(&[Some(false), Some(false)]));
-        assert!(!confirmed(&[Some(false), Some(true)]) && !confirmed(&[Some(true), Some(false)]));
-        assert!(!confirmed(&[Some(false), None]) && !confirmed(&[None]));
-        assert!(!confirmed(&[]), "nobody has seen it");
-    }
-
-    #[test]
-    fn who_has_not_noticed_is_asked_again_soon_and_not_often() {
-        let (asked, mut now, mut times) = (at(1_000), at(1_000), 0);
-        while let Some(pause) = pause_of_doubt(now, asked) {
-            now = now.after(pause);
-            times += 1;
-        }
-        assert_eq!((times, now), (8, at(1_128)));
-    }
-
-    #[test]
-    fn doubts_of_two_kinds_do_not_add_up() {
-        let count = |own, others, needed| Count {
-            own,
-            others,
-            needed,
-        };
-        // One finds it silent, and two are refused.
-        let (silent, refused) = (count(false, 1, 2), count(true, 1, 3));
-        assert_eq!(Count::decisive(silent, refused, || true), silent);
-        let refused = count(true, 1, 2);
-        assert_eq!(Count::decisive(silent, refused, || true), refused);
-        assert_eq!(Count::decisive(silent, refused, || false), silent);
-        let others = count(false, 2, 2);
-        assert_eq!(Count::decisive(silent, others, || true), silent);
-    }
-
-    #[test]
-    fn what_a_duke_found_is_told_behind_stocks_answer() {
-        let second = Duration::from_secs(1);
-        let mut opinion = Opinion::new(at(0));
-        let mut answer = vec![Frame::Integer(0), Frame::bulk("*"), Frame::Integer(0)];
-        opinion.answered(at(1), &Frame::Array(answer.clone()), false);
-        assert_eq!(opinion.finding(at(1), second), Finding::default());
-        answer.push(Frame::bulk(GONE));
-        opinion.answered(at(1), &Frame::Array(answer), false);
-        let finding = opinion.finding(at(1), second);
-        assert!(finding.gone && !finding.down && finding.is_bad());
-        assert_eq!(opinion.finding(at(1_002), second), Finding::default());
-    }
-
-    #[test]
-    fn enough_must_find_the_master_down_and_this_duke_too() {
-        let mut agreement = Agreement::default();
-        assert_eq!(agreement.conclude(at(1), true, 0, 2), None);
-        assert_eq!(agreement.conclude(at(2), false, 2, 2), None);
-        let down = Some(("+odown", "#quorum 2/2".to_owned()));
-        assert_eq!(agreement.conclude(at(3), true, 1, 2), down);
-        assert_eq!(agreement.conclude(at(4), true, 2, 2), None);
-        assert_eq!(agreement.since(), Some(at(3)));
-        let back = Some(("-odown", String::new()));
-        assert_eq!(agreement.conclude(at(5), false, 2, 2), back);
-        assert!(!agreement.is_reached());
-    }
-
-    #[test]
-    fn an_opinion_ages_and_whoever_finds_the_master_well_does_not_stand() {
-        let second = Duration::from_secs(1);
-        let mut opinion = Opinion::new(at(0));
-        let reply = |down, leader, epoch| {
-            Frame::Array(vec![
-                Frame::Integer(down),
-                Frame::bulk(leader),
-                Frame::Integer(epoch),
-            ])
-        };
-        assert!(opinion.may_stand(Some(at(5))));
-        opinion.answered(at(10), &reply(1, "a", 7), false);
-        assert!(opinion.finds_down(at(1_010), second) && !opinion.finds_down(at(1_011), second));
-        assert!(!opinion.has_voted(1), "it was not asked for its vote");
-        opinion.answered(at(20), &reply(0, "a", 7), true);
-        assert_eq!(opinion.after(at(15), at(20), second), Some(false));
-        assert!(opinion.may_stand(Some(at(21))) && !opinion.may_stand(Some(at(20))));
-        assert!(opinion.has_voted(7) && !opinion.has_voted(8));
-        opinion.answered(at(30), &reply(0, "*", 0), true);
-        assert!(
-            opinion.has_voted(7),
-            "who refuses has not taken its vote back"
-        );
-    }
-}
+mod tests;

@@ -115,13 +115,29 @@ const PAST_MAX: usize = 8;
 /// How far a replica may be behind a master that it is in touch with: what was written longer ago it has.
 const LAG_MAX: Duration = Duration::from_secs(2);
 
-/// How far the master had written, as it said itself.
-#[derive(Clone, Copy, Debug)]
-struct Written {
-    /// Up to here longer than [`LAG_MAX`] before it was last heard.
-    long_ago: u64,
-    /// Up to here at a later moment, and when that was.
-    later: (Duration, u64),
+/// The same where it is bounded what may be lost: a little less than from one question to the master to the next.
+const LAG_BOUNDED: Duration = Duration::from_millis(900);
+
+/// How far the master had written when, as it said itself; the oldest first. Reaches just beyond [`LAG_MAX`].
+#[derive(Debug, Default)]
+struct Written(VecDeque<(Duration, u64)>);
+
+impl Written {
+    fn note(&mut self, heard: Duration, offset: u64) {
+        let is_old = |(at, _): &(Duration, u64)| heard.saturating_sub(*at) > LAG_MAX;
+        while self.0.get(1).is_some_and(is_old) {
+            self.0.pop_front();
+        }
+        self.0.push_back((heard, offset));
+    }
+
+    /// How far it had written longer than `span` before it was last heard.
+    fn before(&self, span: Duration) -> u64 {
+        let last = self.0.back().map(|(at, _)| *at).unwrap_or_default();
+        let mut told = self.0.iter().rev();
+        let older = told.find(|(at, _)| last.saturating_sub(*at) > span);
+        older.map_or(0, |(_, offset)| *offset)
+    }
 }
 
 /// The history of the group's data, as far as this Duke was told.
@@ -136,8 +152,8 @@ pub(crate) struct History {
     source: Source,
     /// How long after the beginning of time whoever named it had last heard the master.
     heard: Duration,
-    /// How far the present master had written, if it was heard in its reign.
-    written: Option<Written>,
+    /// How far the present master had written, as far as it was heard in its reign.
+    written: Written,
     /// The stream of the master before the present one, and how far it had written that when it came back as a master.
     former_end: Option<(String, u64)>,
 }
@@ -146,32 +162,24 @@ impl History {
     /// Another node is master from now on: what is known is the history that it goes on from.
     pub(crate) fn begin_reign(&mut self) {
         self.source = Source::FormerMaster;
-        self.written = None;
+        self.written = Written::default();
         self.former_end = None;
         self.former.clone_from(&self.known);
     }
 
     /// The group was given a new beginning.
     pub(crate) fn forget(&mut self) {
-        (self.known, self.written) = (None, None);
+        (self.known, self.written) = (None, Written::default());
         self.past.clear();
     }
 
     /// The master names its own, and how far that goes, `heard` after the beginning of time.
     pub(crate) fn told_by_master(&mut self, lineage: &Lineage, offset: u64, heard: Duration) {
         let goes_on = self.present().is_some_and(|known| known.now == lineage.now);
-        let written = self.written.filter(|_| goes_on);
-        self.written = Some(match written {
-            None => Written {
-                long_ago: 0,
-                later: (heard, offset),
-            },
-            Some(Written { later, .. }) if heard.saturating_sub(later.0) > LAG_MAX => Written {
-                long_ago: later.1,
-                later: (heard, offset),
-            },
-            Some(written) => written,
-        });
+        if !goes_on {
+            self.written = Written::default();
+        }
+        self.written.note(heard, offset);
         // It may go on under the name that it had before its reign.
         self.former.take_if(|former| former.now == lineage.now);
         let known = self.known.replace(lineage.clone());
@@ -239,7 +247,7 @@ impl History {
             return false;
         }
         let asks = self.source == Source::Master;
-        self.written = None;
+        self.written = Written::default();
         self.known = Some(lineage.clone());
         self.source = Source::Replica;
         self.heard = heard;
@@ -281,7 +289,12 @@ impl History {
     /// Whether so much of the present history ends long before the master was last heard: whoever has no more had lost
     /// touch with it by then, or lags far behind.
     pub(crate) fn is_outdated(&self, part: u64) -> bool {
-        self.written.is_some_and(|written| part < written.long_ago)
+        part < self.written.before(LAG_MAX)
+    }
+
+    /// How much of the present history a successor must have where it is bounded what may be lost.
+    pub(crate) fn due_where_bounded(&self) -> u64 {
+        self.written.before(LAG_BOUNDED)
     }
 
     /// What the present master's own data is worth, or that of a node that `follows` it and was in touch: so much of its

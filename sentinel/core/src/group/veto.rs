@@ -6,7 +6,7 @@
 //!
 //! | veto | what was seen | the master is down |
 //! |---|---|---|
-//! | none | | after down-after |
+//! | none | | after down-after, or [somewhat sooner](super::latency) |
 //! | `host-answers` | its host takes connections for it | twice down-after later, two seconds at most |
 //! | `busy` | it says that a script is running | down-after behind the last time, and at the ceiling |
 //! | `streams-advance` | all its replicas get more and more from it | the same |
@@ -17,7 +17,7 @@ use crate::time::Time;
 
 /// The most that is added to down-after for a master whose host answers.
 const STALL_MAX: Duration = Duration::from_secs(2);
-/// So often within down-after a silent master's host and replicas are asked.
+/// So often within its time-out a silent master's host and replicas are asked.
 const INQUIRIES: u32 = 4;
 
 /// Why a silent master is not found down yet.
@@ -66,8 +66,8 @@ impl Vetoes {
     }
 
     /// When to ask next about a master that has been silent `since` then.
-    pub(crate) fn next_inquiry(&self, since: Time, down_after: Duration) -> Time {
-        let period = down_after.checked_div(INQUIRIES).unwrap_or(down_after);
+    pub(crate) fn next_inquiry(&self, since: Time, timeout: Duration) -> Time {
+        let period = timeout.checked_div(INQUIRIES).unwrap_or(timeout);
         let last = self.inquired.map_or(since, |at| at.max(since));
         last.after(period.max(Duration::from_millis(1)))
     }

@@ -12,6 +12,11 @@ use crate::{
 };
 
 impl Server {
+    /// The name of its present process, or of its last one.
+    pub(crate) fn run_id(&self) -> String {
+        digits((self.host as u64) << 32 | u64::from(self.life)).to_string()
+    }
+
     /// What INFO says now.
     pub(super) fn info(&mut self, now: Micros, history: &History) -> Bytes {
         let text = if let Some(known) = &self.info {
@@ -40,7 +45,7 @@ impl Server {
         let _ok = write!(
             text,
             "# Server\r\nrun_id:{}\r\n# Persistence\r\nloading:{}\r\naof_enabled:{}\r\n# Replication\r\n",
-            digits((self.host as u64) << 32 | u64::from(self.life)),
+            self.run_id(),
             u8::from(self.loading),
             u8::from(self.persistence == Persistence::Log)
         );

@@ -257,6 +257,7 @@ impl World {
             | Event::Discovered { .. }
             | Event::Operate
             | Event::Trouble
+            | Event::Exited { .. }
             | Event::Undo(_) => None,
         }
     }

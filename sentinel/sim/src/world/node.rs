@@ -7,7 +7,7 @@ use duke_core::{LinkError, RequestId};
 use duke_resp::Bytes;
 use rand::RngExt as _;
 
-use super::{Event, Message, World};
+use super::{Event, Message, World, caller::AGENT};
 use crate::{
     fault,
     network::{ConnectionId, Kind, Segment, Side},
@@ -302,6 +302,26 @@ impl World {
         self.inboxes[host].clear();
         for (id, side) in self.connections_of(host) {
             self.close(id, side, LinkError::Reset);
+        }
+        if let Some(latest) = self.options.reports_within.filter(|_| power) {
+            self.report_exit(node, latest);
+        }
+    }
+
+    /// A server's agent tells each Duke of its end: before its connections do, right after them, or when there has long been
+    /// another process.
+    fn report_exit(&mut self, node: usize, latest: Micros) {
+        for duke in 0..self.options.dukes {
+            let longest = [0, 2 * self.options.delay.1, latest][self.rng.random_range(0..3)];
+            let at = self.now + self.rng.random_range(0..=longest);
+            let run_id = self.nodes[node].run_id();
+            self.queue.push(at, Event::Exited { duke, node, run_id });
+        }
+    }
+
+    pub(super) fn exit_reported(&mut self, duke: usize, node: usize, run_id: &str) {
+        if self.is_conversation_possible(duke, self.nodes[node].host) {
+            self.ask(duke, Some(AGENT), &["DUKE", "EXITED", run_id]);
         }
     }
 

@@ -277,12 +277,15 @@ impl World {
         }
     }
 
-    /// Everybody's name, id and address. Only Dukes that run have an id.
+    /// Everybody's name, id and address. Only Dukes that run have an id; a node's is that of its last process.
     pub(crate) fn everybody(&self) -> Vec<(String, String, SocketAddr)> {
         let hosts = 0..self.options.dukes + self.options.nodes;
         let known = |host: Host| {
             let view = self.dukes.get(host).and_then(Duke::view);
-            let id = view.map_or_else(String::new, |view| view.id.to_owned());
+            let node = host.checked_sub(self.options.dukes);
+            let process = node.map(|node| self.nodes[node].run_id());
+            let id = view.map(|view| view.id.to_owned()).or(process);
+            let id = id.unwrap_or_default();
             (self.name(host), id, self.address_of(host))
         };
         hosts.map(known).collect()

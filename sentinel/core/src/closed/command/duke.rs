@@ -1,4 +1,4 @@
-//! `DUKE`: what the operator tells a closed group, and what Dukes ask each other.
+//! `DUKE`: what the operator and the agents tell a closed group, and what Dukes ask each other.
 
 use std::{
     collections::BTreeSet,
@@ -31,7 +31,7 @@ impl Closed {
         let sub = words.lower(1);
         let needed = match sub.as_str() {
             "challenge" | "prove" => Right::Discover,
-            "handover" => Right::Agent,
+            "exited" | "handover" => Right::Agent,
             "recover" => Right::Peer,
             _ => Right::Admin,
         };
@@ -40,6 +40,10 @@ impl Closed {
         }
         match (sub.as_str(), words.len()) {
             ("challenge", 5) => self.take_challenge(client, words),
+            ("exited", 3) => {
+                self.process_exited(words.text(2));
+                Frame::ok()
+            }
             ("forget", 3) => self.forget(words),
             ("handover", 4 | 6) => self.order_handover(words),
             ("nodes", 4..) => self.take_nodes(words),
@@ -51,8 +55,8 @@ impl Closed {
             ("status", 2) => self.status(),
             ("switchover", 2 | 4) => self.order_switchover(words),
             (
-                "challenge" | "forget" | "handover" | "nodes" | "prove" | "recover" | "roster"
-                | "seed" | "status" | "switchover",
+                "challenge" | "exited" | "forget" | "handover" | "nodes" | "prove" | "recover"
+                | "roster" | "seed" | "status" | "switchover",
                 _,
             ) => wrong_arity(&format!("duke|{sub}")),
             (_, _) => Frame::error(format!(

@@ -184,6 +184,10 @@ impl Closed {
                 format!("had no answer from it for {patience} ms")
             }
             Evidence::RoleLost => "found it restarted, or no master any more".to_owned(),
+            Evidence::Exited => {
+                "found it gone: its agent saw it exit, and its replicas had lost touch with it"
+                    .to_owned()
+            }
             Evidence::ConnectionRefused => {
                 "were refused by it, and its replicas had lost touch with it".to_owned()
             }

@@ -17,8 +17,8 @@ use crate::{
 };
 
 impl Node {
-    /// Since when it has been silent, unless it was found down for that: no veto takes that back. One that is down for refusing
-    /// connections may still become silent, which is stronger evidence.
+    /// Since when it has been silent, unless it was found down for that: no veto takes that back. One that is down because it
+    /// is gone may still become silent, which is stronger evidence.
     pub(super) fn suspected(&self) -> Option<Time> {
         let is_judged = self.down.is_some() && !self.evidence.may_become_silence();
         self.link.silent_since().filter(|_| !is_judged)
@@ -26,13 +26,18 @@ impl Node {
 
     /// For how long it may be silent.
     pub(super) fn allowance(&self, patience: Patience) -> Duration {
-        let waits = |_| self.waited(patience);
-        self.suspected().map_or(patience.down_after, waits)
+        match self.suspected() {
+            Some(_) => self.waited(patience),
+            None => self.latency.timeout(patience.down_after),
+        }
     }
 
     /// For how long it is waited for in its present silence, or was.
     pub(crate) fn waited(&self, patience: Patience) -> Duration {
-        self.vetoes.allowance(patience).0
+        match self.vetoes.allowance(patience) {
+            (span, Some(_)) => span,
+            (_, None) => self.latency.timeout(patience.down_after),
+        }
     }
 
     /// Whether it may only be stalled: who ends connections, or answers with refusals, is not.
@@ -41,14 +46,20 @@ impl Node {
         self.contact == Contact::Usual && !has_spoken
     }
 
-    /// It answered PING. A script speaks only for the master: nobody waits for a replica that runs one.
-    pub(crate) fn ponged(&mut self, now: Time, reply: &Frame, is_master: bool) {
+    /// It answered PING; `master` is how long it may be silent, if it is the master. A script speaks only for that one: nobody
+    /// waits for a replica that runs one, and none is missed before down-after.
+    pub(crate) fn ponged(&mut self, now: Time, reply: &Frame, master: Option<Patience>) {
         let is_busy = reply
             .as_error()
             .is_some_and(|text| text.starts_with(b"BUSY"));
+        let waited = now.since(self.link.silent_since().unwrap_or(now));
         if self.link.ponged(now, reply) {
             self.vetoes.reset();
-        } else if let Some(since) = self.suspected().filter(|_| is_busy && is_master) {
+            match master {
+                Some(patience) => self.latency.note(waited, patience.down_after),
+                None => self.latency.reset(),
+            }
+        } else if let Some(since) = self.suspected().filter(|_| is_busy && master.is_some()) {
             self.vetoes.note_work(now.since(since), Veto::Busy);
         }
     }
@@ -67,7 +78,8 @@ impl Closed {
     /// When the master's silence is to be looked into next.
     pub(crate) fn inquiry_deadline(&self) -> Option<Time> {
         let (master, down_after) = (self.master()?, self.master_settings().down_after);
-        Some(master.vetoes.next_inquiry(master.suspected()?, down_after))
+        let timeout = master.latency.timeout(down_after);
+        Some(master.vetoes.next_inquiry(master.suspected()?, timeout))
     }
 
     /// Takes note of what speaks for a silent master, tells of it, and asks again when that is due.

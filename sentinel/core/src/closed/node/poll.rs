@@ -124,10 +124,10 @@ impl Closed {
         self.succession.heard(address);
     }
 
-    /// A replica that is in touch with a master that refuses connections may not have noticed yet: it is asked again soon.
+    /// A replica that is in touch with a master that is gone may not have noticed yet: it is asked again soon.
     fn refresh_witness(&mut self, replica: SocketAddr) {
         let soon = self
-            .refusal_told()
+            .death_told()
             .and_then(|asked| pause_of_doubt(self.now, asked));
         if let (Some(soon), Some(master)) = (soon, self.durable.master)
             && let Some(node) = self.nodes.get_mut(&replica)

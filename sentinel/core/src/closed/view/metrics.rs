@@ -209,6 +209,7 @@ impl Closed {
         text.describe(name, "counter", help);
         for (evidence, kind) in [
             (Evidence::ConnectionRefused, "connection_refused"),
+            (Evidence::Exited, "exited"),
             (Evidence::RoleLost, "role_lost"),
             (Evidence::Silence, "silence"),
         ] {

@@ -1,0 +1,88 @@
+//! How long a master may be silent, by how long it took to answer lately.
+//!
+//! One that has always answered at once is missed sooner than one behind a network that loses packets, or one that stands
+//! still now and then. `down-after-milliseconds` is the most, and what a master gets of which nothing is known yet.
+//!
+//! ```text
+//! time-out = three quarters of down-after + four times the longest recent wait, and no more than down-after
+//! ```
+
+use std::time::Duration;
+
+/// Nothing is taken off a down-after of this length. A master that is cut off has stopped taking writes by then (its
+/// agent's lease), and TCP has sent a lost packet twice more.
+const SHORTEST: Duration = Duration::from_millis(750);
+/// How many times the longest recent wait is allowed for.
+const FACTOR: u32 = 4;
+/// With each answer the margin loses this part of itself: half of it in eleven seconds, at four PINGs a second.
+const DECAY: u32 = 64;
+
+/// How long a master took to answer lately.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Latency {
+    /// What is allowed beyond the shortest time-out; nothing until it has answered once.
+    margin: Option<Duration>,
+}
+
+impl Latency {
+    /// Nothing that was seen of it counts any more.
+    pub(crate) fn reset(&mut self) {
+        self.margin = None;
+    }
+
+    /// It showed life after it had been waited for so long.
+    pub(crate) fn note(&mut self, waited: Duration, down_after: Duration) {
+        let known = self.margin.unwrap_or_else(|| part(down_after, 4));
+        let remembered = known.saturating_sub(part(known, DECAY));
+        self.margin = Some(remembered.max(waited.saturating_mul(FACTOR).min(down_after)));
+    }
+
+    /// How long its silence may last if nothing else speaks for it.
+    pub(crate) fn timeout(self, down_after: Duration) -> Duration {
+        let shortest = down_after.saturating_sub(part(down_after, 4)).max(SHORTEST);
+        let margin = self.margin.unwrap_or(down_after);
+        let millis = shortest.saturating_add(margin).min(down_after).as_millis();
+        u64::try_from(millis).map_or(down_after, Duration::from_millis)
+    }
+}
+
+fn part(whole: Duration, parts: u32) -> Duration {
+    whole.checked_div(parts).unwrap_or(whole)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The time-out after so many answers that each took so long, one row after the other; all in milliseconds.
+    fn timeout(down_after: u64, answers: &[(u32, u64)]) -> u128 {
+        let (down_after, mut latency) = (Duration::from_millis(down_after), Latency::default());
+        for (count, waited) in answers {
+            (0..*count).for_each(|_| latency.note(Duration::from_millis(*waited), down_after));
+        }
+        latency.timeout(down_after).as_millis()
+    }
+
+    #[test]
+    fn a_master_earns_a_shorter_time_out_by_answering_at_once() {
+        assert_eq!(timeout(1_000, &[]), 1_000);
+        assert_eq!(timeout(1_000, &[(44, 1)]), 875);
+        assert_eq!(timeout(1_000, &[(1_000, 1)]), 754);
+        assert_eq!(timeout(1_000, &[(1_000, 30)]), 870);
+    }
+
+    #[test]
+    fn one_long_wait_brings_down_after_back_for_a_while() {
+        assert_eq!(timeout(1_000, &[(1_000, 1), (1, 200)]), 1_000);
+        assert_eq!(timeout(1_000, &[(1, 200), (70, 1)]), 1_000);
+        assert_eq!(timeout(1_000, &[(1, 3_600_000), (1_000, 1)]), 754);
+    }
+
+    #[test]
+    fn it_stays_between_three_quarters_of_down_after_and_all_of_it() {
+        for (down_after, least) in [(200, 200), (750, 750), (900, 750), (30_000, 22_500)] {
+            assert_eq!(timeout(down_after, &[(9_000, 0)]), least);
+            assert_eq!(timeout(down_after, &[(1, 60_000)]), u128::from(down_after));
+        }
+    }
+}
