@@ -30,6 +30,13 @@ const PATIENCE: Duration = Duration::from_millis(500);
 /// How long their Service may take to lead to one before others are tried. A name that is looked up in vain takes seconds.
 const SERVICE_PATIENCE: Duration = Duration::from_millis(150);
 
+/// Whom a Duke names, which other Dukes it knows, and what it knows of the group.
+const QUESTIONS: [&[&str]; 3] = [
+    &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", GROUP],
+    &["SENTINEL", "SENTINELS", GROUP],
+    &["SENTINEL", "MASTER", GROUP],
+];
+
 /// The Dukes of a group. Clones share what is learnt.
 #[derive(Clone, Debug)]
 pub struct Dukes {
@@ -66,6 +73,21 @@ struct Opinion {
     master: Option<SocketAddr>,
     replicas: Option<usize>,
     others: Vec<SocketAddr>,
+}
+
+/// What a Duke answered, and whether it was asked by TLS.
+struct Replies {
+    frames: Vec<Frame>,
+    by_tls: bool,
+}
+
+impl Replies {
+    async fn of(duke: &mut Link, questions: &[&[&str]]) -> Option<Self> {
+        Some(Self {
+            frames: duke.ask(questions).await.ok()?,
+            by_tls: duke.is_encrypted(),
+        })
+    }
 }
 
 impl Dukes {
@@ -157,9 +179,10 @@ impl Dukes {
     /// What a majority of them agrees on, by the Service: whoever answers there knows the others.
     pub(crate) async fn consult(&self) -> Option<Consent> {
         let first = timeout(PATIENCE, async {
-            self.hear(&mut self.enter().await?).await
+            let mut link = self.enter().await.ok()?;
+            self.read_opinion(&Replies::of(&mut link, &QUESTIONS).await?)
         });
-        let first = first.await.ok()?.ok()?;
+        let first = first.await.ok()??;
         let others = first.others.clone();
         self.agree(Some(first), &others).await
     }
@@ -180,48 +203,67 @@ impl Dukes {
     }
 
     /// What a majority of these Dukes agrees on, none of whom has to answer.
-    pub(crate) async fn consult_all(&self, dukes: &BTreeSet<SocketAddr>) -> Option<Consent> {
+    async fn consult_all(&self, dukes: &BTreeSet<SocketAddr>) -> Option<Consent> {
         self.forget_all_but(dukes);
         let dukes: Vec<SocketAddr> = dukes.iter().copied().collect();
         self.agree(None, &dukes).await
     }
 
-    /// What this one says, on the connection that is left of the last question if it is still good.
-    async fn hear_from(&self, duke: SocketAddr) -> Option<Opinion> {
+    /// Tells them that the server's process with this run id has ended, and waits until they have heard it or
+    /// are given up. They find out by themselves, too: only later, where somebody else takes the server's connections.
+    pub(crate) async fn report_exit(&self, run_id: &str) {
+        let tell = |duke: &SocketAddr| {
+            let (dukes, duke, run_id) = (self.clone(), *duke, run_id.to_owned());
+            async move { dukes.ask(duke, &[&["DUKE", "EXITED", &run_id]]).await }
+        };
+        let all: JoinSet<_> = self.known().iter().map(tell).collect();
+        let told = async {
+            if !all.is_empty() {
+                return drop(all.join_all().await);
+            }
+            // Dukes are known by each other: a single one only by its Service.
+            if let Ok(mut duke) = self.enter().await {
+                drop(duke.order(&["DUKE", "EXITED", run_id]).await);
+            }
+        };
+        drop(timeout(PATIENCE, told).await);
+    }
+
+    /// Asks this one, on the connection that is left of the last question if it is still good.
+    async fn ask(&self, duke: SocketAddr, questions: &[&[&str]]) -> Option<Replies> {
         let kept = Arc::clone(self.kept().entry(duke).or_default());
         let mut kept = kept.lock().await;
         let is_fit = |link: &Link| link.is_encrypted() || self.required_tls().is_none();
         // Taken out meanwhile: a question that is given up leaves no answer behind for the next one.
         if let Some(mut link) = kept.take().filter(is_fit)
-            && let Ok(opinion) = self.hear(&mut link).await
+            && let Some(replies) = Replies::of(&mut link, questions).await
         {
             *kept = Some(link);
-            return Some(opinion);
+            return Some(replies);
         }
         let mut link = self.enter_at(&duke.to_string()).await.ok()?;
-        let opinion = self.hear(&mut link).await.ok()?;
+        let replies = Replies::of(&mut link, questions).await?;
         *kept = Some(link);
-        Some(opinion)
+        Some(replies)
     }
 
-    /// What whoever is at the other end says.
-    async fn hear(&self, duke: &mut Link) -> Result<Opinion, LinkError> {
-        let questions: [&[&str]; 3] = [
-            &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", GROUP],
-            &["SENTINEL", "SENTINELS", GROUP],
-            &["SENTINEL", "MASTER", GROUP],
-        ];
-        let replies = duke.ask(&questions).await?;
-        let [named, others, master] = replies.as_slice() else {
-            return Err(LinkError::Closed);
+    /// What this one says.
+    async fn hear_from(&self, duke: SocketAddr) -> Option<Opinion> {
+        self.read_opinion(&self.ask(duke, &QUESTIONS).await?)
+    }
+
+    /// Reads the replies to [`QUESTIONS`].
+    fn read_opinion(&self, replies: &Replies) -> Option<Opinion> {
+        let [named, others, master] = replies.frames.as_slice() else {
+            return None;
         };
         let mut named = read_address(named);
-        if let Some(named) = named.as_mut().filter(|_| duke.is_encrypted()) {
+        if let Some(named) = named.as_mut().filter(|_| replies.by_tls) {
             // Who asks by TLS is told the port for TLS; servers are known by the other one.
             named.set_port(self.announced.port());
         }
         let others = others.as_array().unwrap_or_default();
-        Ok(Opinion {
+        Some(Opinion {
             master: named,
             replicas: read_replicas(master),
             others: others.iter().filter_map(read_peer).collect(),

@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use self::snapshot::{SNAPSHOT, stream};
+use crate::link::field;
 use crate::link::kept::KeptLink;
 use crate::monitor::Monitor;
 use crate::settings::Settings;
@@ -183,12 +184,6 @@ impl Look {
             },
         })
     }
-}
-
-/// The value of a field in a server's `INFO`.
-fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
-    let mut lines = info.lines().filter_map(|line| line.split_once(':'));
-    lines.find_map(|(key, value)| (key == name).then(|| value.trim()))
 }
 
 /// Keeps the note.

@@ -214,6 +214,12 @@ impl Link {
     }
 }
 
+/// The value of a field in a server's `INFO`.
+pub(crate) fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
+    let mut lines = info.lines().filter_map(|line| line.split_once(':'));
+    lines.find_map(|(key, value)| (key == name).then(|| value.trim()))
+}
+
 /// The passwords that are in the folder now, the one to log in with first: they may have been changed.
 pub(crate) fn passwords(users: &Path) -> Result<Vec<String>, LinkError> {
     let path = users.join(USER);

@@ -4,15 +4,17 @@
 //! time, however many wait for its answer, so that nobody can have the server asked without end. A
 //! connection that was lost is made again at once, since every change of roles cuts all of them.
 
+use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use duke_resp::Frame;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::info;
 
-use crate::link::{Link, LinkError};
+use crate::link::{Link, LinkError, field};
 use crate::readiness::{Answer, Contact, Knowledge};
 use crate::settings::Server;
 
@@ -98,7 +100,7 @@ impl Monitor {
         let mut last_end = Instant::now();
         loop {
             let begun = Instant::now();
-            let Ended { contact, mut pause } = self.session(begun).await;
+            let Err(Ended { contact, mut pause }) = self.session(begun).await;
             if begun.elapsed() >= RETRY {
                 last_end = Instant::now();
             } else if matches!(contact, Contact::Lost(_)) {
@@ -111,31 +113,31 @@ impl Monitor {
     }
 
     /// From connecting to the end of the connection.
-    async fn session(&self, begun: Instant) -> Ended {
+    async fn session(&self, begun: Instant) -> Result<Infallible, Ended> {
         let entered = timeout(LOGIN_PATIENCE, Link::enter(&self.server, &self.users));
         let mut link = match entered.await {
-            Ok(Ok(link)) => link,
-            Ok(Err(error)) => return ended(&error),
-            Err(_) => return lost("the server does not let the agent in in time".to_owned()),
+            Ok(entered) => entered.map_err(|error| ended(&error))?,
+            Err(_) => return Err(lost("the server does not let the agent in in time")),
         };
-        let mut asked = begun;
+        let (mut asked, mut has_run_id) = (begun, false);
         loop {
-            let replies = timeout(ANSWER_PATIENCE, link.ask(&[&["PING"], &["ROLE"]]));
-            let answer = match replies.await {
-                Ok(Ok(replies)) => match replies.as_slice() {
-                    [ping, role] => Answer::read(ping, role),
-                    _ => Answer::Refused("it answered something else".to_owned()),
-                },
-                Ok(Err(error)) => return ended(&error),
-                Err(_) => return lost("the server does not answer".to_owned()),
+            let answer = match ask(&mut link, &[&["PING"], &["ROLE"]]).await?.as_slice() {
+                [ping, role] => Answer::read(ping, role),
+                _ => Answer::Refused("it answered something else".to_owned()),
             };
             if let Answer::Refused(reason) = answer {
-                return refused(reason);
+                return Err(refused(reason));
             }
             self.tell(|knowledge| knowledge.learn(asked, answer));
+            // Only a master's end is reported.
+            if !has_run_id && self.knowledge.borrow().is_master() {
+                let run_id = read_run_id(&ask(&mut link, &[&["INFO", "server"]]).await?);
+                has_run_id = run_id.is_some();
+                self.tell(|knowledge| knowledge.run_id = run_id);
+            }
             tokio::select! {
                 biased;
-                error = link.end() => return ended(&error),
+                error = link.end() => return Err(ended(&error)),
                 () = self.wanted.notified() => {}
                 () = sleep_until(asked + PERIOD) => {}
             }
@@ -160,6 +162,19 @@ impl Monitor {
     }
 }
 
+async fn ask(link: &mut Link, questions: &[&[&str]]) -> Result<Vec<Frame>, Ended> {
+    match timeout(ANSWER_PATIENCE, link.ask(questions)).await {
+        Ok(replies) => replies.map_err(|error| ended(&error)),
+        Err(_) => Err(lost("the server does not answer")),
+    }
+}
+
+/// Reads the reply to `INFO server`.
+fn read_run_id(replies: &[Frame]) -> Option<String> {
+    let info = str::from_utf8(replies.first()?.as_text()?).ok()?;
+    field(info, "run_id").map(str::to_owned)
+}
+
 fn ended(error: &LinkError) -> Ended {
     match error {
         LinkError::Io(error)
@@ -175,7 +190,7 @@ fn ended(error: &LinkError) -> Ended {
         }
         LinkError::Refused(_) | LinkError::Unreadable { .. } => refused(error.to_string()),
         LinkError::Closed | LinkError::Io(_) | LinkError::Protocol(_) | LinkError::Unasked(_) => {
-            lost(error.to_string())
+            lost(&error.to_string())
         }
     }
 }
@@ -187,9 +202,9 @@ fn refused(reason: String) -> Ended {
     }
 }
 
-fn lost(reason: String) -> Ended {
+fn lost(reason: &str) -> Ended {
     Ended {
-        contact: Contact::Lost(reason),
+        contact: Contact::Lost(reason.to_owned()),
         pause: RETRY,
     }
 }

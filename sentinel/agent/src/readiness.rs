@@ -129,6 +129,8 @@ pub struct Knowledge {
     pub heard: Option<Instant>,
     /// When it was asked and told its role: it may be loading a copy since.
     pub told_role: Option<Instant>,
+    /// The name that its last process gave itself, by which the Dukes know it.
+    pub run_id: Option<String>,
 }
 
 /// An answer that tells something of the server's data.
@@ -148,6 +150,7 @@ impl Default for Knowledge {
             answered: None,
             heard: None,
             told_role: None,
+            run_id: None,
         }
     }
 }

@@ -78,7 +78,10 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     let mut signals = Signals::hear()?;
     let pre_stop = PreStop::listen(settings.pre_stop.as_deref());
     let agent = Agent::start(settings)?;
-    let make_way = async || agent.wait_for_relay(Instant::now() + relay::TIME).await;
+    let make_way = async || {
+        let relay = agent.wait_for_relay(Instant::now() + relay::TIME);
+        tokio::join!(agent.report_exit(), relay);
+    };
     let hook = tokio::select! {
         biased;
         () = signals.next() => None,
@@ -105,6 +108,7 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
         drop(timeout(LOOK_PATIENCE, lineage.look_and_note()).await);
     }
     let code = agent.supervisor.stop().await;
+    agent.report_exit().await;
     Ok(agent.end(code).await)
 }
 
@@ -187,6 +191,14 @@ impl Agent {
             }
         };
         tokio::join!(succession, script);
+    }
+
+    /// Tells the Dukes that the server has ended, if it was a master whom another node can succeed.
+    async fn report_exit(&self) {
+        let known = self.monitor.knowledge();
+        if let Some(run_id) = known.run_id.as_ref().filter(|_| known.was_followed()) {
+            self.dukes.report_exit(run_id).await;
+        }
     }
 
     /// Waits until no client is passed on any more, after the server has ended for good with this code.

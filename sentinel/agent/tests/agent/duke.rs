@@ -2,8 +2,8 @@
 
 use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread;
 
 use duke_resp::{Bytes, BytesMut, Frame, Protocol, RequestDecoder, RequestLimit, encode};
@@ -19,6 +19,7 @@ pub(crate) struct Duke {
     orders: Arc<AtomicUsize>,
     has_moved: Arc<AtomicBool>,
     asked: Arc<AtomicBool>,
+    exited: Arc<Mutex<Vec<String>>>,
 }
 
 impl Duke {
@@ -32,9 +33,10 @@ impl Duke {
             orders: Arc::new(AtomicUsize::new(0)),
             has_moved: Arc::new(AtomicBool::new(false)),
             asked: Arc::new(AtomicBool::new(false)),
+            exited: Arc::default(),
         };
         let (orders, has_moved) = (Arc::clone(&duke.orders), Arc::clone(&duke.has_moved));
-        let asked = Arc::clone(&duke.asked);
+        let (asked, exited) = (Arc::clone(&duke.asked), Arc::clone(&duke.exited));
         let answer = move |words: &[&str]| match words {
             ["SENTINEL", "SENTINELS", _] => Frame::Array(Vec::new()),
             ["SENTINEL", "MASTER", _] => {
@@ -52,6 +54,10 @@ impl Duke {
                 }
                 follow(server, successor);
                 has_moved.store(true, Ordering::Relaxed);
+                Frame::ok()
+            }
+            ["DUKE", "EXITED", run_id] => {
+                exited.lock().unwrap().push((*run_id).to_owned());
                 Frame::ok()
             }
             _ => panic!("{words:?}"),
@@ -79,6 +85,11 @@ impl Duke {
     /// Whether anybody has asked who is master, and for all there is to know.
     pub(crate) fn was_asked(&self) -> bool {
         self.asked.load(Ordering::Relaxed)
+    }
+
+    /// The run ids of which it was told that they have exited.
+    pub(crate) fn exited(&self) -> Vec<String> {
+        self.exited.lock().unwrap().clone()
     }
 
     /// Names nobody any more.

@@ -85,6 +85,32 @@ fn whoever_writes_a_snapshot_for_a_dead_server_is_gone_before_the_next_one_start
 }
 
 #[test]
+fn the_end_of_a_master_is_reported_by_its_run_id() {
+    let mut pod = Pod::named("reported");
+    let duke = Duke::start(pod.port, pod.port, 0);
+    duke.fail_over();
+    pod.dukes = duke.port;
+    let lines = format!("replicaof {} {}\n", pod.ip, pod.port);
+    let agent = pod.start();
+    let _replica = Process::server("reported-replica", free_port(), &lines);
+    let field = |name: &str| {
+        let info = agent.ask(&["INFO", "all"])?;
+        let text = String::from_utf8_lossy(info.as_text()?);
+        text.lines()
+            .find_map(|line| line.strip_prefix(name).map(str::to_owned))
+    };
+    let is_online = |replica: String| replica.contains("state=online");
+    wait_for("the replica", || field("slave0:").is_some_and(is_online));
+    let looks = field("cmdstat_role:");
+    wait_for("the agent to see it", || field("cmdstat_role:") != looks);
+    wait_for("the Duke to be asked", || duke.was_asked());
+    let run_id = field("run_id:").unwrap();
+    assert_eq!(duke.exited(), [""; 0]);
+    agent.kill_server();
+    wait_for("the report", || duke.exited() == [run_id.as_str()]);
+}
+
+#[test]
 fn orphans_are_reaped() {
     let script = "(setsid sh -c 'echo $$ > orphan' &); exec redis-server it.conf";
     let agent = Pod {
