@@ -51,7 +51,7 @@ pub struct Client {
     pub confirmations: usize,
     /// Whether they, and the master, have to confirm that it is on their disks.
     pub is_durable: bool,
-    /// Whether the report lists every acknowledged write.
+    /// Whether the report lists every acknowledged write, with the server that truly took it.
     pub lists_writes: bool,
 }
 
@@ -153,6 +153,13 @@ impl Client {
         let mut wire = Wire::open(&find(&self.target).await?).await?;
         if let Some(password) = &self.password {
             wire.ask(&["AUTH", password]).await?;
+        }
+        if self.lists_writes {
+            // The agent of a former master may pass the connection on: its writes are those of the server at the far end.
+            let info = wire.ask(&["CLIENT", "INFO"]).await?.concat();
+            let server = info.split(' ').find_map(|it| it.strip_prefix("laddr="));
+            let server = server.context("a server tells its address")?;
+            server.clone_into(&mut wire.address);
         }
         Ok(wire)
     }

@@ -25,15 +25,17 @@ mod history;
 mod homes;
 mod observer;
 mod order;
+pub mod outages;
 pub mod run;
 mod schedule;
 mod stranger;
 mod strike;
+mod table;
 mod verdict;
 
 use self::{
     configuration::Programs,
-    schedule::{Choice, SERVERS, Schedule, Scope},
+    schedule::{Choice, SERVERS, Schedule, Sentinel},
     verdict::Outcome,
 };
 use crate::{
@@ -55,6 +57,9 @@ pub struct Plan {
     /// How many at a time.
     #[arg(long, default_value_t = 4)]
     parallel: usize,
+    /// Have each run once more with stock Sentinels, for the table.
+    #[arg(long, conflicts_with = "sentinel")]
+    beside_stock: bool,
     /// Leave the histories of runs in which everything held, too.
     #[arg(long)]
     keep: bool,
@@ -88,6 +93,57 @@ impl Places {
 /// # Errors
 /// When programs are missing, or machines cannot be made.
 pub async fn run(plan: &Plan) -> Result<bool> {
+    let runs = go_through(plan, plan.schedules()).await?;
+    progress::print(&table::of_losses(&runs));
+    let ours = runs
+        .iter()
+        .filter(|run| run.schedule.sentinel == Sentinel::Duke);
+    Ok(conclude(ours.map(Run::is_well)))
+}
+
+impl Plan {
+    fn schedules(&self) -> Vec<Schedule> {
+        let stock = self.beside_stock.then(|| Choice {
+            sentinel: Sentinel::Stock,
+            ..self.choice.clone()
+        });
+        let seeds = self.seed..self.seed.saturating_add(self.runs);
+        let each = |seed| {
+            [&self.choice]
+                .into_iter()
+                .chain(&stock)
+                .map(move |choice| Schedule::draw(seed, choice))
+        };
+        seeds.flat_map(each).collect()
+    }
+}
+
+/// A run that is over.
+#[derive(Debug)]
+struct Run {
+    schedule: Schedule,
+    outcome: Result<Outcome>,
+}
+
+impl Run {
+    fn is_well(&self) -> bool {
+        self.outcome.as_ref().is_ok_and(|one| one.broken.is_empty())
+    }
+}
+
+/// Prints the closing line, and says whether all checks held.
+fn conclude(checks: impl Iterator<Item = bool>) -> bool {
+    let (passed, failed): (Vec<bool>, Vec<bool>) = checks.partition(|held| *held);
+    let (passed, failed) = (passed.len(), failed.len());
+    let word = if failed == 0 { "ok" } else { "FAILED" };
+    progress::print(&format!(
+        "test result: {word}. {passed} passed; {failed} failed"
+    ));
+    failed == 0
+}
+
+/// Goes through these runs, as many at a time as the plan says, and prints each.
+async fn go_through(plan: &Plan, schedules: Vec<Schedule>) -> Result<Vec<Run>> {
     ensure!(
         rustix::process::geteuid().is_root(),
         "machines are made of namespaces: run as root"
@@ -96,37 +152,20 @@ pub async fn run(plan: &Plan) -> Result<bool> {
     for name in Cluster::sweep().await? {
         progress::say(&format!("removed what was left of {name}"));
     }
-    let seeds = plan.seed..plan.seed.saturating_add(plan.runs);
-    let schedules: Vec<Schedule> = seeds
-        .map(|seed| Schedule::draw(seed, &plan.choice))
-        .collect();
     let ours = match &plan.programs {
         Some(folder) => std::path::absolute(folder)?,
         None => image::programs().await?,
     };
     let programs = programs(&schedules, &ours).await?;
     let places = Places(Mutex::new((1..=plan.parallel.max(1)).collect()));
-    let runs = stream::iter(&schedules).map(async |schedule| {
+    let runs = stream::iter(schedules).map(async |schedule| {
         let place = places.take();
-        let outcome = one(plan, schedule, &programs, place).await;
+        let outcome = one(plan, &schedule, &programs, place).await;
         places.give_back(place);
-        tell(schedule, &outcome);
-        (schedule, outcome)
+        tell(&schedule, &outcome);
+        Run { schedule, outcome }
     });
-    let outcomes: Vec<_> = runs.buffer_unordered(plan.parallel.max(1)).collect().await;
-    let is_well =
-        |outcome: &Result<Outcome>| outcome.as_ref().is_ok_and(|one| one.broken.is_empty());
-    let passed = outcomes
-        .iter()
-        .filter(|(_, outcome)| is_well(outcome))
-        .count();
-    let failed = outcomes.len() - passed;
-    progress::print(&table(&outcomes));
-    let word = if failed == 0 { "ok" } else { "FAILED" };
-    progress::print(&format!(
-        "test result: {word}. {passed} passed; {failed} failed"
-    ));
-    Ok(failed == 0)
+    Ok(runs.buffer_unordered(plan.parallel.max(1)).collect().await)
 }
 
 /// What the runs need, by server.
@@ -163,7 +202,8 @@ async fn one(
     programs: &BTreeMap<&'static str, Programs>,
     place: usize,
 ) -> Result<Outcome> {
-    let name = format!("nemesis-{place}");
+    // Runs of other kinds may go on in another program.
+    let name = format!("run-{}-{place}", schedule.scope);
     let programs = programs
         .get(schedule.server)
         .context("its server is there")?;
@@ -179,6 +219,7 @@ async fn one(
         .args(["--durability", &format!("{:?}", schedule.durability)])
         .args(["--pods", &schedule.pods.to_string()])
         .args(["--scope", &schedule.scope.to_string()])
+        .args(["--sentinel", &schedule.sentinel.to_string()])
         .args(["--minutes", &plan.choice.minutes.to_string()])
         .arg("--ours")
         .arg(&programs.ours)
@@ -190,7 +231,8 @@ async fn one(
     let printed = process::run(&mut command).await;
     wire.remove().await?;
     let outcome: Outcome = serde_json::from_str(&printed?).context("reading what came of a run")?;
-    if outcome.broken.is_empty() && !plan.keep {
+    let is_of_interest = !outcome.broken.is_empty() && schedule.sentinel == Sentinel::Duke;
+    if !is_of_interest && !plan.keep {
         fs::remove_dir_all(history::folder(schedule)?).context("removing a history")?;
     }
     Ok(outcome)
@@ -207,43 +249,11 @@ fn tell(schedule: &Schedule, outcome: &Result<Outcome>) {
     if wrong.is_empty() {
         return;
     }
+    if schedule.sentinel == Sentinel::Stock {
+        return progress::print(&format!("{schedule}: {wrong}"));
+    }
     let folder = history::folder(schedule);
     let folder = folder.map_or_else(|error| error.to_string(), |path| path.display().to_string());
     progress::print(&format!("Error: {schedule}: {wrong}"));
     progress::print(&format!("its history is in {folder}"));
-}
-
-/// What came of all runs, by what their groups promise and how far trouble went.
-fn table(outcomes: &[(&Schedule, Result<Outcome>)]) -> String {
-    let mut rows: BTreeMap<(String, Scope), Vec<&Outcome>> = BTreeMap::new();
-    for (schedule, outcome) in outcomes {
-        if let Ok(outcome) = outcome {
-            let row = (format!("{:?}", schedule.durability), schedule.scope);
-            rows.entry(row).or_default().push(outcome);
-        }
-    }
-    let mut lines = vec![
-        "| durability | trouble | runs | changes of master | acknowledged writes | confirmed by replicas | lost | of the \
-         confirmed | longest in vain, ms | longest beside another master, ms | longest without a write, ms | at rest after, ms |"
-            .to_owned(),
-        "|---|---|---|---|---|---|---|---|---|---|---|---|".to_owned(),
-    ];
-    for ((durability, scope), all) in rows {
-        let sum = |count: fn(&Outcome) -> usize| all.iter().map(|one| count(one)).sum::<usize>();
-        let most = |time: fn(&Outcome) -> u64| all.iter().map(|one| time(one)).max().unwrap_or(0);
-        lines.push(format!(
-            "| `{durability}` | {scope} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {} |",
-            all.len(),
-            sum(|one| one.changes),
-            sum(|one| one.writes),
-            sum(|one| one.confirmed),
-            sum(|one| one.lost),
-            sum(|one| one.lost_confirmed),
-            most(|one| one.vain_ms),
-            most(|one| one.beside_ms),
-            most(|one| one.gap_ms),
-            most(|one| one.rest_ms),
-        ));
-    }
-    lines.join("\n")
 }

@@ -51,6 +51,29 @@ impl Operator {
         self.begin(group, seed).await
     }
 
+    /// Makes the first server master of a group of stock Sentinels, and waits until these know each other.
+    pub(super) async fn begin_stock(&self, group: &Addresses) -> Result<()> {
+        let master = *group.servers.first().context("there are servers")?;
+        eventually("the first server is master", PATIENCE, async || {
+            self.ask::<Value>(master, &["REPLICAOF", "NO", "ONE"])
+                .await?;
+            self.ask::<Value>(master, &["CONFIG", "REWRITE"]).await
+        })
+        .await?;
+        let all = format!("OK {} usable", group.dukes.len());
+        for sentinel in &group.dukes {
+            eventually("a Sentinel knows the others", PATIENCE, async || {
+                let said: String = self
+                    .ask(*sentinel, &["SENTINEL", "CKQUORUM", MASTER_NAME])
+                    .await?;
+                ensure!(said.starts_with(&all), "{said}");
+                Ok(())
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
     /// Has a group go on whose Dukes make nobody master, because too few are left that confirmed writes: the last master is
     /// back, maybe at another address, and its log has them all.
     pub(super) async fn go_on_with_log(
@@ -177,23 +200,26 @@ impl Operator {
         Ok(members)
     }
 
-    /// Waits until every Duke names the same master and everybody else has its data; says which.
+    /// Waits until the group is [at rest](Self::at_rest); says who is master.
     pub(super) async fn settled(&self, group: &Addresses) -> Result<IpAddr> {
-        eventually("the group is at rest", PATIENCE, async || {
-            let mut named = Vec::new();
-            for duke in &group.dukes {
-                named.push(self.master(*duke).await?);
-            }
-            let master = *named.first().context("there are Dukes")?;
-            ensure!(named.iter().all(|other| *other == master), "{named:?}");
-            for server in &group.servers {
-                let report = self.report(*server).await?;
-                let has_all = has_all_of(&report, server.ip(), master);
-                ensure!(has_all, "{server} does not follow {master}");
-            }
-            Ok(master)
-        })
-        .await
+        let at_rest = async || self.at_rest(group).await;
+        eventually("the group is at rest", PATIENCE, at_rest).await
+    }
+
+    /// The master, if every Duke names the same one and everybody else has its data.
+    pub(super) async fn at_rest(&self, group: &Addresses) -> Result<IpAddr> {
+        let mut named = Vec::new();
+        for duke in &group.dukes {
+            named.push(self.master(*duke).await?);
+        }
+        let master = *named.first().context("there are Dukes")?;
+        ensure!(named.iter().all(|other| *other == master), "{named:?}");
+        for server in &group.servers {
+            let report = self.report(*server).await?;
+            let has_all = has_all_of(&report, server.ip(), master);
+            ensure!(has_all, "{server} does not follow {master}");
+        }
+        Ok(master)
     }
 
     /// What a server says of itself.

@@ -144,22 +144,29 @@ pub(super) const SUITES: &[Suite] = &[
     // Two hundred of each class.
     tests(
         "nemesis-long",
-        150,
-        "testbed nemesis --runs 800 --seed 1000",
+        240,
+        "testbed nemesis --runs 800 --seed 1000 --beside-stock",
     )
     .long(),
     tests(
         "nemesis-cuts",
         20,
-        "testbed nemesis --runs 60 --scope cut-off --durability Bounded",
+        "testbed nemesis --runs 60 --scope cut-off --durability Bounded --beside-stock",
     )
     .long(),
     tests(
         "nemesis-hour",
         70,
-        "testbed nemesis --runs 1 --scope steady --durability Bounded --pods 3 --minutes 60",
+        "testbed nemesis --runs 2 --scope steady --durability Bounded --minutes 60",
     )
     .long(),
+    tests(
+        "nemesis-idle",
+        70,
+        "testbed nemesis --runs 2 --scope idle --durability Bounded --minutes 60",
+    )
+    .long(),
+    tests("outages", 40, "testbed outages").long(),
     tests("clients", 20, "testbed clients").long(),
     tests("clients-long", 40, "testbed clients --long").long(),
     tests("clients-tls", 20, "testbed clients --tls").long(),

@@ -3,6 +3,8 @@
 //! What a pod has in its own root lies below another folder here, in a machine that has the rest of its files in common
 //! with this one.
 
+mod stock;
+
 use std::{
     collections::BTreeMap,
     net::Ipv4Addr,
@@ -23,7 +25,7 @@ use serde_json::json;
 
 use super::{
     container::WITH_PARENT,
-    schedule::{DUKES, Schedule},
+    schedule::{DUKES, Schedule, Sentinel},
     stranger::KEY,
 };
 
@@ -56,6 +58,7 @@ pub(super) struct Configuration {
     programs: Programs,
     resolved: Resolved,
     passwords: Passwords,
+    pub(super) sentinel: Sentinel,
 }
 
 /// Paths inside a machine, and what is to be there.
@@ -80,6 +83,7 @@ impl Configuration {
             programs,
             resolved,
             passwords: Passwords::complete(Known::default(), &[7; RANDOM_BYTES]),
+            sentinel: schedule.sentinel,
         })
     }
 
@@ -99,16 +103,22 @@ impl Configuration {
     }
 
     /// What a data pod finds.
-    pub(super) fn data_files(&self) -> Files {
+    pub(super) fn data_files(&self) -> Result<Files> {
+        if self.sentinel == Sentinel::Stock {
+            return self.stock_data_files();
+        }
         let text = server_config::text(&self.resolved.data);
         let mut files = self.secret(server_config::USERS_FOLDER, &[USERS_ACL, REPLICATION_CONF]);
         files.extend(self.secret(AGENT_FOLDER, &[Identity::Agent.key()]));
         files.insert(inside(SERVER_CONFIG), moved(&text));
-        files
+        Ok(files)
     }
 
     /// What a Duke's pod finds.
-    pub(super) fn duke_files(&self) -> Files {
+    pub(super) fn duke_files(&self) -> Result<Files> {
+        if self.sentinel == Sentinel::Stock {
+            return self.stock_sentinel_files();
+        }
         let witnesses = self
             .resolved
             .durability
@@ -122,7 +132,7 @@ impl Configuration {
         ];
         let mut files = self.secret(duke_config::USERS_FOLDER, &users.map(Identity::key));
         files.insert(inside(DUKE_CONFIG), moved(&text));
-        files
+        Ok(files)
     }
 
     /// Some keys of the Secret of all users, as a volume has them.
@@ -140,6 +150,9 @@ impl Configuration {
 
     /// How a data server is started, below its agent.
     pub(super) fn data_command(&self, ip: Ipv4Addr) -> Vec<String> {
+        if self.sentinel == Sentinel::Stock {
+            return self.stock_data_command();
+        }
         let words = [
             agent::command(&self.resolved),
             WITH_PARENT.map(str::to_owned).to_vec(),
@@ -150,6 +163,9 @@ impl Configuration {
 
     /// How a Duke is started.
     pub(super) fn duke_command(&self, ip: Ipv4Addr) -> Vec<String> {
+        if self.sentinel == Sentinel::Stock {
+            return self.stock_sentinel_command();
+        }
         self.command(&self.resolved.duke.container.command, ip)
     }
 
@@ -230,8 +246,8 @@ mod tests {
             assert!(words.iter().all(known), "{words:?}");
             assert!(!words.iter().any(|word| word.contains("$(")), "{words:?}");
         }
-        let mut files = pods.data_files();
-        files.extend(pods.duke_files());
+        let mut files = pods.data_files().unwrap();
+        files.extend(pods.duke_files().unwrap());
         assert!(files.len() > 7, "{:?}", files.keys());
         for (path, text) in files {
             assert!(path.starts_with(ROOT), "{path}");

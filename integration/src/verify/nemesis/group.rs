@@ -19,7 +19,7 @@ use super::{
     container::{Container, Program},
     history::History,
     homes::{Homes, machines},
-    schedule::{DUKES, Schedule, Volume},
+    schedule::{DUKES, Schedule, Sentinel, Volume},
     stranger::Strangers,
 };
 use crate::{
@@ -59,8 +59,8 @@ impl Group {
         let (data, dukes) = (schedule.pods + 1, DUKES + 1);
         let prepare = async |index: usize| {
             let files = match index {
-                index if index < data => configuration.data_files(),
-                index if index < data + dukes => configuration.duke_files(),
+                index if index < data => configuration.data_files()?,
+                index if index < data + dukes => configuration.duke_files()?,
                 _ => Files::new(),
             };
             prepare(machines.get(index)?, files).await?;
@@ -93,12 +93,25 @@ impl Group {
             configuration,
             history,
         };
-        let addresses = group.addresses()?;
-        group.operator.seed(&addresses).await?;
-        let (dukes, promise) = (&addresses.dukes, group.configuration.when_cut_off());
-        group.operator.set(dukes, "durability", promise).await?;
-        group.operator.settled(&addresses).await?;
+        group.begin().await?;
         Ok(group)
+    }
+
+    async fn begin(&self) -> Result<()> {
+        let addresses = self.addresses()?;
+        if self.is_stock() {
+            self.operator.begin_stock(&addresses).await?;
+        } else {
+            self.operator.seed(&addresses).await?;
+            let (dukes, promise) = (&addresses.dukes, self.configuration.when_cut_off());
+            self.operator.set(dukes, "durability", promise).await?;
+        }
+        self.operator.settled(&addresses).await.map(drop)
+    }
+
+    /// Whether stock Sentinels are in the Dukes' places, and no agent is beside its servers.
+    pub(super) fn is_stock(&self) -> bool {
+        self.configuration.sentinel == Sentinel::Stock
     }
 
     /// Where its pods are now.

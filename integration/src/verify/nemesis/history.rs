@@ -29,9 +29,10 @@ pub(super) fn folder(schedule: &Schedule) -> Result<PathBuf> {
         durability,
         pods,
         scope,
-        strikes: _,
+        sentinel,
+        ..
     } = schedule;
-    let name = format!("{seed}-{server}-{durability:?}-{pods}-{scope}").to_lowercase();
+    let name = format!("{seed}-{server}-{durability:?}-{pods}-{scope}-{sentinel}").to_lowercase();
     Ok(place::cache()?.join("nemesis").join(name))
 }
 

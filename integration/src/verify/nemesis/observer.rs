@@ -14,7 +14,9 @@ use pipeline_operator::{
 use tokio::{sync::watch, time::sleep};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{container::Container, group::Group, history::History, verdict::Reign};
+use super::{
+    container::Container, group::Group, history::History, schedule::Scope, verdict::Reign,
+};
 use crate::{
     client::listen::now_us, cluster::bare::Machines, process::Identity,
     verify::operator::has_all_of,
@@ -22,6 +24,8 @@ use crate::{
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_millis(50);
+/// The same where blows are timed, or little happens for long: to look takes more of the machine than the group does.
+const LONG_PAUSE: Duration = Duration::from_millis(500);
 /// Who has been in touch for so long is known to the Dukes as such.
 const KNOWN: Duration = Duration::from_secs(1);
 
@@ -64,7 +68,9 @@ pub(super) struct Observer {
 }
 
 impl Observer {
-    pub(super) fn start(group: Arc<Group>, history: Arc<History>) -> Self {
+    pub(super) fn start(group: Arc<Group>, history: Arc<History>, scope: Scope) -> Self {
+        let is_calm = scope.is_series() || scope.is_lasting();
+        let pause = if is_calm { LONG_PAUSE } else { PAUSE };
         let (tell, view) = watch::channel(View::default());
         let task = tokio::spawn(async move {
             let mut since = vec![None; group.pods.len()];
@@ -76,7 +82,7 @@ impl Observer {
                     shown.clone_from(&seen.text);
                 }
                 tell.send_modify(|view| view.learn(&group, &seen, &mut since));
-                sleep(PAUSE).await;
+                sleep(pause).await;
             }
         });
         Self {

@@ -4,7 +4,10 @@
 use std::{fs, io, path::Path, time::Duration};
 
 use anyhow::{Context, Result, bail};
-use pipeline_operator::{api::REDIS_PORT, redis_client::duke};
+use pipeline_operator::{
+    api::{MASTER_NAME, REDIS_PORT},
+    redis_client::duke,
+};
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 
@@ -32,9 +35,15 @@ impl Nemesis {
         let dukes = self.group.addresses()?.dukes;
         let ask = async || {
             for duke in &dukes {
-                let who = &self.group.operator.0;
-                let asked = duke::hand_over(*duke, who, (from, None), ANSWER);
-                if asked.await.is_ok() {
+                let operator = &self.group.operator;
+                let is_taken = if self.group.is_stock() {
+                    let order = ["SENTINEL", "FAILOVER", MASTER_NAME];
+                    operator.ask::<()>(*duke, &order).await.is_ok()
+                } else {
+                    let asked = duke::hand_over(*duke, &operator.0, (from, None), ANSWER);
+                    asked.await.is_ok()
+                };
+                if is_taken {
                     return Ok(());
                 }
             }

@@ -4,6 +4,7 @@
 use std::{
     collections::BTreeSet,
     net::SocketAddr,
+    ops::Range,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -52,6 +53,8 @@ const COPY: Duration = Duration::from_secs(20);
 const PERIOD: &str = "4";
 /// The same under steady trouble, which lasts for too long to keep so many.
 const STEADY_PERIOD: &str = "100";
+/// The same of the only client of a series, by whose writes it is timed.
+const SERIES_PERIOD: &str = "1";
 
 /// What an agent logs when its lease has run out.
 const HOLD: &str = "clients' writes wait";
@@ -82,8 +85,13 @@ pub async fn run(case: Case) -> Result<()> {
     let configuration = Configuration::new(&schedule, case.programs)?;
     let group = Group::start(name, &schedule, configuration, Arc::clone(&history)).await?;
     let group = Arc::new(group);
-    let observer = Observer::start(Arc::clone(&group), Arc::clone(&history));
-    let writers = (0..CLIENTS).map(|number| start_writer(&group, &schedule, number));
+    let observer = Observer::start(Arc::clone(&group), Arc::clone(&history), schedule.scope);
+    let clients = if schedule.scope.is_series() {
+        1
+    } else {
+        CLIENTS
+    };
+    let writers = (0..clients).map(|number| start_writer(&group, &schedule, number));
     let writers = try_join_all(writers).await?;
     sleep(PEACE).await;
     let nemesis = Nemesis {
@@ -91,11 +99,17 @@ pub async fn run(case: Case) -> Result<()> {
         history: Arc::clone(&history),
         view: observer.view.clone(),
         delay,
-        is_patient: schedule.scope == Scope::Planned,
+        is_patient: matches!(schedule.scope, Scope::Planned | Scope::Moves),
         cables: Mutex::new(Cables::default()),
         order: Mutex::default(),
     };
-    try_join_all(schedule.strikes.iter().map(|strike| nemesis.strike(strike))).await?;
+    let blows = if schedule.scope.is_series() {
+        nemesis.strike_in_series(&schedule.strikes).await?
+    } else {
+        let strikes = try_join_all(schedule.strikes.iter().map(|strike| nemesis.strike(strike)));
+        tokio::join!(strikes, sleep(schedule.span)).0?;
+        Vec::new()
+    };
     history.note("all is well");
     let peace = Instant::now();
     let settled = settle(&group, schedule.durability).await;
@@ -104,7 +118,7 @@ pub async fn run(case: Case) -> Result<()> {
         Ok(()) => {
             sleep(PEACE).await;
             let reigns = observer.view.borrow().reigns.clone();
-            account(&group, &schedule, &history, writers, &reigns).await?
+            account(&group, &schedule, &history, writers, (&reigns, &blows)).await?
         }
         Err(error) => {
             let mut outcome = Outcome::default();
@@ -113,7 +127,7 @@ pub async fn run(case: Case) -> Result<()> {
         }
     };
     outcome.rest_ms = rest_ms;
-    if schedule.scope == Scope::Steady
+    if schedule.scope.is_lasting()
         && let holds @ 1.. = history.count_in_logs(HOLD)?
     {
         outcome.breaks(format!("writes were held {holds} times without need"));
@@ -125,7 +139,7 @@ pub async fn run(case: Case) -> Result<()> {
 
 /// Waits until the group is at rest, and its master takes writes: they may have been held until then.
 async fn settle(group: &Group, durability: Durability) -> Result<()> {
-    if durability == Durability::AckedDurable {
+    if durability == Durability::AckedDurable && !group.is_stock() {
         sleep(PEACE).await;
         let heir = |address| group.heir(address);
         group
@@ -151,14 +165,11 @@ fn confirmations(schedule: &Schedule, client: usize) -> usize {
 async fn start_writer(group: &Group, schedule: &Schedule, number: usize) -> Result<Writer> {
     let mut command: Command = group.client(number)?.command(place::program()?);
     let dukes = format!("{SERVICE}:{DUKE_PORT}");
-    let last = schedule
-        .strikes
-        .last()
-        .map_or(0, |strike| strike.at.as_secs());
-    let period = if schedule.scope == Scope::Steady {
-        STEADY_PERIOD
-    } else {
-        PERIOD
+    let last = schedule.span.as_secs();
+    let period = match schedule.scope {
+        scope if scope.is_lasting() => STEADY_PERIOD,
+        scope if scope.is_series() => SERIES_PERIOD,
+        _ => PERIOD,
     };
     command
         .args(["probe", "--list-writes", "--sentinel", &dukes])
@@ -184,7 +195,7 @@ async fn account(
     schedule: &Schedule,
     history: &History,
     writers: Vec<Writer>,
-    reigns: &[Reign],
+    (reigns, blows): (&[Reign], &[Range<u64>]),
 ) -> Result<Outcome> {
     let reports = try_join_all(writers.into_iter().map(Writer::stop));
     let reports: Vec<Report> = timeout(ACCOUNT, reports)
@@ -215,6 +226,7 @@ async fn account(
         })
         .collect();
     let mut outcome = Outcome::judge(schedule, &fates, reigns);
+    outcome.time(&fates, blows);
     for replica in replicas {
         if let Err(error) = is_same(*replica, &keys, &lost).await {
             outcome.breaks(format!("{replica} is not as its master: {error:#}"));

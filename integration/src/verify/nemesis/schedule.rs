@@ -9,7 +9,14 @@ use clap::Args;
 use pipeline_operator::api::Durability;
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
+mod scope;
+mod series;
 mod steady;
+
+pub(super) use self::{
+    scope::{Scope, Sentinel},
+    series::BLOWS,
+};
 
 /// The servers that a run may have; the first is the machine's own.
 pub(super) const SERVERS: [&str; 4] = ["redis-7.0", "redis-8.0", "valkey-8.1", "valkey-9.1"];
@@ -38,47 +45,22 @@ pub(super) struct Choice {
     /// With this `spec.durability`: Async, Bounded, Acked or `AckedDurable`.
     #[arg(long, value_parser = read_class)]
     pub(super) durability: Option<Durability>,
-    /// With so many data pods, 3 or 5.
-    #[arg(long, value_parser = clap::value_parser!(u8).range(3..=5))]
+    /// With so many data pods, from 2 to 5.
+    #[arg(long, value_parser = clap::value_parser!(u8).range(2..=5))]
     pub(super) pods: Option<u8>,
     /// Only with trouble that goes so far.
     #[arg(long)]
     pub(super) scope: Option<Scope>,
-    /// For so many minutes, if the trouble is steady.
+    /// For so many minutes, if the trouble is steady or there is none.
     #[arg(long, default_value_t = 3)]
     pub(super) minutes: u32,
+    /// With these sentinels.
+    #[arg(long, default_value_t)]
+    pub(super) sentinel: Sentinel,
 }
 
 fn read_class(text: &str) -> Result<Durability> {
     serde_json::from_value(text.into()).context("write Async, Bounded, Acked or AckedDurable")
-}
-
-/// How far trouble goes, and with it what has to hold besides the group's promises.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
-pub(super) enum Scope {
-    /// The master is moved and pods are restarted in order, while Dukes have trouble: no write is lost.
-    Planned,
-    /// Everybody but the master has trouble, and too few Dukes lose sight of it: it stays master, and no write is lost.
-    Beside,
-    /// The master's cable is bad and it stalls, a Duke starves, for long: it stays master, and no write is lost or held. Never
-    /// drawn.
-    Steady,
-    /// The master is cut off, with a client and perhaps a Duke and a replica: it takes writes for 0.7 s at most. Never drawn.
-    CutOff,
-    /// Anybody has any trouble.
-    Anything,
-}
-
-impl fmt::Display for Scope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Planned => "planned",
-            Self::Beside => "beside",
-            Self::Steady => "steady",
-            Self::CutOff => "cut-off",
-            Self::Anything => "anything",
-        })
-    }
 }
 
 /// A machine.
@@ -143,7 +125,7 @@ pub(super) enum Volume {
 /// One fault, and when.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Strike {
-    /// After the beginning.
+    /// After the beginning; in a series, after the group has come to rest.
     pub(super) at: Duration,
     /// How long it lasts.
     pub(super) lasts: Duration,
@@ -166,6 +148,9 @@ pub(super) struct Schedule {
     /// Data pods.
     pub(super) pods: usize,
     pub(super) scope: Scope,
+    pub(super) sentinel: Sentinel,
+    /// For so long a run lasts at least.
+    pub(super) span: Duration,
     /// In order.
     pub(super) strikes: Vec<Strike>,
 }
@@ -197,31 +182,28 @@ impl Schedule {
             server = SERVERS[1];
         }
         let scope = choice.scope.unwrap_or(scope);
+        // With two replicas and with one, in turns.
+        let pods = if scope.is_lasting() {
+            3 - turn % 2
+        } else {
+            pods
+        };
         let pods = choice.pods.map_or(pods, usize::from);
-        let count = rng.random_range(4..=10);
-        let mut strikes: Vec<Strike> = (0..count)
-            .map(|_| Strike {
-                at: milliseconds(&mut rng, 0, CHAOS_MS),
-                lasts: milliseconds(&mut rng, 100, 3_500),
-                fault: Draw(&mut rng, pods).fault(scope),
-            })
-            .collect();
-        if scope == Scope::Steady {
-            strikes = steady::strikes(choice.minutes);
-        } else if scope == Scope::CutOff {
-            strikes.truncate(1);
-            // For up to a second after its first copy a server sends a replica nothing: that would be lost, too.
-            strikes[0].at += Duration::from_millis(1_500);
-            strikes[0].lasts = Duration::from_secs(3);
-        }
-        strikes.sort_by_key(|strike| strike.at);
+        let minutes = if scope.is_lasting() {
+            choice.minutes
+        } else {
+            0
+        };
+        let strikes = series::strikes(scope, &mut rng);
         Self {
             seed,
             server,
             durability,
             pods,
             scope,
-            strikes,
+            sentinel: choice.sentinel,
+            span: Duration::from_mins(minutes.into()),
+            strikes: strikes.unwrap_or_else(|| Draw(&mut rng, pods).strikes(scope, minutes)),
         }
     }
 
@@ -265,11 +247,12 @@ impl fmt::Display for Schedule {
             durability,
             pods,
             scope,
-            strikes: _,
+            sentinel,
+            ..
         } = self;
         write!(
             f,
-            "seed {seed}: {server}, {durability:?}, {pods} pods, {scope}"
+            "seed {seed}: {server}, {durability:?}, {pods} pods, {scope}, {sentinel}"
         )
     }
 }
@@ -286,13 +269,33 @@ fn milliseconds(rng: &mut ChaCha8Rng, least: u32, most: u32) -> Duration {
 struct Draw<'a>(&'a mut ChaCha8Rng, usize);
 
 impl Draw<'_> {
-    fn fault(&mut self, scope: Scope) -> Fault {
-        match scope {
-            Scope::Planned => self.planned(),
-            Scope::Beside | Scope::Steady => self.beside(),
-            Scope::CutOff => self.cut_off(),
-            Scope::Anything => self.anything(),
+    fn strikes(&mut self, scope: Scope, minutes: u32) -> Vec<Strike> {
+        let fault = match scope {
+            Scope::Steady => return steady::strikes(minutes),
+            Scope::Planned => Self::planned,
+            Scope::Beside => Self::beside,
+            Scope::CutOff => Self::cut_off,
+            Scope::Anything => Self::anything,
+            Scope::Idle | Scope::Kills | Scope::BlackHoles | Scope::Freezes | Scope::Moves => {
+                return Vec::new();
+            }
+        };
+        let count = self.0.random_range(4..=10);
+        let mut strikes: Vec<Strike> = (0..count)
+            .map(|_| Strike {
+                at: milliseconds(self.0, 0, CHAOS_MS),
+                lasts: milliseconds(self.0, 100, 3_500),
+                fault: fault(self),
+            })
+            .collect();
+        if scope == Scope::CutOff {
+            strikes.truncate(1);
+            // For up to a second after its first copy a server sends a replica nothing: that would be lost, too.
+            strikes[0].at += Duration::from_millis(1_500);
+            strikes[0].lasts = Duration::from_secs(3);
         }
+        strikes.sort_by_key(|strike| strike.at);
+        strikes
     }
 
     fn cut_off(&mut self) -> Fault {

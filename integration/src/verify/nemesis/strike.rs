@@ -3,6 +3,7 @@
 use std::{
     fs::{self, File},
     io,
+    ops::Range,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -12,7 +13,7 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use tokio::{
     sync::{Mutex, watch},
-    time::sleep,
+    time::{sleep, timeout},
 };
 
 use super::{
@@ -23,10 +24,16 @@ use super::{
     observer::View,
     schedule::{Fault, Host, Strike},
 };
-use crate::{cluster::cgroup, process::Identity};
+use crate::{
+    client::listen::now_us, cluster::cgroup, process::Identity, scene::patiently,
+    verify::operator::PATIENCE,
+};
 
 /// What fills a disk.
 pub(super) const FILLER: &str = "filler";
+
+/// From a blow of a series to the first look whether the group has got over it.
+const LOOK: Duration = Duration::from_millis(500);
 
 /// Whoever strikes.
 #[derive(Debug)]
@@ -54,6 +61,29 @@ impl Nemesis {
         let word = if struck { "ends" } else { "was left out" };
         self.history.note(&format!("{word}: {name}"));
         Ok(())
+    }
+
+    /// Strikes once after the other, each time when the group is whole. Says from when to when each blow was felt.
+    pub(super) async fn strike_in_series(&self, strikes: &[Strike]) -> Result<Vec<Range<u64>>> {
+        let (mut view, mut times) = (self.view.clone(), Vec::new());
+        for strike in strikes {
+            let is_whole = |view: &View| {
+                view.master
+                    .is_some_and(|master| view.may_lose(&self.group, master))
+            };
+            timeout(PATIENCE, view.wait_for(is_whole))
+                .await
+                .context("the group is not whole again")??;
+            let from = now_us();
+            self.strike(strike).await?;
+            // Not at once, nor often: whoever asks takes processors from those who are timed.
+            sleep(LOOK).await;
+            let addresses = self.group.addresses()?;
+            let at_rest = async || self.group.operator.at_rest(&addresses).await;
+            patiently("the group is at rest", PATIENCE, at_rest).await?;
+            times.push(from..now_us());
+        }
+        Ok(times)
     }
 
     /// Says whether it did.
@@ -102,6 +132,8 @@ impl Nemesis {
             Fault::FillDisk(host) => return self.fill_disk(self.machine(*host), lasts).await,
             Fault::Move => return self.move_master().await,
             Fault::Restart(host) => return self.restart(*host).await,
+            // Nobody tells stock Sentinels of new addresses.
+            Fault::Reschedule(_) | Fault::Replace(..) if self.group.is_stock() => return Ok(false),
             Fault::Reschedule(host) => return self.reschedule(*host, lasts).await,
             Fault::Replace(host, volume) => return self.replace(*host, *volume, lasts).await,
         }

@@ -1,6 +1,6 @@
 //! Judges a run by what its clients were told and what is left of it. Pure.
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, ops::Range, time::Duration};
 
 use pipeline_operator::api::Durability;
 use serde::{Deserialize, Serialize};
@@ -48,6 +48,8 @@ pub(super) struct Outcome {
     pub(super) rest_ms: u64,
     /// The longest time in which no client had a write acknowledged, in milliseconds.
     pub(super) gap_ms: u64,
+    /// The same for each blow of a series.
+    pub(super) outages_ms: Vec<u64>,
 }
 
 impl fmt::Display for Outcome {
@@ -63,6 +65,7 @@ impl fmt::Display for Outcome {
             changes,
             rest_ms,
             gap_ms,
+            outages_ms: _,
         } = self;
         write!(
             f,
@@ -121,6 +124,17 @@ fn longest_beside(fates: &[Fate<'_>], reigns: &[Reign]) -> u64 {
     fates.iter().map(beside).max().unwrap_or(0)
 }
 
+/// The longest time between two acknowledged writes that touches this one, in milliseconds.
+fn longest_gap(fates: &[Fate<'_>], time: &Range<u64>) -> u64 {
+    let ends = || fates.iter().map(|fate| fate.write.at_us);
+    let gaps = ends().zip(ends().skip(1));
+    let touching = gaps.filter(|(from, to)| *from < time.end && *to > time.start);
+    touching
+        .map(|(from, to)| milliseconds(from, to))
+        .max()
+        .unwrap_or(0)
+}
+
 const fn milliseconds(from_us: u64, to_us: u64) -> u64 {
     to_us.saturating_sub(from_us) / 1000
 }
@@ -129,10 +143,6 @@ impl Outcome {
     /// Counts what clients were told, and finds which promises that breaks. `fates` are in order of time.
     pub(super) fn judge(schedule: &Schedule, fates: &[Fate<'_>], reigns: &[Reign]) -> Self {
         let lost: Vec<&Fate<'_>> = fates.iter().filter(|fate| fate.is_lost).collect();
-        let gaps = fates.windows(2).filter_map(|pair| match pair {
-            [one, next] => Some(milliseconds(one.write.at_us, next.write.at_us)),
-            _ => None,
-        });
         let mut outcome = Self {
             writes: fates.len(),
             lost: lost.len(),
@@ -140,7 +150,7 @@ impl Outcome {
             vain_ms: longest_in_vain(fates),
             beside_ms: longest_beside(fates, reigns),
             changes: reigns.len().saturating_sub(1),
-            gap_ms: gaps.max().unwrap_or(0),
+            gap_ms: longest_gap(fates, &(0..u64::MAX)),
             ..Self::default()
         };
         let mut confirmed = lost.iter().filter(|fate| fate.is_confirmed);
@@ -152,7 +162,7 @@ impl Outcome {
                 outcome.lost_confirmed
             ));
         }
-        if !matches!(schedule.scope, Scope::CutOff | Scope::Anything)
+        if schedule.scope.keeps_writes()
             && let Some(first) = lost.first()
         {
             outcome.breaks(format!(
@@ -162,7 +172,7 @@ impl Outcome {
                 first.write.master
             ));
         }
-        if matches!(schedule.scope, Scope::Beside | Scope::Steady) && outcome.changes > 0 {
+        if schedule.scope.keeps_master() && outcome.changes > 0 {
             outcome.breaks("the master was replaced without need".to_owned());
         }
         if schedule.durability != Durability::Async {
@@ -174,6 +184,11 @@ impl Outcome {
             outcome.check_bound(bound + schedule.without_agents());
         }
         outcome
+    }
+
+    /// Finds for how long each of these blows kept clients from writing.
+    pub(super) fn time(&mut self, fates: &[Fate<'_>], blows: &[Range<u64>]) {
+        self.outages_ms = blows.iter().map(|blow| longest_gap(fates, blow)).collect();
     }
 
     /// No server acknowledged writes in vain for longer than that, nor beside another master.

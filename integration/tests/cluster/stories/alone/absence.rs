@@ -1,7 +1,10 @@
 //! Those who look after a group are away: all Dukes, or the API server.
 
+use std::time::Duration;
+
 use anyhow::{Result, ensure};
 use serde_json::json;
+use tokio::time::sleep;
 
 use crate::{
     bed::Bed,
@@ -51,6 +54,8 @@ async fn a_master_is_replaced_while_there_is_no_api_server() -> Result<()> {
     let writer = group.writes_by_sentinel(200).await?;
     let server = bed.server(&group.scene, &master.name).await?;
     let struck = async || {
+        // The outage is the fault here: nothing is waited for.
+        sleep(Duration::from_mins(Bed::often(0, 10).try_into()?)).await;
         server.end().await?;
         group.has_master(MASTERLESS).await
     };

@@ -1,0 +1,85 @@
+//! For how long a client cannot write when the master is killed, cut off, frozen or moved: with Dukes and with stock Sentinels
+//! in one run, each pod on a machine of its own. Holds the Dukes' figures against their bounds.
+
+use anyhow::Result;
+use clap::Args;
+use pipeline_operator::api::Durability;
+
+use super::{
+    Run, conclude, go_through,
+    schedule::{BLOWS, Choice, Scope, Sentinel},
+    table,
+};
+use crate::progress;
+
+/// The outage that so many of a hundred blows may not exceed, in milliseconds.
+const BOUNDS: [(Scope, usize, u64); 6] = [
+    (Scope::Kills, 50, 50),
+    (Scope::Kills, 99, 250),
+    (Scope::Kills, 100, 1_000),
+    (Scope::BlackHoles, 50, 1_500),
+    (Scope::BlackHoles, 99, 2_500),
+    (Scope::Freezes, 100, 4_000),
+];
+
+/// How many blows there are.
+#[derive(Debug, Clone, Args)]
+pub struct Plan {
+    /// So many kills for each kind of sentinel, rounded up to tens.
+    #[arg(long, default_value_t = 300)]
+    kills: u32,
+    /// So many of each other blow.
+    #[arg(long, default_value_t = 40)]
+    others: u32,
+    /// So many groups at a time.
+    #[arg(long, default_value_t = 4)]
+    parallel: usize,
+}
+
+impl Plan {
+    /// So many blows at groups as a Pipeline has them by default, with the servers' releases in turns.
+    fn series(&self, scope: Scope, blows: u32) -> super::Plan {
+        super::Plan {
+            runs: blows.div_ceil(BLOWS),
+            seed: 0,
+            parallel: self.parallel,
+            beside_stock: true,
+            keep: false,
+            programs: None,
+            choice: Choice {
+                durability: Some(Durability::Bounded),
+                pods: Some(3),
+                scope: Some(scope),
+                ..Choice::default()
+            },
+        }
+    }
+}
+
+/// Strikes, prints a table and a closing line, and says whether the Dukes' groups kept their promises and bounds.
+///
+/// # Errors
+/// When programs are missing, or machines cannot be made.
+pub async fn run(plan: &Plan) -> Result<bool> {
+    let kills = plan.series(Scope::Kills, plan.kills);
+    let mut schedules = kills.schedules();
+    for scope in [Scope::BlackHoles, Scope::Freezes, Scope::Moves] {
+        schedules.extend(plan.series(scope, plan.others).schedules());
+    }
+    let runs = go_through(&kills, schedules).await?;
+    progress::print(&table::of_outages(&runs));
+    let rows = table::rows(&runs, |run| (run.schedule.scope, run.schedule.sentinel));
+    let bounds = BOUNDS.iter().filter_map(|(scope, percent, bound)| {
+        let found = rows.get(&(*scope, Sentinel::Duke))?.outage(*percent)?;
+        if found > *bound {
+            progress::print(&format!(
+                "Error: {percent} of a hundred {scope} cost up to {found} ms, and {bound} may"
+            ));
+        }
+        Some(found <= *bound)
+    });
+    let ours = runs
+        .iter()
+        .filter(|run| run.schedule.sentinel == Sentinel::Duke);
+    Ok(conclude(ours.map(Run::is_well).chain(bounds)))
+}

@@ -1,0 +1,34 @@
+//! One blow at the master, again and again.
+
+use std::time::Duration;
+
+use rand::rngs::ChaCha8Rng;
+
+use super::{Fault, Host, Scope, Strike, milliseconds};
+
+/// How many blows a run has.
+pub(crate) const BLOWS: u32 = 10;
+/// For so long the master is cut off or stands still: longer than anybody takes to replace it.
+const LASTS: Duration = Duration::from_secs(6);
+
+/// Each begins at any time within a second after the group has come to rest, so that it meets all clocks anywhere in their beat.
+pub(super) fn strikes(scope: Scope, rng: &mut ChaCha8Rng) -> Option<Vec<Strike>> {
+    let fault = match scope {
+        Scope::Kills => Fault::KillServer(Host::Master),
+        Scope::BlackHoles => Fault::Isolate(Host::Master),
+        Scope::Freezes => Fault::FreezeServer(Host::Master),
+        Scope::Moves => Fault::Move,
+        Scope::Planned
+        | Scope::Beside
+        | Scope::Anything
+        | Scope::Steady
+        | Scope::Idle
+        | Scope::CutOff => return None,
+    };
+    let blow = |_| Strike {
+        at: milliseconds(rng, 0, 1_000),
+        lasts: LASTS,
+        fault: fault.clone(),
+    };
+    Some((0..BLOWS).map(blow).collect())
+}

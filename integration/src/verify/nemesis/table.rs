@@ -1,0 +1,108 @@
+//! What came of many runs, as tables. Pure.
+
+use std::collections::BTreeMap;
+
+use super::{Run, verdict::Outcome};
+use crate::bench::percentile;
+
+/// The runs of one line of a table.
+#[derive(Debug, Default)]
+pub(super) struct Row<'a> {
+    /// Those in which writes were looked for.
+    counted: Vec<&'a Outcome>,
+    /// How many there were besides: their group did not come to rest.
+    restless: usize,
+}
+
+impl Row<'_> {
+    fn sum(&self, count: fn(&Outcome) -> usize) -> usize {
+        self.counted.iter().map(|one| count(one)).sum()
+    }
+
+    fn most(&self, time: fn(&Outcome) -> u64) -> u64 {
+        self.counted.iter().map(|one| time(one)).max().unwrap_or(0)
+    }
+
+    fn outages(&self) -> Vec<u64> {
+        self.counted
+            .iter()
+            .flat_map(|one| one.outages_ms.clone())
+            .collect()
+    }
+
+    /// The outage that so many of a hundred blows do not exceed, in milliseconds.
+    pub(super) fn outage(&self, percent: usize) -> Option<u64> {
+        percentile(&self.outages(), percent)
+    }
+}
+
+/// Sorts runs into rows.
+pub(super) fn rows<K: Ord>(runs: &[Run], key: impl Fn(&Run) -> K) -> BTreeMap<K, Row<'_>> {
+    let mut rows: BTreeMap<K, Row<'_>> = BTreeMap::new();
+    for run in runs {
+        let row = rows.entry(key(run)).or_default();
+        match &run.outcome {
+            Ok(outcome) if outcome.writes > 0 => row.counted.push(outcome),
+            Ok(_) | Err(_) => row.restless += 1,
+        }
+    }
+    rows
+}
+
+/// What was lost, by what groups promise, how far trouble went, and who watched.
+pub(super) fn of_losses(runs: &[Run]) -> String {
+    let head = "durability | trouble | sentinels | runs | not at rest again | changes of master | acknowledged writes | confirmed by \
+                replicas | lost | of the confirmed | longest in vain, ms | longest beside another master, ms | longest without a \
+                write, ms | at rest after, ms";
+    let key = |Run { schedule, .. }: &Run| {
+        (
+            format!("{:?}", schedule.durability),
+            schedule.scope,
+            schedule.sentinel,
+        )
+    };
+    let lines = rows(runs, key).into_iter().map(|((durability, scope, sentinel), row)| {
+        format!(
+            "`{durability}` | {scope} | {sentinel} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {}",
+            row.counted.len() + row.restless,
+            row.restless,
+            row.sum(|one| one.changes),
+            row.sum(|one| one.writes),
+            row.sum(|one| one.confirmed),
+            row.sum(|one| one.lost),
+            row.sum(|one| one.lost_confirmed),
+            row.most(|one| one.vain_ms),
+            row.most(|one| one.beside_ms),
+            row.most(|one| one.gap_ms),
+            row.most(|one| one.rest_ms),
+        )
+    });
+    table(head, lines)
+}
+
+/// For how long the blows of series kept a client from writing.
+pub(super) fn of_outages(runs: &[Run]) -> String {
+    let head = "the master's | sentinels | blows | min, ms | p50 | p99 | max | acknowledged writes | lost | groups not at rest again";
+    let key = |Run { schedule, .. }: &Run| (schedule.scope, schedule.sentinel);
+    let lines = rows(runs, key).into_iter().map(|((scope, sentinel), row)| {
+        let cell = |percent| {
+            row.outage(percent)
+                .map_or_else(|| "–".to_owned(), |time| time.to_string())
+        };
+        format!(
+            "{scope} | {sentinel} | {} | {} | {} | {} | {}",
+            row.outages().len(),
+            [0, 50, 99, 100].map(cell).join(" | "),
+            row.sum(|one| one.writes),
+            row.sum(|one| one.lost),
+            row.restless,
+        )
+    });
+    table(head, lines)
+}
+
+fn table(head: &str, lines: impl Iterator<Item = String>) -> String {
+    let rule = "|---".repeat(head.split('|').count());
+    let lines: Vec<String> = lines.map(|line| format!("| {line} |")).collect();
+    format!("| {head} |\n{rule}|\n{}", lines.join("\n"))
+}
