@@ -84,6 +84,11 @@ impl History {
         *written = Some(written.map_or(place.offset, |first| first.min(place.offset)));
     }
 
+    /// Whether any write was made in this branch.
+    pub(crate) fn is_written(&self, branch: Branch) -> bool {
+        self.branches[branch as usize].written.is_some()
+    }
+
     /// Whether somebody at `place` holds any write.
     #[must_use]
     pub(crate) fn has_writes(&self, place: Place) -> bool {
@@ -188,6 +193,15 @@ impl History {
         let from = self.held(place, branch).unwrap_or(0);
         let origin = &mut self.branches[branch as usize];
         origin.excused = Some(origin.excused.map_or(from, |earlier| earlier.min(from)));
+    }
+
+    /// The same of every branch on the way to `end`.
+    pub(crate) fn forsake_all(&mut self, end: Place, place: Place) {
+        let mut at = Some(end);
+        while let Some(held) = at.filter(|held| held.branch != place.branch) {
+            self.forsake(held.branch, place);
+            at = self.branches[held.branch as usize].parent;
+        }
     }
 
     /// An acknowledged write that somebody at `place` lacks although it was never given up.

@@ -133,6 +133,8 @@ pub(crate) struct Oracle {
     broken: Option<String>,
     remark: Option<String>,
     group: Group,
+    /// Whether clients rely on writes that replicas confirmed.
+    confirms: bool,
     /// How many Dukes are a majority; the most, if their number changes.
     majority: usize,
     /// The same; the least, if their number changes.
@@ -174,6 +176,7 @@ impl Oracle {
             broken: None,
             remark: None,
             group: options.group,
+            confirms: options.confirmations.is_some(),
             majority: match options.group {
                 Group::Closed => (options.dukes / 2 + 1).max(options.majority()),
                 Group::Open => options.majority().max(options.quorum),

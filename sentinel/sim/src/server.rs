@@ -18,7 +18,7 @@ use std::net::SocketAddr;
 use duke_resp::{Bytes, Frame};
 
 use crate::{
-    history::{History, Place},
+    history::{Branch, History, Place},
     network::{ConnectionId, Host},
     options::group::Group,
     queue::{Micros, SECOND},
@@ -175,6 +175,8 @@ pub(crate) struct Server {
     pub(crate) place: Place,
     /// Where the branch before this one ended, if its name is still known.
     pub(crate) before: Option<Place>,
+    /// Its master's branch, while its data has not got there: it goes by that name from the moment that it is in touch.
+    joined: Option<Branch>,
     /// From which offset on it can give what others lack.
     pub(crate) backlog_from: u64,
     /// Its priority.
@@ -246,6 +248,7 @@ impl Server {
             whole: false,
             place,
             before: None,
+            joined: None,
             backlog_from: 0,
             priority: 100,
             persistence,
@@ -272,7 +275,7 @@ impl Server {
     pub(crate) fn start(&mut self, now: Micros, emptied: bool, history: &mut History) {
         self.alive = true;
         self.life += 1;
-        self.before = None;
+        (self.before, self.joined) = (None, None);
         let kept = if emptied {
             Persistence::Nothing
         } else {

@@ -32,7 +32,7 @@ use self::{client::Client, duke::Duke, health::Health, operator::Operator};
 use crate::{
     confirmed::Confirmed,
     fault::{Fault, Kind as FaultKind, Undo},
-    history::{History, Place},
+    history::{Branch, History, Place},
     network::{Connection, ConnectionId, Delivery, Host, Kind, Network, Passage, Segment, Side},
     options::Options,
     oracle::Oracle,
@@ -49,8 +49,8 @@ pub(crate) enum Message {
     Reply(RequestId, Frame, Option<Box<Witness>>),
     /// A replica's data ends there.
     Sync(Place),
-    /// It goes on from there in this stream.
-    Continue(Place),
+    /// It goes on from there, in this branch.
+    Continue(Branch),
     /// It will be given everything.
     CopyBegins,
     /// Everything.

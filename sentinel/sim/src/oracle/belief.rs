@@ -205,7 +205,7 @@ impl Oracle {
             && informed < self.majority
             && let Some(to) = Self::host(nodes, to)
         {
-            history.forsake(server.place.branch, to.place);
+            history.forsake_all(server.place, to.place);
         }
     }
 

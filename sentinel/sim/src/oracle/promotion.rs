@@ -9,6 +9,9 @@
 //! so lately that the leader cannot have found it down again.) All else that
 //! is lost with an election was held only by nodes that were away, restarted, or at odds with the
 //! group's history: losing that is what asynchronous replication permits.
+//!
+//! Where replicas confirm writes, a node with writes of a later history goes before one that went on in the former: only the
+//! later ones can have been confirmed, for all that a leader knows.
 
 use std::net::SocketAddr;
 
@@ -67,6 +70,12 @@ impl Oracle {
         let Some((_, own)) = watch.witnesses.iter().find(said) else {
             return self.fail(format!("d{} promotes {target} unasked", duke + 1));
         };
+        let went_on_from = |witness: &Witness| {
+            let forked = history.held(own.place, witness.place.branch).is_some();
+            forked
+                && history.is_written(own.place.branch)
+                && own.place.branch != witness.place.branch
+        };
         let better = watch
             .witnesses
             .iter()
@@ -82,6 +91,7 @@ impl Oracle {
                     .is_some_and(|server| server.role != Role::Master || witness.follows.is_none())
             })
             .filter(|witness| self.is_eligible(duke, now, belief, witness))
+            .filter(|witness| !self.confirms || !went_on_from(witness))
             .find_map(|witness| Some((witness.node, history.lacks(own.place, witness.place)?)));
         if let Some((node, write)) = better {
             let better = nodes.iter().find(|server| server.host == node);

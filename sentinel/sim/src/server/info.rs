@@ -89,14 +89,15 @@ impl Server {
         if self.hold.known {
             text.push_str("master_failover_state:no-failover\r\n");
         }
-        let left = self.before.map_or(-1, |before| {
+        let before = self.joined.map_or(self.before, |_| Some(self.place));
+        let left = before.map_or(-1, |before| {
             i64::try_from(before.offset).map_or(i64::MAX, |end| end.saturating_add(1))
         });
-        let before = digits(self.before.map_or(0, |before| id(before.branch)));
+        let before = digits(before.map_or(0, |before| id(before.branch)));
         let _ok = write!(
             text,
             "master_replid:{}\r\nmaster_replid2:{before}\r\nsecond_repl_offset:{left}\r\nmaster_repl_offset:{}\r\n",
-            digits(id(self.place.branch)),
+            digits(id(self.joined.unwrap_or(self.place.branch))),
             self.place.offset,
         );
     }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use super::{Link, Role, Server};
 use crate::{
-    history::{History, Place},
+    history::{Branch, History, Place},
     queue::Micros,
 };
 
@@ -28,7 +28,7 @@ impl Server {
         self.role = Role::Master;
         self.whole = true;
         self.has_parted = false;
-        self.before = Some(self.place);
+        (self.before, self.joined) = (Some(self.place), None);
         self.place.branch = history.branch(Some(self.place), self.place.offset);
         self.changed();
         true
@@ -83,19 +83,25 @@ impl Server {
         }
     }
 
+    /// It is in touch with a master of this branch, who will send what it lacks.
+    pub(crate) fn join(&mut self, branch: Branch) {
+        self.joined = Some(branch).filter(|branch| *branch != self.place.branch);
+        self.changed();
+    }
+
     /// Goes on in its master's branch, up to `place`.
     pub(crate) fn advance(&mut self, place: Place) {
         if self.place.branch != place.branch {
             self.before = Some(self.place);
         }
-        self.place = place;
+        (self.place, self.joined) = (place, None);
         self.changed();
     }
 
     /// Has a whole new data set.
     pub(crate) fn copy(&mut self, place: Place) {
         self.place = place;
-        self.before = None;
+        (self.before, self.joined) = (None, None);
         self.backlog_from = place.offset;
         self.synced = true;
         self.whole = true;

@@ -187,7 +187,10 @@ impl World {
         self.oracle.seeds(seeds.then_some(duke));
         let answer = self.ask(duke, Some(OPERATOR), &words);
         self.oracle.seeds(None);
-        if words[1] != "NODES" && !matches!(answer, Some(Frame::Error(_))) {
+        // A beginning that comes once more is answered kindly, and changes no list that has followed its own.
+        let roster = self.dukes[duke].view().and_then(|view| view.roster);
+        let is_repeated = seeds && roster.is_some_and(|roster| roster.version().number > 1);
+        if words[1] != "NODES" && !is_repeated && !matches!(answer, Some(Frame::Error(_))) {
             let names = words.iter().filter_map(|word| word.split_once('@'));
             let names = names.map(|(name, _)| name.to_owned());
             self.oracle.told(duke, names.collect());

@@ -105,8 +105,8 @@ impl World {
                 self.close(id, 0, *error);
                 self.master_lost(node, id);
             }
-            Segment::Data(Message::Continue(place)) => {
-                self.nodes[node].advance(*place);
+            Segment::Data(Message::Continue(branch)) => {
+                self.nodes[node].join(*branch);
                 self.nodes[node].synced = true;
                 self.nodes[node].whole = true;
                 self.in_touch(node, id);
@@ -181,13 +181,14 @@ impl World {
     fn bring_up(&mut self, node: usize, id: ConnectionId, place: Place) {
         let server = &self.nodes[node];
         let (answer, life) = (server.answer_to(place), server.life);
+        let branch = server.place.branch;
         let online = answer == Answer::Continue;
         let behind = online && server.place != place;
         let time = match answer {
             Answer::Refuse => return self.close(id, 1, LinkError::Closed),
             Answer::Continue => {
                 // It is in touch at once, and has what it missed a moment later.
-                self.send(id, 0, Message::Continue(place));
+                self.send(id, 0, Message::Continue(branch));
                 behind.then_some(self.options.copying / 4)
             }
             Answer::Copy => {
