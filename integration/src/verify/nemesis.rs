@@ -95,10 +95,7 @@ impl Places {
 pub async fn run(plan: &Plan) -> Result<bool> {
     let runs = go_through(plan, plan.schedules()).await?;
     progress::print(&table::of_losses(&runs));
-    let ours = runs
-        .iter()
-        .filter(|run| run.schedule.sentinel == Sentinel::Duke);
-    Ok(conclude(ours.map(Run::is_well)))
+    Ok(conclude(checks(&runs)))
 }
 
 impl Plan {
@@ -129,6 +126,17 @@ impl Run {
     fn is_well(&self) -> bool {
         self.outcome.as_ref().is_ok_and(|one| one.broken.is_empty())
     }
+}
+
+/// Whether each run of ours went well; and whether writes were counted in any of stock's, if there are such.
+fn checks(runs: &[Run]) -> impl Iterator<Item = bool> {
+    let of = |sentinel| {
+        runs.iter()
+            .filter(move |run| run.schedule.sentinel == sentinel)
+    };
+    let is_counted = |run: &Run| run.outcome.as_ref().is_ok_and(Outcome::is_counted);
+    let stock = of(Sentinel::Stock).map(is_counted).max();
+    of(Sentinel::Duke).map(Run::is_well).chain(stock)
 }
 
 /// Prints the closing line, and says whether all checks held.
@@ -231,7 +239,8 @@ async fn one(
     let printed = process::run(&mut command).await;
     wire.remove().await?;
     let outcome: Outcome = serde_json::from_str(&printed?).context("reading what came of a run")?;
-    let is_of_interest = !outcome.broken.is_empty() && schedule.sentinel == Sentinel::Duke;
+    let is_judged = schedule.sentinel == Sentinel::Duke || !outcome.is_counted();
+    let is_of_interest = is_judged && !outcome.broken.is_empty();
     if !is_of_interest && !plan.keep {
         fs::remove_dir_all(history::folder(schedule)?).context("removing a history")?;
     }

@@ -104,6 +104,13 @@ async fn a_killed_master_process_is_replaced_and_comes_back_as_a_replica() -> Re
             Some("its replicas had lost touch with it"),
         )
         .await?;
+        let log = bed
+            .kubectl(&["-n", &scene.namespace, "logs", &master])
+            .await?;
+        let mut reports = log
+            .lines()
+            .filter(|line| line.contains("reported the master's end"));
+        ensure!(reports.any(|line| line.contains("\"dukes\":3")), "{log}");
         let now = scene.settled("demo", 3, SETTLE).await?;
         ensure!(now.name != master, "the killed process became master again");
         kept(&scene).await?;

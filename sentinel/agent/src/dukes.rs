@@ -209,24 +209,25 @@ impl Dukes {
         self.agree(None, &dukes).await
     }
 
-    /// Tells them that the server's process with this run id has ended, and waits until they have heard it or
-    /// are given up. They find out by themselves, too: only later, where somebody else takes the server's connections.
-    pub(crate) async fn report_exit(&self, run_id: &str) {
+    /// Tells them that the server's process with this run id has ended; returns how many took that, unless one is given up.
+    /// They find out by themselves, too: only later, where somebody else takes the server's connections.
+    pub(crate) async fn report_exit(&self, run_id: &str) -> Option<usize> {
         let tell = |duke: &SocketAddr| {
             let (dukes, duke, run_id) = (self.clone(), *duke, run_id.to_owned());
             async move { dukes.ask(duke, &[&["DUKE", "EXITED", &run_id]]).await }
         };
         let all: JoinSet<_> = self.known().iter().map(tell).collect();
         let told = async {
-            if !all.is_empty() {
-                return drop(all.join_all().await);
+            if all.is_empty() {
+                // Dukes are known by each other: a single one only by its Service.
+                let mut duke = self.enter().await.ok()?;
+                let taken = duke.order(&["DUKE", "EXITED", run_id]).await;
+                return Some(usize::from(taken.is_ok()));
             }
-            // Dukes are known by each other: a single one only by its Service.
-            if let Ok(mut duke) = self.enter().await {
-                drop(duke.order(&["DUKE", "EXITED", run_id]).await);
-            }
+            let replies = all.join_all().await.into_iter().flatten();
+            Some(replies.filter(|it| it.frames == [Frame::ok()]).count())
         };
-        drop(timeout(PATIENCE, told).await);
+        timeout(PATIENCE, told).await.ok()?
     }
 
     /// Asks this one, on the connection that is left of the last question if it is still good.

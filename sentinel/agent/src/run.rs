@@ -197,7 +197,8 @@ impl Agent {
     async fn report_exit(&self) {
         let known = self.monitor.knowledge();
         if let Some(run_id) = known.run_id.as_ref().filter(|_| known.was_followed()) {
-            self.dukes.report_exit(run_id).await;
+            let dukes = self.dukes.report_exit(run_id).await;
+            info!(dukes, "reported the master's end");
         }
     }
 

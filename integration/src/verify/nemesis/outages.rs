@@ -6,7 +6,7 @@ use clap::Args;
 use pipeline_operator::api::Durability;
 
 use super::{
-    Run, conclude, go_through,
+    checks, conclude, go_through,
     schedule::{BLOWS, Choice, Scope, Sentinel},
     table,
 };
@@ -78,8 +78,5 @@ pub async fn run(plan: &Plan) -> Result<bool> {
         }
         Some(found <= *bound)
     });
-    let ours = runs
-        .iter()
-        .filter(|run| run.schedule.sentinel == Sentinel::Duke);
-    Ok(conclude(ours.map(Run::is_well).chain(bounds)))
+    Ok(conclude(checks(&runs).chain(bounds)))
 }

@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use futures::future::try_join_all;
+use futures::{FutureExt as _, future::try_join_all};
 use pipeline_operator::api::{DUKE_PORT, Durability, REDIS_PORT};
 use tokio::{
     process::Command,
@@ -107,7 +107,7 @@ pub async fn run(case: Case) -> Result<()> {
         nemesis.strike_in_series(&schedule.strikes).await?
     } else {
         let strikes = try_join_all(schedule.strikes.iter().map(|strike| nemesis.strike(strike)));
-        tokio::join!(strikes, sleep(schedule.span)).0?;
+        tokio::try_join!(strikes, sleep(schedule.span).map(Ok))?;
         Vec::new()
     };
     history.note("all is well");

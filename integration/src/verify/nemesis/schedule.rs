@@ -231,11 +231,14 @@ impl Schedule {
             | Fault::Reschedule(_)
             | Fault::Replace(..) => false,
         };
-        self.strikes
-            .iter()
-            .filter(touches)
-            .map(|strike| strike.lasts)
-            .sum()
+        // Each blow of a series is over before the next.
+        let count = if self.scope.is_series() {
+            1
+        } else {
+            usize::MAX
+        };
+        let touching = self.strikes.iter().filter(touches).take(count);
+        touching.map(|strike| strike.lasts).sum()
     }
 }
 

@@ -51,8 +51,8 @@ pub(super) struct Nemesis {
 }
 
 impl Nemesis {
-    /// Strikes when it is time.
-    pub(super) async fn strike(&self, strike: &Strike) -> Result<()> {
+    /// Strikes when it is time; says whether it did.
+    pub(super) async fn strike(&self, strike: &Strike) -> Result<bool> {
         sleep(strike.at).await;
         let name = format!("{:?}", strike.fault);
         self.history.note(&format!("begins: {name}"));
@@ -60,27 +60,29 @@ impl Nemesis {
         let struck = struck.with_context(|| name.clone())?;
         let word = if struck { "ends" } else { "was left out" };
         self.history.note(&format!("{word}: {name}"));
-        Ok(())
+        Ok(struck)
     }
 
     /// Strikes once after the other, each time when the group is whole. Says from when to when each blow was felt.
     pub(super) async fn strike_in_series(&self, strikes: &[Strike]) -> Result<Vec<Range<u64>>> {
         let (mut view, mut times) = (self.view.clone(), Vec::new());
+        let addresses = self.group.addresses()?;
+        let at_rest = async || self.group.operator.at_rest(&addresses).await;
+        let mut master = patiently("the group is at rest", PATIENCE, at_rest).await?;
         for strike in strikes {
+            let pod = addresses.servers.iter().position(|it| it.ip() == master);
             let is_whole = |view: &View| {
-                view.master
-                    .is_some_and(|master| view.may_lose(&self.group, master))
+                view.master == pod && pod.is_some_and(|pod| view.may_lose(&self.group, pod))
             };
             timeout(PATIENCE, view.wait_for(is_whole))
                 .await
                 .context("the group is not whole again")??;
-            let from = now_us();
-            self.strike(strike).await?;
+            let (from, before) = (now_us(), master);
+            ensure!(self.strike(strike).await?, "a blow was left out");
             // Not at once, nor often: whoever asks takes processors from those who are timed.
             sleep(LOOK).await;
-            let addresses = self.group.addresses()?;
-            let at_rest = async || self.group.operator.at_rest(&addresses).await;
-            patiently("the group is at rest", PATIENCE, at_rest).await?;
+            master = patiently("the group is at rest", PATIENCE, at_rest).await?;
+            ensure!(master != before, "{master} is still master");
             times.push(from..now_us());
         }
         Ok(times)

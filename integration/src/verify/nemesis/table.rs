@@ -10,8 +10,8 @@ use crate::bench::percentile;
 pub(super) struct Row<'a> {
     /// Those in which writes were looked for.
     counted: Vec<&'a Outcome>,
-    /// How many there were besides: their group did not come to rest.
-    restless: usize,
+    /// How many there were besides: their group did not come to rest, or the run itself failed.
+    uncounted: usize,
 }
 
 impl Row<'_> {
@@ -42,8 +42,8 @@ pub(super) fn rows<K: Ord>(runs: &[Run], key: impl Fn(&Run) -> K) -> BTreeMap<K,
     for run in runs {
         let row = rows.entry(key(run)).or_default();
         match &run.outcome {
-            Ok(outcome) if outcome.writes > 0 => row.counted.push(outcome),
-            Ok(_) | Err(_) => row.restless += 1,
+            Ok(outcome) if outcome.is_counted() => row.counted.push(outcome),
+            Ok(_) | Err(_) => row.uncounted += 1,
         }
     }
     rows
@@ -51,7 +51,7 @@ pub(super) fn rows<K: Ord>(runs: &[Run], key: impl Fn(&Run) -> K) -> BTreeMap<K,
 
 /// What was lost, by what groups promise, how far trouble went, and who watched.
 pub(super) fn of_losses(runs: &[Run]) -> String {
-    let head = "durability | trouble | sentinels | runs | not at rest again | changes of master | acknowledged writes | confirmed by \
+    let head = "durability | trouble | sentinels | runs | not counted | changes of master | acknowledged writes | confirmed by \
                 replicas | lost | of the confirmed | longest in vain, ms | longest beside another master, ms | longest without a \
                 write, ms | at rest after, ms";
     let key = |Run { schedule, .. }: &Run| {
@@ -64,8 +64,8 @@ pub(super) fn of_losses(runs: &[Run]) -> String {
     let lines = rows(runs, key).into_iter().map(|((durability, scope, sentinel), row)| {
         format!(
             "`{durability}` | {scope} | {sentinel} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {}",
-            row.counted.len() + row.restless,
-            row.restless,
+            row.counted.len() + row.uncounted,
+            row.uncounted,
             row.sum(|one| one.changes),
             row.sum(|one| one.writes),
             row.sum(|one| one.confirmed),
@@ -82,7 +82,7 @@ pub(super) fn of_losses(runs: &[Run]) -> String {
 
 /// For how long the blows of series kept a client from writing.
 pub(super) fn of_outages(runs: &[Run]) -> String {
-    let head = "the master's | sentinels | blows | min, ms | p50 | p99 | max | acknowledged writes | lost | groups not at rest again";
+    let head = "the master's | sentinels | blows | min, ms | p50 | p99 | max | acknowledged writes | lost | runs not counted";
     let key = |Run { schedule, .. }: &Run| (schedule.scope, schedule.sentinel);
     let lines = rows(runs, key).into_iter().map(|((scope, sentinel), row)| {
         let cell = |percent| {
@@ -95,7 +95,7 @@ pub(super) fn of_outages(runs: &[Run]) -> String {
             [0, 50, 99, 100].map(cell).join(" | "),
             row.sum(|one| one.writes),
             row.sum(|one| one.lost),
-            row.restless,
+            row.uncounted,
         )
     });
     table(head, lines)

@@ -186,8 +186,17 @@ impl Outcome {
         outcome
     }
 
+    /// Whether writes were looked for: they are not in a group that does not come to rest.
+    pub(super) const fn is_counted(&self) -> bool {
+        self.writes > 0
+    }
+
     /// Finds for how long each of these blows kept clients from writing.
     pub(super) fn time(&mut self, fates: &[Fate<'_>], blows: &[Range<u64>]) {
+        let last = fates.last().map(|fate| fate.write.at_us);
+        if blows.iter().any(|blow| Some(blow.end) > last) {
+            self.breaks("no write was acknowledged after the last blow".to_owned());
+        }
         self.outages_ms = blows.iter().map(|blow| longest_gap(fates, blow)).collect();
     }
 

@@ -1,6 +1,6 @@
 //! Files and commands of a group that stock Sentinels watch: what one makes by hand, with a Pipeline's settings. Pure.
 //!
-//! Each process keeps its rewritten configuration on its pod's disk.
+//! Each process keeps its rewritten configuration on its machine, beside the disk that may be lost.
 
 use anyhow::Result;
 use pipeline_operator::{
@@ -16,7 +16,7 @@ use crate::{cluster::bare::Machines, verify::nemesis::container::WITH_PARENT};
 const SUPERVISOR: &str = r#"trap 'kill $server; wait $server; exit' TERM; while :; do "$@" & server=$!; wait $server; sleep 5; done"#;
 
 fn file() -> String {
-    inside(&format!("{DATA_FOLDER}/stock.conf"))
+    inside("/launch/stock.conf")
 }
 
 impl Configuration {
