@@ -338,8 +338,7 @@ fn waits_for_good(step: &Step, memory: &Memory) -> bool {
     step.action.is_foundation() && (is_certain || !is_label(step))
 }
 
-/// Whether a step changes a pod's role.
-pub(super) fn is_label(step: &Step) -> bool {
+fn is_label(step: &Step) -> bool {
     matches!(step.action, Action::LabelPod { .. })
 }
 

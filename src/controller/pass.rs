@@ -3,14 +3,9 @@
 //! A Duke's `+switch-master` interrupts a pass that is still asking: slices, labels and status follow
 //! the switch at once, and the pass begins anew.
 
-use std::{
-    collections::BTreeSet,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, time::Instant};
 
-use futures::FutureExt as _;
 use kube::{Resource as _, runtime::controller::Action};
-use tokio::{sync::Notify, time::timeout};
 use tracing::debug;
 
 use super::{
@@ -28,9 +23,6 @@ use crate::{
     api::{Pipeline, PipelineSpec, names::Names},
     redis_client::{Credentials, listen::Targets},
 };
-
-/// How long labels wait for the status after a switch, at most: a webhook may hold that up for seconds.
-const STATUS_HEAD_START: Duration = Duration::from_millis(25);
 
 /// Passes until there is nothing more to follow; says when to look again.
 pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Action, Error> {
@@ -137,27 +129,16 @@ impl Pass<'_> {
         self.announce(&plan).await
     }
 
-    /// Writes the slices, which lead clients to the new master, and beside them the status; then the labels. Each is right by
-    /// itself, but labels and events set others to work, who would keep the API server from the first two.
+    /// Writes the slices and then the labels, and beside them the status: each is right by itself. Slices lead clients to the new
+    /// master; labels and events set others to work, who would keep the API server from them.
     async fn announce(&self, plan: &Plan) -> Result<(), Error> {
         let executor = self.executor(None);
-        let first_label = plan.steps.partition_point(|step| !apply::is_label(step));
-        let (slices, labels) = plan.steps.split_at(first_label);
         // What it learns is forgotten: the pass that follows asks for the same and learns it again.
-        let memory = self.group.memory().clone();
-        let execute = async |steps| {
-            let (mut memory, now) = (memory.clone(), Instant::now());
-            executor.execute(steps, &mut memory, now).await.errors
-        };
-        let written = Notify::new();
-        let steps = async {
-            let mut errors = execute(slices).await;
-            drop(timeout(STATUS_HEAD_START, written.notified()).await);
-            errors.extend(execute(labels).await);
-            errors
-        };
-        let status = self.write_status(&executor, plan);
-        let (errors, reported) = futures::join!(steps, status.inspect(|_| written.notify_one()));
+        let mut memory = self.group.memory().clone();
+        let (Execution { errors, .. }, reported) = futures::join!(
+            executor.execute(&plan.steps, &mut memory, Instant::now()),
+            self.write_status(&executor, plan),
+        );
         reported?;
         self.publish_changes(plan).await;
         complete(plan, errors)
