@@ -166,7 +166,7 @@ pub(super) const SUITES: &[Suite] = &[
         "testbed nemesis --runs 2 --scope idle --durability Bounded --minutes 60",
     )
     .long(),
-    tests("outages", 40, "testbed outages").long(),
+    tests("outages", 40, "testbed outages --others 20 --parallel 6").long(),
     tests("clients", 20, "testbed clients").long(),
     tests("clients-long", 40, "testbed clients --long").long(),
     tests("clients-tls", 20, "testbed clients --tls").long(),

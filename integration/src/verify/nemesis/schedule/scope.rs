@@ -23,7 +23,7 @@ pub(crate) enum Scope {
     Kills,
     /// Its machine reaches nobody, ten times.
     BlackHoles,
-    /// Its server stands still for good, ten times.
+    /// Its server stands still for six seconds, ten times.
     Freezes,
     /// It is moved by order, ten times: no write is lost.
     Moves,
