@@ -40,6 +40,7 @@ pub use agent::{Lineage, PodPasswords};
 pub use claim::ClaimFacts;
 pub use kubelet::{Kubelet, ask as ask_kubelets};
 pub use pod::{MainContainer, Phase, PodFacts, has_ended};
+pub use switch::observe_urgently;
 
 pub mod warning;
 
@@ -47,13 +48,11 @@ mod agent;
 mod claim;
 mod kubelet;
 mod pod;
+mod switch;
 mod trouble;
 
 /// How long a server may take for one answer.
 pub const ANSWER_LIMIT: Duration = Duration::from_secs(1);
-
-/// How long Dukes may take when one of them has just published a new master.
-const URGENT_LIMIT: Duration = Duration::from_millis(120);
 
 /// What came back from a server.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -62,7 +61,7 @@ pub enum Answer<T> {
     Given(T),
     /// It was asked and did not answer; the error says how.
     Missing(Error),
-    /// It was not asked: no address, not running, or no credentials yet.
+    /// It was not asked: no address, not running, or no credentials yet. Or its answer was not waited for.
     NotAsked,
 }
 
@@ -246,13 +245,17 @@ pub async fn observe(
         else {
             return Answer::NotAsked;
         };
-        ask(address, async {
-            let connection = pool.connection(address, credentials, ANSWER_LIMIT).await?;
+        let report = move |connection| async move {
             node::fetch_report(&connection, &credentials.user, keys, reticent).await
-        })
+        };
+        ask(
+            address,
+            pool.ask(address, credentials, ANSWER_LIMIT, report),
+        )
         .await
     }));
-    let dukes = ask_dukes(&seen.dukes, pool, credentials, ANSWER_LIMIT);
+    let dukes = seen.dukes.iter();
+    let dukes = join_all(dukes.map(|pod| ask_duke(pod, pool, credentials, ANSWER_LIMIT)));
     let held = join_all(seen.data.iter().map(|pod| async move {
         if questions.passwords && pod.facts.is_running() {
             agent::passwords(&pod.facts, credentials).await
@@ -290,43 +293,22 @@ fn has_read_data(pod: &DataPod) -> bool {
     report.is_some_and(|report| report.is_blank() && report.keys > 0 && !report.loading)
 }
 
-/// Observes only what is needed to follow a switch: the caches, and the Dukes that answer at once.
-pub async fn observe_urgently(
-    caches: &Caches,
-    pipeline: &Pipeline,
-    pool: &Pool,
-    questions: &Questions,
-) -> Observation {
-    let mut seen = read(caches, pipeline);
-    let credentials = questions.credentials.as_ref();
-    let answers = ask_dukes(&seen.dukes, pool, credentials, URGENT_LIMIT).await;
-    for (pod, answer) in seen.dukes.iter_mut().zip(answers) {
-        pod.answer = answer;
-    }
-    seen
-}
-
-async fn ask_dukes(
-    dukes: &[DukePod],
+async fn ask_duke(
+    pod: &DukePod,
     pool: &Pool,
     credentials: Option<&Credentials>,
     limit: Duration,
-) -> Vec<Answer<DukeReport>> {
-    join_all(dukes.iter().map(|pod| async move {
-        let (Some(address), Some(credentials)) = (askable(&pod.facts, pod.address()), credentials)
-        else {
-            return Answer::NotAsked;
-        };
-        ask(address, async {
-            // Connecting and asking have a limit each; urgent questions need one for both.
-            let report = async {
-                duke::fetch_report(&pool.connection(address, credentials, limit).await?).await
-            };
-            let asked = tokio::time::timeout(limit, report).await;
-            asked.unwrap_or(Err(Error::Silent { address, limit }))
-        })
-        .await
-    }))
+) -> Answer<DukeReport> {
+    let (Some(address), Some(credentials)) = (askable(&pod.facts, pod.address()), credentials)
+    else {
+        return Answer::NotAsked;
+    };
+    ask(address, async {
+        // Connecting and asking have a limit each; urgent questions need one for both.
+        let report = |connection| async move { duke::fetch_report(&connection).await };
+        let asked = tokio::time::timeout(limit, pool.ask(address, credentials, limit, report));
+        asked.await.unwrap_or(Err(Error::Silent { address, limit }))
+    })
     .await
 }
 

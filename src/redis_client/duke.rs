@@ -105,6 +105,7 @@ impl KnownNode {
 
 /// What `DUKE STATUS` says.
 #[derive(Clone, Debug, Eq, PartialEq)]
+#[cfg_attr(test, derive(Default))]
 pub struct DukeReport {
     /// The Duke's run id.
     pub id: String,

@@ -2,7 +2,7 @@
 //!
 //! A new connection costs a server a login, and with TLS a handshake in the one thread that also serves its clients. The
 //! operator looks most often just when the master changes, so it keeps what it has opened. A kept connection hides nothing for
-//! long: it has to answer before it is used, and is made anew each minute and whenever the credentials change.
+//! long: it is made anew when it breaks, each minute, and whenever the credentials change.
 
 use std::{
     collections::BTreeMap,
@@ -11,7 +11,6 @@ use std::{
     time::Duration,
 };
 
-use redis::cmd;
 use tokio::time::Instant;
 
 use super::{Connection, Credentials, Error};
@@ -33,39 +32,49 @@ struct Kept {
 }
 
 impl Pool {
-    /// A connection on which the server has just answered; `limit` bounds each question, as in [`Connection::open`].
+    /// Puts questions to a server; `limit` bounds each of them, as in [`Connection::open`].
+    ///
+    /// They must be safe to repeat. Whoever stops waiting for the answer leaves the connection to the
+    /// next one.
     ///
     /// # Errors
-    /// When the server is silent on the connection that was kept, or does not accept a new one.
-    pub async fn connection(
+    /// When the server refuses them or is silent, or a new connection fails.
+    pub async fn ask<T, F: Future<Output = Result<T, Error>>>(
         &self,
         address: SocketAddr,
         credentials: &Credentials,
         limit: Duration,
-    ) -> Result<Connection, Error> {
-        let kept = match self.take(address, credentials) {
-            Some(kept) => kept.tried(limit).await?,
-            None => None,
+        questions: impl Fn(Connection) -> F,
+    ) -> Result<T, Error> {
+        if let Some(kept) = self.find(address, credentials) {
+            match questions(Connection { limit, ..kept }).await {
+                // To wait once more would hold up what is known of all the others.
+                Err(error @ Error::Silent { .. }) => {
+                    self.kept().remove(&address);
+                    return Err(error);
+                }
+                Err(error) if is_outlived(&error) => self.kept().remove(&address),
+                answer => return answer,
+            };
+        }
+        let connection = Connection::open(address, credentials, limit).await?;
+        let kept = Kept {
+            connection: connection.clone(),
+            credentials: credentials.clone(),
+            opened: Instant::now(),
         };
-        let kept = match kept {
-            Some(kept) => kept,
-            None => Kept {
-                connection: Connection::open(address, credentials, limit).await?,
-                credentials: credentials.clone(),
-                opened: Instant::now(),
-            },
-        };
-        let connection = kept.connection.clone();
         self.kept().insert(address, kept);
-        Ok(connection)
+        questions(connection).await
     }
 
-    /// Takes out the connection that was opened with these credentials, and closes all that are too old.
-    fn take(&self, address: SocketAddr, credentials: &Credentials) -> Option<Kept> {
+    /// The connection that was opened with these credentials; closes all that are too old.
+    fn find(&self, address: SocketAddr, credentials: &Credentials) -> Option<Connection> {
         let mut all = self.kept();
-        all.retain(|_, kept| kept.opened.elapsed() < AGE_MAX);
-        all.remove(&address)
-            .filter(|kept| kept.credentials == *credentials)
+        all.retain(|at, kept| {
+            let is_outdated = *at == address && kept.credentials != *credentials;
+            kept.opened.elapsed() < AGE_MAX && !is_outdated
+        });
+        Some(all.get(&address)?.connection.clone())
     }
 
     fn kept(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Kept>> {
@@ -73,18 +82,10 @@ impl Pool {
     }
 }
 
-impl Kept {
-    /// The same if the server answers on it; nothing if a new connection may do better. Servers cut their clients off
-    /// whenever their role changes.
-    async fn tried(mut self, limit: Duration) -> Result<Option<Self>, Error> {
-        self.connection.limit = limit;
-        match self.connection.ask::<()>(&cmd("PING")).await {
-            Ok(()) => Ok(Some(self)),
-            // To wait once more would hold up what is known of all the others.
-            Err(error @ Error::Silent { .. }) => Err(error),
-            Err(_) => Ok(None),
-        }
-    }
+/// Whether a new connection may do better. Servers cut their clients off whenever their role changes.
+fn is_outlived(error: &Error) -> bool {
+    let answer = error.answer();
+    answer.is_none_or(|words| words.starts_with("NOAUTH"))
 }
 
 #[cfg(test)]
@@ -112,7 +113,7 @@ mod tests {
             }
         }
 
-        async fn connect(&self, password: &str, limit: Duration) -> Result<Connection, Error> {
+        async fn ask(&self, password: &str, limit: Duration) -> Result<(), Error> {
             let credentials = Credentials {
                 user: "operator".into(),
                 password: password.into(),
@@ -120,26 +121,33 @@ mod tests {
                 tls: None,
             };
             let address = self.listener.local_addr().unwrap();
-            self.pool.connection(address, &credentials, limit).await
+            let info = async |connection: Connection| connection.ask(&redis::cmd("INFO")).await;
+            self.pool.ask(address, &credentials, limit, info).await
         }
 
-        /// The pool has to open a connection and log in; returns the server's end of it.
+        /// The pool has to open a connection, log in and ask; returns the server's end of it.
         async fn connects_anew(&self, password: &str) -> TcpStream {
             let server = async {
                 let (mut stream, _) = self.listener.accept().await.unwrap();
                 answer(&mut stream, password).await;
+                answer(&mut stream, "INFO").await;
                 stream
             };
-            let connected = async { self.connect(password, LIMIT).await.unwrap() };
+            let connected = async { self.ask(password, LIMIT).await.unwrap() };
             tokio::join!(server, connected).0
         }
     }
 
-    /// Reads a question that has this word in it, and agrees.
-    async fn answer(stream: &mut TcpStream, word: &str) {
+    /// Reads a question that has this word in it.
+    async fn hear(stream: &mut TcpStream, word: &str) {
         let mut question = [0_u8; 64];
         let length = stream.read(&mut question).await.unwrap();
         assert!(String::from_utf8_lossy(&question[..length]).contains(word));
+    }
+
+    /// The same, and agrees.
+    async fn answer(stream: &mut TcpStream, word: &str) {
+        hear(stream, word).await;
         stream.write_all(b"+OK\r\n").await.unwrap();
     }
 
@@ -147,11 +155,38 @@ mod tests {
     async fn a_connection_is_used_again_until_it_is_cut_or_the_password_changes() {
         let stage = Stage::new().await;
         let mut first = stage.connects_anew("old").await;
-        let again = async { stage.connect("old", LIMIT).await.unwrap() };
-        tokio::join!(answer(&mut first, "PING"), again);
+        let again = async { stage.ask("old", LIMIT).await.unwrap() };
+        tokio::join!(answer(&mut first, "INFO"), again);
         drop(first);
         let _second = stage.connects_anew("old").await;
         stage.connects_anew("new").await;
+    }
+
+    #[tokio::test]
+    async fn who_stops_waiting_leaves_the_connection_and_takes_its_answer_along() {
+        let stage = Stage::new().await;
+        let mut server = stage.connects_anew("x").await;
+        tokio::select! {
+            _ = stage.ask("x", LIMIT) => panic!("nobody has answered"),
+            () = hear(&mut server, "INFO") => {}
+        }
+        server.write_all(b"-ERR too late\r\n").await.unwrap();
+        let again = async { stage.ask("x", LIMIT).await.unwrap() };
+        tokio::join!(answer(&mut server, "INFO"), again);
+    }
+
+    #[tokio::test]
+    async fn a_question_that_is_refused_is_not_repeated_and_costs_no_connection() {
+        let stage = Stage::new().await;
+        let mut server = stage.connects_anew("x").await;
+        let refuse = async {
+            hear(&mut server, "INFO").await;
+            server.write_all(b"-NOPERM no\r\n").await.unwrap();
+        };
+        let ((), refused) = tokio::join!(refuse, stage.ask("x", LIMIT));
+        assert_eq!(refused.unwrap_err().reason(), "Answered");
+        let again = async { stage.ask("x", LIMIT).await.unwrap() };
+        tokio::join!(answer(&mut server, "INFO"), again);
     }
 
     #[tokio::test]
@@ -168,7 +203,7 @@ mod tests {
     async fn silence_on_a_kept_connection_is_told_and_ends_it() {
         let stage = Stage::new().await;
         let _silent = stage.connects_anew("x").await;
-        let error = stage.connect("x", Duration::from_millis(20)).await;
+        let error = stage.ask("x", Duration::from_millis(20)).await;
         assert_eq!(error.unwrap_err().reason(), "Silent");
         stage.connects_anew("x").await;
     }

@@ -54,8 +54,8 @@ const REPLICA_RIGHTS: &str = "+psync +sync +replconf";
 
 /// The rights of the operator: watching, applying configuration and the users of clients, and seeding a
 /// group.
-const OPERATOR_RIGHTS: &str = "+ping +info +config|get +config|set +acl|list +acl|setuser \
-     +acl|deluser +replicaof";
+const OPERATOR_RIGHTS: &str =
+    "+info +config|get +config|set +acl|list +acl|setuser +acl|deluser +replicaof";
 
 /// The rights of the exporter: reading what it shows.
 const EXPORTER_RIGHTS: &str = "+info +config|get +client|setname +slowlog|get \

@@ -168,7 +168,7 @@ async fn a_server_is_asked_by_tls_and_takes_another_authoritys_certificate_while
             .any(|(_, path)| *path == report.config["tls-cert-file"])
     );
     standing
-        .ask::<()>(&cmd("PING"))
+        .ask::<String>(&cmd("INFO"))
         .await
         .expect("no connection is cut");
 }

@@ -1,0 +1,94 @@
+//! The look that follows a Duke's `+switch-master`: at the caches, and at the Dukes until the one has answered that made the
+//! new master.
+//!
+//! That one knows all that is recorded of a switch. The others may be busy, or lost with the former master's node.
+
+use std::time::Duration;
+
+use futures::{StreamExt as _, stream::FuturesUnordered};
+
+use super::{Answer, Observation, Questions, ask_duke, read};
+use crate::{
+    api::Pipeline,
+    controller::caches::Caches,
+    redis_client::{Pool, duke::DukeReport},
+};
+
+/// How long Dukes may take when one of them has just published a new master.
+const URGENT_LIMIT: Duration = Duration::from_millis(120);
+
+/// Observes only what is needed to follow a switch. Dukes that were not waited for count as not asked.
+pub async fn observe_urgently(
+    caches: &Caches,
+    pipeline: &Pipeline,
+    pool: &Pool,
+    questions: &Questions,
+) -> Observation {
+    let mut seen = read(caches, pipeline);
+    let credentials = questions.credentials.as_ref();
+    let dukes = seen.dukes.iter();
+    let asked = dukes.map(|pod| ask_duke(pod, pool, credentials, URGENT_LIMIT));
+    let answers = until_leader_answers(asked, seen.status.epoch).await;
+    for (pod, answer) in seen.dukes.iter_mut().zip(answers) {
+        pod.answer = answer;
+    }
+    seen
+}
+
+/// The answers in the order of the questions, as far as they are there when a Duke says that it has made a master in an epoch
+/// after the `recorded` one; all of them if none does.
+async fn until_leader_answers(
+    asked: impl Iterator<Item = impl Future<Output = Answer<DukeReport>>>,
+    recorded: Option<i64>,
+) -> Vec<Answer<DukeReport>> {
+    let mut pending: FuturesUnordered<_> = asked
+        .enumerate()
+        .map(|(index, answer)| async move { (index, answer.await) })
+        .collect();
+    let mut answers = vec![Answer::NotAsked; pending.len()];
+    while let Some((index, answer)) = pending.next().await {
+        let has_led = answer.given().is_some_and(|report| {
+            report.account.is_some() && i64::try_from(report.config_epoch).ok() > recorded
+        });
+        if let Some(place) = answers.get_mut(index) {
+            *place = answer;
+        }
+        if has_led {
+            break;
+        }
+    }
+    answers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::redis_client::duke::Account;
+
+    /// Who is heard of three Dukes, each of which answers after so many milliseconds, knows of a master of this epoch, and
+    /// has made that or not. Epoch 7 is on record.
+    async fn heard(dukes: [(u64, u64, bool); 3]) -> Vec<bool> {
+        let asked = dukes.map(|(after, config_epoch, has_led)| async move {
+            tokio::time::sleep(Duration::from_millis(after)).await;
+            Answer::Given(DukeReport {
+                config_epoch,
+                account: has_led.then(Account::default),
+                ..DukeReport::default()
+            })
+        });
+        let answers = until_leader_answers(asked.into_iter(), Some(7)).await;
+        answers.iter().map(|it| it.given().is_some()).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn nobody_is_waited_for_once_the_leader_has_answered() {
+        let dukes = [(120, 7, false), (2, 8, true), (1, 8, false)];
+        assert_eq!(heard(dukes).await, [false, true, true]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_leader_of_what_is_on_record_speaks_for_nobody() {
+        let dukes = [(1, 7, true), (2, 8, false), (120, 7, false)];
+        assert_eq!(heard(dukes).await, [true; 3]);
+    }
+}
