@@ -2595,6 +2595,7 @@ spec:
                 nullable: true
                 type: boolean
             type: object
+            x-kubernetes-map-type: atomic
         required:
         - spec
         title: Pipeline

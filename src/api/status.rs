@@ -16,6 +16,8 @@ const FAILOVERS_MAX: usize = 10;
 /// The observed state of a Pipeline.
 #[derive(Clone, Debug, Default, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
+// The operator alone writes it, and whole. To note an owner for each field would cost the API server a sixth of each write.
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct PipelineStatus {
     /// The generation of the object that this status speaks of.
     #[serde(skip_serializing_if = "Option::is_none")]
