@@ -52,6 +52,9 @@ pub struct Plan {
     /// A former commit, which is measured first. The cluster loses its Pipelines by that.
     #[arg(long, value_name = "COMMIT")]
     before: Option<String>,
+    /// How often the former commit and this tree take turns, each time with all rounds and kills: a machine's speed wanders.
+    #[arg(long, default_value_t = 1, requires = "before")]
+    turns: usize,
 }
 
 /// Brings the cluster `name` up, measures, and prints a table.
@@ -62,44 +65,52 @@ pub struct Plan {
 pub async fn run(name: &str, plan: &Plan) -> Result<()> {
     let cluster = Cluster::up(&Settings::new(name)?).await?;
     if let Some(commit) = &plan.before {
-        measure_former(&cluster, plan, commit).await?;
-        progress::print("\nThis source tree:");
+        return compare(&cluster, plan, commit).await;
     }
     operator::install(&cluster).await?;
     if plan.secured {
         return secured::measure(&cluster, plan).await;
     }
-    measure(&cluster, plan).await
-}
-
-/// Measures a former commit and leaves nothing of it on the cluster.
-async fn measure_former(cluster: &Cluster, plan: &Plan, commit: &str) -> Result<()> {
-    let source = Source::export(&place::target()?.join("former"), commit).await?;
-    let image = image::ensure_former(&source, None).await?;
-    // What this tree installed may know nothing of how the former one did things.
-    operator::remove(cluster, place::workspace()).await?;
-    cluster.load_images(&[image]).await?;
-    operator::install_from(cluster, &source.folder).await?;
-    progress::print(&format!("\nCommit {}:", source.commit));
-    measure(cluster, plan).await?;
-    operator::remove(cluster, &source.folder).await?;
-    let own = image::ensure_project().await?;
-    cluster.load_images(&[own]).await
-}
-
-/// Measures the operator that is installed, and prints a table.
-async fn measure(cluster: &Cluster, plan: &Plan) -> Result<()> {
-    let created = creation(cluster, plan.rounds).await?;
-    let kills = kills(cluster, plan).await?;
-    progress::print(&table::head());
-    created.print();
-    kills.print();
+    let mut found = Findings::new(plan);
+    measure(&cluster, plan, &mut found).await?;
+    found.print();
     Ok(())
 }
 
+/// Measures a former commit and this tree in turns, and leaves nothing of the former on the cluster.
+async fn compare(cluster: &Cluster, plan: &Plan, commit: &str) -> Result<()> {
+    let source = Source::export(&place::target()?.join("former"), commit).await?;
+    let former_image = [image::ensure_former(&source, None).await?];
+    let own_image = [image::ensure_project().await?];
+    let (mut former, mut own) = (Findings::new(plan), Findings::new(plan));
+    for turn in 1..=plan.turns {
+        // What this tree installed may know nothing of how the former one did things.
+        operator::remove(cluster, place::workspace()).await?;
+        progress::say(&format!("turn {turn} of commit {}", source.commit));
+        cluster.load_images(&former_image).await?;
+        operator::install_from(cluster, &source.folder).await?;
+        measure(cluster, plan, &mut former).await?;
+        operator::remove(cluster, &source.folder).await?;
+        progress::say(&format!("turn {turn} of this source tree"));
+        cluster.load_images(&own_image).await?;
+        operator::install(cluster).await?;
+        measure(cluster, plan, &mut own).await?;
+    }
+    progress::print(&format!("\nCommit {}:", source.commit));
+    former.print();
+    progress::print("\nThis source tree:");
+    own.print();
+    Ok(())
+}
+
+/// Measures the operator that is installed.
+async fn measure(cluster: &Cluster, plan: &Plan, found: &mut Findings) -> Result<()> {
+    creation(cluster, plan.rounds, &mut found.created).await?;
+    kills(cluster, plan, found).await
+}
+
 /// From the creation of a Pipeline until it is Ready.
-async fn creation(cluster: &Cluster, rounds: usize) -> Result<Sample> {
-    let mut sample = Sample::new("created → Ready");
+async fn creation(cluster: &Cluster, rounds: usize, sample: &mut Sample) -> Result<()> {
     for round in 1..=rounds {
         let scene = Scene::open(cluster.client().await?, "bench-create").await?;
         let begun = Instant::now();
@@ -112,15 +123,16 @@ async fn creation(cluster: &Cluster, rounds: usize) -> Result<Sample> {
         ));
         scene.removed().await?;
     }
-    Ok(sample)
+    Ok(())
 }
 
-/// What came of killing masters.
-struct Kills {
+/// What was measured of one operator.
+struct Findings {
+    created: Sample,
     duke: Outages,
     stock: Outages,
     record: Recorded,
-    /// What agents took before, in sentences.
+    /// What agents took before the last series of kills, in sentences.
     agents: Vec<String>,
 }
 
@@ -174,8 +186,25 @@ impl Outages {
     }
 }
 
-impl Kills {
+impl Findings {
+    fn new(plan: &Plan) -> Self {
+        let strike = if plan.freeze { "SIGSTOP" } else { "kill −9" };
+        Self {
+            created: Sample::new("created → Ready"),
+            duke: Outages::new(&format!("{strike} of the master → next write, Duke")),
+            stock: Outages::new("the same, stock Sentinel at down-after 1 s"),
+            record: Recorded {
+                label: Sample::new("+switch-master → label"),
+                slice: Sample::new("+switch-master → slice"),
+                status: Sample::new("+switch-master → status"),
+            },
+            agents: Vec::new(),
+        }
+    }
+
     fn print(&self) {
+        progress::print(&table::head());
+        self.created.print();
         for sample in [&self.record.label, &self.record.slice, &self.record.status] {
             sample.print();
         }
@@ -190,23 +219,12 @@ impl Kills {
 }
 
 /// Strikes the master's process of ours and of stock's group in turn.
-async fn kills(cluster: &Cluster, plan: &Plan) -> Result<Kills> {
+async fn kills(cluster: &Cluster, plan: &Plan, found: &mut Findings) -> Result<()> {
     let Plan {
         kills: rounds,
         freeze,
         ..
     } = *plan;
-    let strike = if freeze { "SIGSTOP" } else { "kill −9" };
-    let mut found = Kills {
-        duke: Outages::new(&format!("{strike} of the master → next write, Duke")),
-        stock: Outages::new("the same, stock Sentinel at down-after 1 s"),
-        record: Recorded {
-            label: Sample::new("+switch-master → label"),
-            slice: Sample::new("+switch-master → slice"),
-            status: Sample::new("+switch-master → status"),
-        },
-        agents: Vec::new(),
-    };
     let [ours, stock] = NAMESPACES;
     let client = cluster.client().await?;
     let duke = Group::duke(Scene::open(client.clone(), ours).await?).await?;
@@ -240,14 +258,13 @@ async fn kills(cluster: &Cluster, plan: &Plan) -> Result<Kills> {
             }
         };
         progress::say(&format!(
-            "kill {round} of {rounds}: Duke {} ms, recorded within {} ms; stock {said}",
-            report.gap_ms,
-            seen.all().as_millis()
+            "kill {round} of {rounds}: Duke {} ms, {seen}; stock {said}",
+            report.gap_ms
         ));
     }
     duke.scene.removed().await?;
     rival.scene.removed().await?;
-    Ok(found)
+    Ok(())
 }
 
 /// Writes all the time, kills or freezes the master's process, and says what the writer saw.

@@ -3,7 +3,7 @@
 //! Listens at every Duke for `+switch-master`, and watches the objects as any client of the API server
 //! does. All clocks are the machine's. What comes is read only afterwards: to read a large object takes this program milliseconds.
 
-use std::{process::Stdio, sync::Arc, time::Duration};
+use std::{fmt, process::Stdio, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result};
 use futures::{AsyncBufReadExt as _, TryStreamExt as _};
@@ -70,10 +70,10 @@ pub(super) struct Seen {
     pub(super) status: Duration,
 }
 
-impl Seen {
-    /// Until it was to be seen everywhere.
-    pub(super) fn all(self) -> Duration {
-        self.label.max(self.slice).max(self.status)
+impl fmt::Display for Seen {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [slice, status, label] = [self.slice, self.status, self.label].map(|it| it.as_millis());
+        write!(f, "slice {slice} ms, status {status} ms, label {label} ms")
     }
 }
 

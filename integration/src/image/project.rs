@@ -23,6 +23,8 @@ use crate::{build::source::Source, place, process, progress};
 const TARGET: &str = "x86_64-unknown-linux-gnu";
 /// The build profile, named in the workspace's `Cargo.toml`.
 const PROFILE: &str = "testbed";
+/// What that profile says of the operator. Former commits may say otherwise, and are to be measured as this one is.
+const OPTIMISATION: &str = "profile.testbed.package.pipeline-operator.opt-level=1";
 const PROGRAMS: &[&str] = &["pipeline-operator", "duke", "duke-agent"];
 
 /// Builds the programs as they are in the source tree now, and makes the image.
@@ -124,6 +126,8 @@ async fn compile(folder: &Path, target: &Path, programs: &[&str]) -> Result<Path
             "build",
             "--profile",
             PROFILE,
+            "--config",
+            OPTIMISATION,
             "--locked",
             "--target",
             TARGET,
