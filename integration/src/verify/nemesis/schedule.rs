@@ -194,7 +194,6 @@ impl Schedule {
         } else {
             0
         };
-        let strikes = series::strikes(scope, &mut rng);
         Self {
             seed,
             server,
@@ -203,7 +202,7 @@ impl Schedule {
             scope,
             sentinel: choice.sentinel,
             span: Duration::from_mins(minutes.into()),
-            strikes: strikes.unwrap_or_else(|| Draw(&mut rng, pods).strikes(scope, minutes)),
+            strikes: Draw(&mut rng, pods).strikes(scope, minutes),
         }
     }
 
@@ -279,9 +278,11 @@ impl Draw<'_> {
             Scope::Beside => Self::beside,
             Scope::CutOff => Self::cut_off,
             Scope::Anything => Self::anything,
-            Scope::Idle | Scope::Kills | Scope::BlackHoles | Scope::Freezes | Scope::Moves => {
-                return Vec::new();
-            }
+            Scope::Idle => return Vec::new(),
+            Scope::Kills => return series::of(&Fault::KillServer(Host::Master), self.0),
+            Scope::BlackHoles => return series::of(&Fault::Isolate(Host::Master), self.0),
+            Scope::Freezes => return series::of(&Fault::FreezeServer(Host::Master), self.0),
+            Scope::Moves => return series::of(&Fault::Move, self.0),
         };
         let count = self.0.random_range(4..=10);
         let mut strikes: Vec<Strike> = (0..count)

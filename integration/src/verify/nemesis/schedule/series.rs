@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rand::rngs::ChaCha8Rng;
 
-use super::{Fault, Host, Scope, Strike, milliseconds};
+use super::{Fault, Strike, milliseconds};
 
 /// How many blows a run has.
 pub(crate) const BLOWS: u32 = 10;
@@ -12,23 +12,11 @@ pub(crate) const BLOWS: u32 = 10;
 const LASTS: Duration = Duration::from_secs(6);
 
 /// Each begins at any time within a second after the group has come to rest, so that it meets all clocks anywhere in their beat.
-pub(super) fn strikes(scope: Scope, rng: &mut ChaCha8Rng) -> Option<Vec<Strike>> {
-    let fault = match scope {
-        Scope::Kills => Fault::KillServer(Host::Master),
-        Scope::BlackHoles => Fault::Isolate(Host::Master),
-        Scope::Freezes => Fault::FreezeServer(Host::Master),
-        Scope::Moves => Fault::Move,
-        Scope::Planned
-        | Scope::Beside
-        | Scope::Anything
-        | Scope::Steady
-        | Scope::Idle
-        | Scope::CutOff => return None,
-    };
+pub(super) fn of(fault: &Fault, rng: &mut ChaCha8Rng) -> Vec<Strike> {
     let blow = |_| Strike {
         at: milliseconds(rng, 0, 1_000),
         lasts: LASTS,
         fault: fault.clone(),
     };
-    Some((0..BLOWS).map(blow).collect())
+    (0..BLOWS).map(blow).collect()
 }
