@@ -7,6 +7,7 @@ pub(crate) mod group;
 
 use std::{fmt, ops::RangeInclusive};
 
+use duke_core::settings::Durability;
 use rand::{Rng, RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
 pub use self::group::Group;
@@ -69,6 +70,8 @@ pub struct Options {
     /// How many replicas have to confirm a client's write, if clients rely on that: so many that a majority of the nodes has
     /// it.
     pub confirmations: Option<usize>,
+    /// Whether the Dukes of a closed group wait for a better replica rather than promote one that is far behind.
+    pub durability: Durability,
     /// Kinds of faults that happen.
     pub faults: Vec<Kind>,
     /// The mean pause between two faults.
@@ -107,6 +110,11 @@ const CONFIRMING: [u64; 12] = [20, 34, 36, 38, 43, 46, 51, 57, 59, 65, 84, 85];
 const REPORTING: [u64; 18] = [
     0, 2, 7, 14, 23, 27, 32, 38, 41, 51, 54, 57, 62, 65, 79, 81, 85, 94,
 ];
+/// The same of those that are `Bounded`, as Pipelines are unless told otherwise.
+const BOUNDED: [u64; 32] = [
+    0, 2, 3, 7, 9, 14, 22, 23, 25, 27, 30, 32, 34, 38, 40, 41, 51, 53, 54, 55, 57, 59, 62, 63, 65,
+    70, 79, 80, 81, 84, 85, 92,
+];
 /// Free places where Dukes are replaced.
 const SPARES: usize = 3;
 
@@ -121,6 +129,10 @@ impl Options {
             base.confirmations = Some(base.nodes / 2);
             // Nothing is promised for replicas that somebody else takes back to a master which was replaced.
             base.faults.retain(|kind| *kind != Kind::Misdirect);
+        }
+        // They would wait for a replica that stays lost until the operator takes it out of the group, which the model does not.
+        if BOUNDED.contains(&(seed % 100)) && !base.core {
+            base.durability = Durability::Bounded;
         }
         let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0xca1f);
         let hands_over = rng.random_bool(0.85);
@@ -241,6 +253,7 @@ impl Options {
             reports_within: None,
             password: false,
             confirmations: None,
+            durability: Durability::Async,
             faults,
             fault_pause: pick(&mut rng, &[200 * MILLI, 800 * MILLI, 3 * SECOND]),
             aim: pick(&mut rng, &[0, 30, 60]),
@@ -388,7 +401,7 @@ impl fmt::Display for Options {
             "seed={:#x} group={:?} dukes={} spares={} nodes={} quorum={} down-after={}ms failover-timeout={}ms parallel-syncs={} \
              delay={} loss={}/1000 disk={} drift={}/1000 clients={} write-pause={}ms min-replicas={} copying={}ms \
              loading={}ms replication-timeout={}s persistence={:?} hands-over={} reports={} password={} \
-             confirmations={:?} faults={:?} fault-pause={}ms aim={}% chaos={}s core={}",
+             confirmations={:?} durability={} faults={:?} fault-pause={}ms aim={}% chaos={}s core={}",
             self.seed,
             self.group,
             self.dukes,
@@ -413,6 +426,7 @@ impl fmt::Display for Options {
             self.reports_within.is_some(),
             self.password,
             self.confirmations,
+            self.durability.as_str(),
             self.faults,
             self.fault_pause / MILLI,
             self.aim,

@@ -79,8 +79,11 @@ impl Duke {
         let text = format!(
             "duke group mymaster\nduke state /state\nsentinel down-after-milliseconds mymaster {}\n\
              sentinel failover-timeout mymaster {}\nsentinel parallel-syncs mymaster {}\n\
-             sentinel witnesses mymaster {witnesses}\n",
-            options.down_after, options.failover_timeout, options.parallel_syncs
+             sentinel witnesses mymaster {witnesses}\nsentinel durability mymaster {}\n",
+            options.down_after,
+            options.failover_timeout,
+            options.parallel_syncs,
+            options.durability.as_str()
         );
         Self {
             address: World::duke_address(duke),
