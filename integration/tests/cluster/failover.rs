@@ -2,7 +2,8 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use integration::scene::{Scene, eventually};
-use serde_json::json;
+use kube::api::ListParams;
+use serde_json::{Value, json};
 
 use crate::bed::{Bed, IMAGES, SETTLE, servers, with_servers};
 
@@ -181,6 +182,49 @@ async fn a_failover_needs_no_operator_and_is_recorded_when_it_returns() -> Resul
     scene.close().await
 }
 
+/// The addresses to which the Service `pipeline-demo` sends clients of the master, one for each slice that does.
+async fn behind_the_service(scene: &Scene) -> Result<Vec<String>> {
+    let slices = scene.kind("discovery.k8s.io", "v1", "EndpointSlice");
+    let of_service = ListParams::default().labels("kubernetes.io/service-name=pipeline-demo");
+    let slices = slices.await?.list(&of_service).await?.items;
+    let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
+    let is_for_master = |port: &Value| port["name"] == "redis";
+    Ok(slices
+        .iter()
+        .filter(|slice| list(&slice.data["ports"]).iter().any(is_for_master))
+        .flat_map(|slice| list(&slice.data["endpoints"]))
+        .filter_map(|endpoint| endpoint["addresses"][0].as_str().map(str::to_owned))
+        .collect())
+}
+
+/// Its address may soon be somebody else's.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_masters_pod_leaves_the_service_while_no_operator_runs() -> Result<()> {
+    let bed = Bed::alone().await?;
+    let (scene, master) = begin(&bed, "absent-operator-service", IMAGES[0].1).await?;
+    let leads_to = async |wanted: &[String]| {
+        eventually(&format!("it leads to {wanted:?}"), SETTLE, async || {
+            let found = behind_the_service(&scene).await?;
+            ensure!(found == wanted, "{found:?}");
+            Ok(())
+        })
+        .await
+    };
+    leads_to(&[scene.pod(&master).await?.ip]).await?;
+    bed.scale_operator(0).await?;
+    let outcome = async {
+        scene.delete_pod(&master, true).await?;
+        leads_to(&[]).await
+    }
+    .await;
+    bed.scale_operator(2).await?;
+    outcome?;
+    scene.settled("demo", 3, SETTLE).await?;
+    scene.write("after", "failover", SETTLE).await?;
+    kept(&scene).await?;
+    scene.close().await
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_switch_is_in_labels_slices_and_status_at_once() -> Result<()> {
     let bed = Bed::get().await?;
@@ -190,28 +234,36 @@ async fn a_switch_is_in_labels_slices_and_status_at_once() -> Result<()> {
     replaced(&scene, &master).await?;
     let view = scene.ready("demo", SETTLE).await?;
     ensure!(view.epoch > epoch, "epoch {} after {epoch}", view.epoch);
-    let events = scene.events("demo").await?;
     let change = format!("{master} -> {} (", view.master);
+    // It is published behind the status and the labels.
+    let events = eventually("an event tells of the switch", SETTLE, async || {
+        let events = scene.events("demo").await?;
+        let is_told = events.iter().any(|event| event.starts_with(&change));
+        ensure!(is_told, "{events:?}");
+        Ok(events)
+    })
+    .await?;
     let changes = events.iter().filter(|event| event.starts_with(&change));
     ensure!(changes.count() == 1, "{events:?}");
-    let words = [
-        "get",
-        "pipeline",
-        "-n",
-        &scene.namespace,
-        "-o",
-        "wide",
-        "--no-headers",
-    ];
-    let wide = bed.kubectl(&words).await?;
+    // The kubelet's verdict on the server that was killed may come after that is in sync again: `Ready` can go once more.
+    eventually("kubectl shows the switch", SETTLE, async || {
+        is_listed(&bed, &scene, &view.master, &view.epoch.to_string()).await
+    })
+    .await?;
+    scene.close().await
+}
+
+/// Whether `kubectl get pipeline -o wide` shows a group that is ready, with this master since seconds.
+async fn is_listed(bed: &Bed, scene: &Scene, master: &str, epoch: &str) -> Result<()> {
+    let words = ["get", "pipeline", "-o", "wide", "--no-headers"];
+    let wide = bed
+        .kubectl(&[&words[..], &["-n", &scene.namespace]].concat())
+        .await?;
     let columns: Vec<&str> = wide.split_whitespace().collect();
-    let ["demo", leads, _, _, "Ready", _, epoch, since, version, ..] = columns[..] else {
+    let ["demo", leads, _, _, "Ready", _, shown, since, version, ..] = columns[..] else {
         bail!("{wide}");
     };
-    ensure!(
-        leads == view.master && epoch == view.epoch.to_string(),
-        "{wide}"
-    );
+    ensure!(leads == master && shown == epoch, "{wide}");
     ensure!(since.ends_with('s') && version.contains("7.0"), "{wide}");
-    scene.close().await
+    Ok(())
 }
