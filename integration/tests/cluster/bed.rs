@@ -287,15 +287,18 @@ impl Bed {
         self.operator_requests(audit::Request::is_write)
     }
 
-    /// What the operator ever wrote about one object or, with no name, one kind of object of a namespace,
-    /// answered or refused.
-    pub(crate) fn written(&self, scene: &Scene, resource: &str, name: &str) -> Result<usize> {
+    /// How often the operator has read or written one object, or made one of its kind in its namespace, answered or refused.
+    pub(crate) fn requests_about(
+        &self,
+        scene: &Scene,
+        resource: &str,
+        name: &str,
+    ) -> Result<usize> {
         let requests = audit::read_about(resource, &self.cluster.log("audit"))?;
         let about = |request: &&audit::Request| {
             request.user == OPERATOR_USER
-                && request.is_write()
                 && request.namespace == scene.namespace
-                && (name.is_empty() || request.name == name || request.name.is_empty())
+                && (request.name == name || request.name.is_empty())
         };
         Ok(requests.iter().filter(about).count())
     }

@@ -29,6 +29,8 @@ const MUCH: usize = 300_000;
 const SOME: usize = 5_000;
 /// A lost master has a successor within this time of pods being able to run.
 const MASTERLESS: Duration = Duration::from_secs(15);
+/// What keeps a pod from starting is in the status within this time.
+const TOLD: Duration = Duration::from_secs(10);
 /// What a master that dies may take with it, of a hundred writes a second.
 const UNREPLICATED: u64 = 3;
 /// Delays every full copy by so many seconds: stands for the copy of a large data set.

@@ -6,6 +6,7 @@ mod cut_off;
 mod drained_together;
 mod drains;
 mod encryption_load;
+mod namesake;
 mod reasons;
 mod rights;
 mod rollout;

@@ -259,6 +259,20 @@ impl<'a> Group<'a> {
         .await
     }
 
+    /// Waits until a condition says all of these words, and sees that no other one does, but for `Ready`, which quotes it.
+    pub(super) async fn says_once(&self, words: &[&str], within: Duration) -> Result<()> {
+        let told = patiently(&format!("a condition says {words:?}"), within, async || {
+            let mut told = self.scene.view("demo").await?.conditions;
+            let has_all = |message: &str| words.iter().all(|word| message.contains(word));
+            told.retain(|kind, (.., message)| kind != "Ready" && has_all(message));
+            ensure!(!told.is_empty(), "{}", self.said().await?);
+            Ok(told)
+        })
+        .await?;
+        ensure!(told.len() == 1, "one condition is to tell of it: {told:?}");
+        Ok(())
+    }
+
     /// Changes the Pipeline.
     pub(super) async fn change(&self, spec: &Value) -> Result<()> {
         self.scene.pipeline("demo", spec.clone()).await

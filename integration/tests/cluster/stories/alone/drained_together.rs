@@ -30,11 +30,7 @@ async fn check(group: &Group<'_>, report: &integration::client::probe::Report) -
     let namespace = &group.scene.namespace;
     group.has_kept(SOME).await?;
     was_served(namespace, report)?;
-    // Without a single Duke nobody can take the master over before its server stops.
-    if group.dukes().await?.len() > 1 {
-        nothing_lost("a Sentinel client", report)?;
-    }
-    Ok(())
+    nothing_lost("a Sentinel client", report)
 }
 
 /// A group that has two of three Dukes on a node, one of three, or (0) its only one; and a client elsewhere.
@@ -85,6 +81,6 @@ async fn a_drained_node_with_the_master_and_one_duke_of_three_costs_no_write() -
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "told in the long form"]
-async fn a_drained_node_with_the_master_and_the_only_duke_costs_no_replicated_key() -> Result<()> {
+async fn a_drained_node_with_the_master_and_the_only_duke_costs_no_write() -> Result<()> {
     drained(&Bed::alone().await?, 0).await
 }

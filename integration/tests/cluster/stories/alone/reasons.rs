@@ -9,11 +9,9 @@ use serde_json::{Value, json};
 
 use crate::{
     bed::{Bed, SETTLE},
-    stories::{Group, figure, nothing_lost, with_config},
+    stories::{Group, TOLD, figure, nothing_lost, with_config},
 };
 
-/// The reason is in the status within this time.
-const TOLD: Duration = Duration::from_secs(10);
 /// The group is Ready within this time of its cause being gone.
 const MENDED: Duration = Duration::from_secs(15);
 
@@ -183,7 +181,12 @@ async fn a_quota_that_stops_a_roll_is_told_and_costs_no_write() -> Result<()> {
     group
         .change(&json!({ "pipeline": { "resources": resources } }))
         .await?;
-    group.says(&["quota"], SETTLE).await?;
+    patiently("the roll has taken a pod", SETTLE, async || {
+        ensure!(group.data().await?.len() < before.len(), "all are there");
+        Ok(())
+    })
+    .await?;
+    group.says(&["quota"], TOLD).await?;
     bed.window().await?;
     let left = group.data().await?.len();
     ensure!(left == 2, "{left} data pods are left");

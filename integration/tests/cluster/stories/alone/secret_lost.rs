@@ -26,13 +26,13 @@ async fn a_secret_lost_while_no_operator_ran_is_told_of_and_locks_nobody_out() -
     let deleted = secrets.delete(SECRET, &DeleteParams::default()).await;
     bed.scale_operator(2).await?;
     deleted?;
-    group.says(&[SECRET], SETTLE).await?;
-    let before = bed.written(&group.scene, "secrets", SECRET)?;
+    group.says_once(&[SECRET], SETTLE).await?;
+    let before = bed.requests_about(&group.scene, "secrets", SECRET)?;
     for _ in 0..2 {
         bed.window().await?;
     }
     let asked = bed
-        .written(&group.scene, "secrets", SECRET)?
+        .requests_about(&group.scene, "secrets", SECRET)?
         .saturating_sub(before);
     ensure!(asked <= 1, "{asked} requests about the Secret in a minute");
     let report = service.stop().await?;

@@ -47,7 +47,7 @@ async fn orphaned(bed: &Bed) -> Result<()> {
     let group = Group::whole(bed, "orphaned", &json!({})).await?;
     group.fill(100).await?;
     let writer = group.writes_by_sentinel(100).await?;
-    let before = bed.written(&group.scene, "secrets", SECRET)?;
+    let before = bed.requests_about(&group.scene, "secrets", SECRET)?;
     let namespace = group.scene.namespace.clone();
     let words = [
         "delete",
@@ -69,7 +69,7 @@ async fn orphaned(bed: &Bed) -> Result<()> {
     adopted(&group).await?;
     group.has_kept(100).await?;
     let asked = bed
-        .written(&group.scene, "secrets", SECRET)?
+        .requests_about(&group.scene, "secrets", SECRET)?
         .saturating_sub(before);
     ensure!(asked <= 6, "{asked} requests for two adoptions");
     nothing_failed("a client of an orphaned group", &writer.stop().await?)?;
@@ -108,7 +108,7 @@ async fn foreign(bed: &Bed, namespace: &str, objects: &[(&str, &str, Value)]) ->
     let resources = |kind: &str| format!("{}s", kind.to_lowercase());
     let mut counted = Vec::new();
     for (kind, name, _) in objects {
-        counted.push(bed.written(&group.scene, &resources(kind), name)?);
+        counted.push(bed.requests_about(&group.scene, &resources(kind), name)?);
     }
     for _ in 0..Bed::often(1, 2) {
         bed.window().await?;
@@ -118,7 +118,7 @@ async fn foreign(bed: &Bed, namespace: &str, objects: &[(&str, &str, Value)]) ->
     ensure!(told.len() == 1, "one condition is to tell of it: {told:?}");
     for ((kind, name, _), before) in objects.iter().zip(counted) {
         let asked = bed
-            .written(&group.scene, &resources(kind), name)?
+            .requests_about(&group.scene, &resources(kind), name)?
             .saturating_sub(before);
         ensure!(asked <= PATIENT, "{asked} requests about {kind} {name}");
     }

@@ -70,9 +70,11 @@ async fn edited(bed: &Bed, key: &str) -> Result<()> {
     group.fill(SOME).await?;
     let password = bed.password(&group.scene, "demo", key).await?;
     let service = group.writes_by_service(20).await?;
-    let written = bed.written(&group.scene, "secrets", SECRET)?;
+    let written = bed.requests_about(&group.scene, "secrets", SECRET)?;
     edit(&group, key, "somethingelse").await?;
-    group.says(&[SECRET, key, "changed"], MASTERLESS).await?;
+    group
+        .says_once(&[SECRET, key, "changed"], MASTERLESS)
+        .await?;
     let epoch = group.scene.view("demo").await?.epoch;
     works_on(&group).await?;
     let now = group.scene.view("demo").await?.epoch;
@@ -80,7 +82,7 @@ async fn edited(bed: &Bed, key: &str) -> Result<()> {
         now <= epoch.saturating_add(9),
         "elections spin: epoch {epoch} became {now}"
     );
-    let written = bed.written(&group.scene, "secrets", SECRET)? - written;
+    let written = bed.requests_about(&group.scene, "secrets", SECRET)? - written;
     ensure!(written == 1, "it was put back by {written} requests");
     edit(&group, key, &password).await?;
     group.has_kept(SOME).await?;

@@ -8,7 +8,7 @@ use integration::scene::{PodView, patiently};
 
 use crate::{
     bed::{Bed, SETTLE},
-    stories::{Group, figure, nothing_lost, was_served, with_config},
+    stories::{Group, TOLD, figure, nothing_lost, was_served, with_config},
 };
 
 /// What is in a snapshot when things go wrong.
@@ -101,7 +101,7 @@ async fn impossible_value(bed: &Bed) -> Result<()> {
     let wrong = with_config(&[SNAPSHOTS, "maxmemory-policy sometimes", "databases 21"]);
     let writer = group.writes_by_sentinel(100).await?;
     group.change(&wrong).await?;
-    group.says(&["maxmemory-policy"], SETTLE).await?;
+    group.says(&["maxmemory-policy"], TOLD).await?;
     for _ in 0..2 {
         let data = group.data().await?;
         let master = group.scene.view("demo").await?.master;

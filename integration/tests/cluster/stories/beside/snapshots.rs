@@ -1,4 +1,4 @@
-//! Snapshots are all that is left: of a group whose pods all die, and of one that has a single pod.
+//! Snapshots are all that is left: of a group whose pods all die, and of one that has a single pod. And how one is fetched.
 
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
@@ -126,6 +126,34 @@ async fn the_only_server_that_comes_back_empty_is_not_called_ready() -> Result<(
     let terminal = Terminal::with(&group, &verb).await?;
     terminal.answer("Type the pod's name", &only).await?;
     terminal.answer("Type 'lose data'", "lose data").await?;
+    group.settled().await?;
+    group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_is_fetched_with_the_replicas_password_and_no_other_way() -> Result<()> {
+    let bed = Bed::get().await?;
+    let group = Group::whole(&bed, "fetched", &json!({})).await?;
+    let scene = &group.scene;
+    scene.client_pod().await?;
+    scene.write("needle", "haystack", SETTLE).await?;
+    let fetch = async |login: &str| {
+        let line = format!(
+            "timeout 20 redis-cli -h pipeline-demo-replicas {login} --rdb - 2>&1 | grep -ao 'needle.haystack\\|NOPERM'"
+        );
+        scene.exec("client", "client", &["sh", "-c", &line]).await
+    };
+    let password = bed.password(scene, "demo", "replica").await?;
+    let login = format!("--user replica --pass {password}");
+    patiently("the snapshot has the key", SETTLE, async || {
+        let found = fetch(&login).await?;
+        ensure!(found.starts_with("needle"), "{found:?}");
+        Ok(())
+    })
+    .await?;
+    let found = fetch("").await?;
+    let is_refused = found.contains("NOPERM") && !found.contains("needle");
+    ensure!(is_refused, "{found:?}");
     group.settled().await?;
     group.end().await
 }

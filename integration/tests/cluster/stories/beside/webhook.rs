@@ -61,7 +61,7 @@ async fn a_webhook_that_stamps_is_told_of_and_not_fought() -> Result<()> {
 async fn stamped(bed: &Bed, group: &Group<'_>) -> Result<()> {
     let before = group.data().await?;
     let writer = group.writes_by_sentinel(100).await?;
-    let written = || bed.written(&group.scene, "statefulsets", "pipeline-demo");
+    let written = || bed.requests_about(&group.scene, "statefulsets", "pipeline-demo");
     let counted = written()?;
     let resources = json!({ "requests": { "cpu": "11m", "memory": "33Mi" } });
     let spec = json!({ "pipeline": { "resources": resources } });
