@@ -80,8 +80,8 @@ pub async fn run(name: &str, plan: &Plan) -> Result<()> {
 /// Measures a former commit and this tree in turns, and leaves nothing of the former on the cluster.
 async fn compare(cluster: &Cluster, plan: &Plan, commit: &str) -> Result<()> {
     let source = Source::export(&place::target()?.join("former"), commit).await?;
-    let former_image = [image::ensure_former(&source, None).await?];
-    let own_image = [image::ensure_project().await?];
+    let former_image = [image::ensure_former(&source, None, image::Build::Optimised).await?];
+    let own_image = [image::ensure_optimised().await?];
     let (mut former, mut own) = (Findings::new(plan), Findings::new(plan));
     for turn in 1..=plan.turns {
         // What this tree installed may know nothing of how the former one did things.

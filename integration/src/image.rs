@@ -19,7 +19,7 @@ pub(crate) mod oci;
 mod project;
 
 pub(crate) use project::layer;
-pub use project::{ensure as ensure_project, ensure_former, programs};
+pub use project::{Build, ensure as ensure_project, ensure_former, ensure_optimised, programs};
 
 use archive::{Config, Layer};
 

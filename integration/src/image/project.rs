@@ -23,9 +23,16 @@ use crate::{build::source::Source, place, process, progress};
 const TARGET: &str = "x86_64-unknown-linux-gnu";
 /// The build profile, named in the workspace's `Cargo.toml`.
 const PROFILE: &str = "testbed";
-/// What that profile says of the operator. Former commits may say otherwise, and are to be measured as this one is.
-const OPTIMISATION: &str = "profile.testbed.package.pipeline-operator.opt-level=1";
 const PROGRAMS: &[&str] = &["pipeline-operator", "duke", "duke-agent"];
+
+/// How the operator is compiled.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Build {
+    /// Without optimisation, as the profile says.
+    Quick,
+    /// With a little, which takes minutes: where two versions are compared, and the larger would lose by its size alone.
+    Optimised,
+}
 
 /// Builds the programs as they are in the source tree now, and makes the image.
 ///
@@ -35,12 +42,20 @@ pub async fn ensure() -> Result<Archive> {
     pack(OPERATOR, &programs().await?, PROGRAMS)
 }
 
+/// The same with an [optimised](Build::Optimised) operator.
+///
+/// # Errors
+/// When they do not compile.
+pub async fn ensure_optimised() -> Result<Archive> {
+    pack(OPERATOR, &compile_own(Build::Optimised).await?, PROGRAMS)
+}
+
 /// The same of a former commit: with those of the programs that it has, and by the name in its manifest unless `tag` is
 /// another.
 ///
 /// # Errors
 /// When they do not compile.
-pub async fn ensure_former(source: &Source, tag: Option<&str>) -> Result<Archive> {
+pub async fn ensure_former(source: &Source, tag: Option<&str>, build: Build) -> Result<Archive> {
     let mut command = Command::new("cargo");
     command
         .current_dir(&source.folder)
@@ -48,7 +63,7 @@ pub async fn ensure_former(source: &Source, tag: Option<&str>) -> Result<Archive
     let tree: Tree = serde_json::from_str(&process::run(&mut command).await?)?;
     let is_there = |program: &&&str| tree.packages.iter().any(|found| found.name == **program);
     let programs: Vec<&str> = PROGRAMS.iter().filter(is_there).copied().collect();
-    let built = compile(&source.folder, &source.build, &programs).await?;
+    let folder = compile(&source.folder, &source.build, &programs, build).await?;
     let manifest = fs::read_to_string(source.folder.join("example/operator.yaml"))?;
     let image = manifest
         .lines()
@@ -56,7 +71,7 @@ pub async fn ensure_former(source: &Source, tag: Option<&str>) -> Result<Archive
     let image = tag
         .or(image)
         .context("the manifest of that commit names no image")?;
-    pack(image, &built, &programs)
+    pack(image, &folder, &programs)
 }
 
 /// What cargo says of a workspace.
@@ -111,12 +126,16 @@ fn read(folder: &Path, programs: &[&str]) -> Result<Vec<Vec<u8>>> {
 /// # Errors
 /// When they do not compile.
 pub async fn programs() -> Result<PathBuf> {
+    compile_own(Build::Quick).await
+}
+
+async fn compile_own(build: Build) -> Result<PathBuf> {
     let target = place::folder(place::target()?.join("image"))?;
-    compile(place::workspace(), &target, PROGRAMS).await
+    compile(place::workspace(), &target, PROGRAMS, build).await
 }
 
 /// Builds programs of the source tree in `folder`; returns the folder they lie in.
-async fn compile(folder: &Path, target: &Path, programs: &[&str]) -> Result<PathBuf> {
+async fn compile(folder: &Path, target: &Path, programs: &[&str], build: Build) -> Result<PathBuf> {
     let mut command = Command::new("cargo");
     process::by_hand(&mut command)
         .current_dir(folder)
@@ -126,12 +145,14 @@ async fn compile(folder: &Path, target: &Path, programs: &[&str]) -> Result<Path
             "build",
             "--profile",
             PROFILE,
-            "--config",
-            OPTIMISATION,
             "--locked",
             "--target",
             TARGET,
         ]);
+    if build == Build::Optimised {
+        let setting = format!("profile.{PROFILE}.package.pipeline-operator.opt-level=1");
+        command.args(["--config", &setting]);
+    }
     for program in programs {
         command.args(["--package", program]);
     }
