@@ -16,7 +16,7 @@ const FAILOVERS_MAX: usize = 10;
 /// The observed state of a Pipeline.
 #[derive(Clone, Debug, Default, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-// The operator alone writes it, and whole. To note an owner for each field would cost the API server a sixth of each write.
+// The operator alone writes it, and whole. The API server would note an owner for each field, and go through them all at each write.
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct PipelineStatus {
     /// The generation of the object that this status speaks of.
