@@ -51,6 +51,8 @@ pub enum Mutant {
     /// A node is promoted although it is in its first copy, empty or of another history, once the master has been
     /// away for long.
     PromoteHalfSynced,
+    /// Where it is bounded what may be lost, a replica that lacks more is promoted while a better one is out of reach.
+    PromoteLeftBehind,
     /// The replica with the least data is promoted.
     PromoteLowest,
     /// Where replicas confirm writes, whoever has most is promoted while others may go on confirming.

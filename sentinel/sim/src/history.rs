@@ -4,6 +4,8 @@
 //! so does one that restarts and no longer knows the name of its history. Where a server's data ends
 //! is a [`Place`]: it holds everything on the way from the root to there.
 
+use crate::queue::Micros;
+
 /// A branch of the tree; its number is also the replication id servers name it by.
 pub(crate) type Branch = u32;
 
@@ -31,6 +33,8 @@ struct Origin {
     written: Option<u64>,
     /// Ends of acknowledged writes, rising but for a few neighbours.
     acknowledged: Vec<u64>,
+    /// When each of them was acknowledged.
+    times: Vec<Micros>,
     /// Acknowledged writes that end behind this were given up for a reason that was checked.
     excused: Option<u64>,
 }
@@ -43,6 +47,7 @@ impl History {
             base,
             written: None,
             acknowledged: Vec::new(),
+            times: Vec::new(),
             excused: None,
         });
         self.newest()
@@ -104,10 +109,25 @@ impl History {
     }
 
     /// A client was told that its write, which ends at `place`, is done.
-    pub(crate) fn acknowledge(&mut self, place: Place) {
-        self.branches[place.branch as usize]
-            .acknowledged
-            .push(place.offset);
+    pub(crate) fn acknowledge(&mut self, now: Micros, place: Place) {
+        let origin = &mut self.branches[place.branch as usize];
+        origin.acknowledged.push(place.offset);
+        origin.times.push(now);
+    }
+
+    /// From the first to the last acknowledged write of its own branch that somebody at `witness` holds, somebody at `place` lacks,
+    /// and that was not given up before.
+    #[must_use]
+    pub(crate) fn span_lacked(&self, place: Place, witness: Place) -> Micros {
+        let origin = &self.branches[witness.branch as usize];
+        let from = self.held(place, witness.branch).unwrap_or(0);
+        let is_lacked = |end: u64| end > from && end <= witness.offset && !origin.is_excused(end);
+        let writes = origin.acknowledged.iter().zip(&origin.times);
+        let mut times = writes
+            .filter(|(end, _)| is_lacked(**end))
+            .map(|(_, at)| *at);
+        let first = times.next().unwrap_or(0);
+        times.next_back().map_or(0, |last| last - first)
     }
 
     /// Whether a write that ends at `place` is given up already.

@@ -53,7 +53,10 @@ impl Mutation {
     pub const TIMED: [Self; 1] = [Self::Engine(Mutant::DemoteLate)];
 
     /// The same, and a network that falls apart in a certain way: a story notices.
-    pub const TOLD: [Self; 1] = [Self::Engine(Mutant::SteerAside)];
+    pub const TOLD: [Self; 2] = [
+        Self::Engine(Mutant::PromoteLeftBehind),
+        Self::Engine(Mutant::SteerAside),
+    ];
 
     /// Those of an open group.
     pub const OPEN: [Self; 14] = [

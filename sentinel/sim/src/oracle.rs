@@ -13,6 +13,7 @@
 //! - [`promotion`]: the promoted node lacks no acknowledged write that another eligible node, asked in
 //!   the same election, holds. [`crate::history`] says which losses asynchronous replication permits.
 //! - [`emptier`]: nobody is promoted who never had a whole copy, or who is back empty, while another may have more.
+//! - [`bounded`]: where loss is bounded, nobody is promoted who lacks seconds of writes that a replica was seen to have.
 //! - [`needless`]: nobody replaces a master that is well, unless somebody ordered it.
 //! - [`trust`]: nobody is ordered about who never accepted the group's password; whose disk fails promises nothing.
 //! - [`order`]: orders in a master's name are given only while a majority is known to believe in it;
@@ -25,6 +26,7 @@
 //! - [`claim`]: nobody who answered in the same election has a better claim, as stock sees it, than who is promoted.
 
 mod belief;
+mod bounded;
 mod claim;
 mod emptier;
 mod needless;
@@ -39,7 +41,7 @@ use std::{
     net::SocketAddr,
 };
 
-use duke_core::View;
+use duke_core::{View, settings::Durability};
 
 use self::open::Floor;
 pub(crate) use self::order::Order;
@@ -90,7 +92,7 @@ struct Watch {
     witnesses: Vec<(Micros, Witness)>,
     /// The present master, if this Duke made it one, in an open group.
     made: Option<SocketAddr>,
-    /// What each node said last, in an open group.
+    /// What each node said last.
     said: BTreeMap<Host, Witness>,
     /// The best claim each of them made since just before the present election.
     best: BTreeMap<Host, Witness>,
@@ -135,6 +137,7 @@ pub(crate) struct Oracle {
     group: Group,
     /// Whether clients rely on writes that replicas confirmed.
     confirms: bool,
+    durability: Durability,
     /// How many Dukes are a majority; the most, if their number changes.
     majority: usize,
     /// The same; the least, if their number changes.
@@ -177,6 +180,7 @@ impl Oracle {
             remark: None,
             group: options.group,
             confirms: options.confirmations.is_some(),
+            durability: options.durability,
             majority: match options.group {
                 Group::Closed => (options.dukes / 2 + 1).max(options.majority()),
                 Group::Open => options.majority().max(options.quorum),
@@ -313,6 +317,7 @@ impl Oracle {
             self.check_choice(duke, now, &next, target, nodes, history);
             self.check_need(duke, &next, target);
             self.check_emptier(duke, &next, target, nodes, history);
+            self.check_bound(duke, &next, target, nodes, history);
         }
     }
 

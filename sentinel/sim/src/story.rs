@@ -371,6 +371,7 @@ fn a_broken_rule_changes_the_story_it_is_about() {
         ("PromoteAtOnce", "handover_target_lags"),
         ("PromoteFirst", "handover"),
         ("PromoteHalfSynced", "unsynced_replica"),
+        ("PromoteLeftBehind", "left_behind_by_a_replicas_word"),
         ("PromoteLowest", "offset_before_priority"),
         ("PromoteUnconfirmed", "confirmed_writes"),
         ("RecoverFromOne", "lost_memory"),
@@ -396,4 +397,12 @@ fn a_broken_rule_changes_the_story_it_is_about() {
         }
     }
     assert_eq!(unnoticed, "");
+}
+
+#[test]
+fn the_oracle_notices_a_loss_beyond_the_bound() {
+    let stories: BTreeMap<String, String> = stories().into_iter().collect();
+    let careless = "PromoteLeftBehind".parse().ok();
+    let told = play(&stories["left_behind_by_a_replicas_word"], careless);
+    assert!(told.contains("which lacks 3000 ms of writes"), "{told}");
 }

@@ -29,6 +29,7 @@ use crate::{
     },
     info::{Info, aside::Mark},
     input::LinkError,
+    mutation::Mutant,
     time::{Time, millis},
 };
 
@@ -108,17 +109,18 @@ impl Closed {
             None if !node.replicates(master) => {
                 Data::Useless("has lost touch with the master, which lives")
             }
-            Some(_) if self.is_left_behind(whole, master) => Data::Withheld(
-                "lacks the last second of writes, and a replica that had more is out of reach",
-            ),
-            Some(_) if is_outdated => whole.outdated(self.master_data(master)),
-            None | Some(_) => whole,
+            None => whole,
+            Some(_) => match self.better_replica(info, whole, master) {
+                Some(why) => Data::Withheld(why),
+                None if is_outdated => whole.outdated(self.master_data(master)),
+                None => whole,
+            },
         };
         let said = NodeView {
             info,
             is_fresh: node.is_known() && !self.has_displaced_master(node),
             is_down: node.down.is_some(),
-            is_spared: self.tenure.is_spared(self.now, node.address, info),
+            is_spared: self.is_spared(node),
             kept: self.kept(node, master, whole),
             data,
         };
@@ -133,19 +135,49 @@ impl Closed {
         said.weighed(is_reached, is_awaited)
     }
 
-    /// Whether data of this worth lacks more than the group may lose, which a replica out of reach was seen to have. That lasts
-    /// until that one or the master is heard again, it leaves the group, or a person accepts the loss.
-    fn is_left_behind(&self, worth: Data, master: SocketAddr) -> bool {
-        let is_bounded = self.master_settings().durability == Durability::Bounded;
-        let (Data::Sure(part), Reign::Holds, true) = (worth, self.reign, is_bounded) else {
-            return false;
+    /// Why a node whose data is worth this much has to wait for a replica that was seen to have more, in words for people.
+    ///
+    /// That one is waited for until it is found down. Where it is bounded what may be lost, and this node may lack more than that,
+    /// it is waited for until it or the master's data is back, it leaves the group, or a person accepts the loss.
+    fn better_replica(&self, info: &Info, worth: Data, master: SocketAddr) -> Option<&'static str> {
+        let part = match worth {
+            Data::Sure(part) => part,
+            Data::Doubtful(_) => self.history.keeps(info, worth).map_or(0, Kept::part),
+            Data::Useless(_) | Data::Withheld(_) => return None,
         };
-        let due = self.history.due_where_bounded();
-        let is_away = |node: &&Node| node.down.is_some() || !node.is_known();
-        let would_do = |Node { address, info, .. }: &Node| {
-            *address != master && info.priority > 0 && self.history.part(info, false) >= Some(due)
-        };
-        part < due && self.nodes.values().filter(is_away).any(would_do)
+        let mut better = self.nodes.values().filter(|other| {
+            let has_more = self.history.part(&other.info, false) > Some(part);
+            other.address != master && other.info.priority > 0 && has_more
+        });
+        let is_bounded = self.master_settings().durability == Durability::Bounded
+            && !self.broken.is(Mutant::PromoteLeftBehind);
+        let lacks_too_much = is_bounded && !self.history.is_within_bound(part);
+        let is_hindered = |other: &Node| other.is_away() || self.is_spared(other);
+        if better.clone().any(Node::owes_info) {
+            Some("has less than a replica that has yet to answer")
+        } else if lacks_too_much && !self.is_data_back(master) && better.any(is_hindered) {
+            Some("lacks the last second of writes, and a replica that had more is out of reach")
+        } else {
+            None
+        }
+    }
+
+    fn is_spared(&self, node: &Node) -> bool {
+        self.tenure
+            .is_spared(self.now, node.address, &node.info, self.master_down())
+    }
+
+    /// Whether the master is back from a restart with all of its data but what may be lost.
+    fn is_data_back(&self, master: SocketAddr) -> bool {
+        let answers = |node: &&Node| node.is_known() && !self.has_displaced_master(node);
+        let back = self
+            .nodes
+            .get(&master)
+            .filter(answers)
+            .filter(|_| self.reign.is_lost());
+        let part = back.and_then(|node| self.history.part(&node.info, false));
+        self.master_data(master) == MasterData::Returned
+            || part.is_some_and(|part| self.history.is_within_bound(part))
     }
 
     /// What a node has kept of all that it confirmed, if its data is worth this much. While the master lives others may have

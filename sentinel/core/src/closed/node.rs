@@ -146,6 +146,17 @@ impl Node {
         self.link.up().is_some() && self.informed.is_some()
     }
 
+    /// Whether it is down, or has not said what it is since that may have changed.
+    pub(crate) fn is_away(&self) -> bool {
+        self.down.is_some() || !self.is_known()
+    }
+
+    /// Whether it is still to say what it is, or to be found down.
+    pub(crate) fn owes_info(&self) -> bool {
+        let is_asked = self.link.up().is_none() || self.link.pending().len() > 0;
+        self.down.is_none() && !self.is_known() && is_asked
+    }
+
     /// Whether it is down and has not answered INFO long after that. A master that cannot save its data is down, too, but
     /// obeys orders. It gets none until it has tried to save again: as a replica it would exit before that.
     pub(crate) fn is_unresponsive(&self) -> bool {

@@ -2,8 +2,11 @@
 //!
 //! Servers name their stream of writes, and the one before it ([`Lineage`]); offsets mean something only within one.
 
+mod written;
+
 use std::{collections::VecDeque, time::Duration};
 
+use self::written::Written;
 use super::standing::Standing;
 use crate::{
     info::{Info, Lineage, Novelty},
@@ -75,6 +78,11 @@ pub(crate) fn holds_all_of(one: &Info, other: &Info) -> bool {
 }
 
 impl Kept {
+    /// How much of the present master's history that is.
+    pub(crate) fn part(self) -> u64 {
+        self.part.unwrap_or_default()
+    }
+
     /// Whether one node, which says this of itself, has all that another one has kept.
     pub(crate) fn includes(self, info: &Info, other: Self, others: &Info) -> bool {
         match (self.part, other.part) {
@@ -112,34 +120,6 @@ enum Source {
 /// How many names of the past are kept in mind.
 const PAST_MAX: usize = 8;
 
-/// How far a replica may be behind a master that it is in touch with: what was written longer ago it has.
-const LAG_MAX: Duration = Duration::from_secs(2);
-
-/// The same where it is bounded what may be lost: a little less than from one question to the master to the next.
-const LAG_BOUNDED: Duration = Duration::from_millis(900);
-
-/// How far the master had written when, as it said itself; the oldest first. Reaches just beyond [`LAG_MAX`].
-#[derive(Debug, Default)]
-struct Written(VecDeque<(Duration, u64)>);
-
-impl Written {
-    fn note(&mut self, heard: Duration, offset: u64) {
-        let is_old = |(at, _): &(Duration, u64)| heard.saturating_sub(*at) > LAG_MAX;
-        while self.0.get(1).is_some_and(is_old) {
-            self.0.pop_front();
-        }
-        self.0.push_back((heard, offset));
-    }
-
-    /// How far it had written longer than `span` before it was last heard.
-    fn before(&self, span: Duration) -> u64 {
-        let last = self.0.back().map(|(at, _)| *at).unwrap_or_default();
-        let mut told = self.0.iter().rev();
-        let older = told.find(|(at, _)| last.saturating_sub(*at) > span);
-        older.map_or(0, |(_, offset)| *offset)
-    }
-}
-
 /// The history of the group's data, as far as this Duke was told.
 #[derive(Debug, Default)]
 pub(crate) struct History {
@@ -152,7 +132,7 @@ pub(crate) struct History {
     source: Source,
     /// How long after the beginning of time whoever named it had last heard the master.
     heard: Duration,
-    /// How far the present master had written, as far as it was heard in its reign.
+    /// How far the present master had written, as it and its replicas told in its reign.
     written: Written,
     /// The stream of the master before the present one, and how far it had written that when it came back as a master.
     former_end: Option<(String, u64)>,
@@ -175,14 +155,10 @@ impl History {
 
     /// The master names its own, and how far that goes, `heard` after the beginning of time.
     pub(crate) fn told_by_master(&mut self, lineage: &Lineage, offset: u64, heard: Duration) {
-        let goes_on = self.present().is_some_and(|known| known.now == lineage.now);
-        if !goes_on {
-            self.written = Written::default();
-        }
+        let known = self.rename(lineage, Source::Master, heard);
         self.written.note(heard, offset);
         // It may go on under the name that it had before its reign.
         self.former.take_if(|former| former.now == lineage.now);
-        let known = self.known.replace(lineage.clone());
         let ended = known.into_iter().map(|known| known.now);
         for name in ended.chain([lineage.before.clone()]) {
             self.past.retain(|other| *other != name);
@@ -190,8 +166,6 @@ impl History {
         }
         self.past.retain(|name| *name != lineage.now);
         self.past.truncate(PAST_MAX);
-        self.source = Source::Master;
-        self.heard = heard;
     }
 
     /// Who was master before says so still, and how far it has written.
@@ -211,10 +185,28 @@ impl History {
     /// A replica that was in touch with the master in its reign, last at `heard`, tells of the master's history, as long
     /// as the master itself has not; and after that if it heard the master later than this Duke did: a master names its
     /// history anew when its first replica comes. Says whether the master is to be asked for its own word.
+    pub(crate) fn told_by_replica(
+        &mut self,
+        lineage: &Lineage,
+        offset: u64,
+        heard: Duration,
+    ) -> bool {
+        let is_believed = lineage.is_known() && self.believes_replica(lineage, heard);
+        let asks = is_believed && self.source == Source::Master;
+        if is_believed {
+            self.rename(lineage, Source::Replica, heard);
+        }
+        if self.is_present(lineage) {
+            self.written.note_at_least(heard, offset);
+        }
+        asks
+    }
+
+    /// Whether a replica's word for the history goes before what is known.
     ///
     /// It may take a connection to a former process of the master for alive: then it tells of an older history than
     /// others, or, where nothing is known of the one before, has not heard of the master for long.
-    pub(crate) fn told_by_replica(&mut self, lineage: &Lineage, heard: Duration) -> bool {
+    fn believes_replica(&self, lineage: &Lineage, heard: Duration) -> bool {
         let former = self.former.as_ref();
         let later = heard >= self.heard;
         let novelty = |lineage: &Lineage| {
@@ -235,23 +227,27 @@ impl History {
                 }
             };
         let known = self.known.as_ref();
-        let believed = match self.source {
+        match self.source {
             Source::FormerMaster => true,
             Source::Replica => known.is_none_or(newer),
             Source::Master => {
                 let other = known.is_none_or(|known| known.now != lineage.now);
                 other && later && novelty(lineage) != Novelty::Former
             }
-        };
-        if !believed || !lineage.is_known() {
-            return false;
         }
-        let asks = self.source == Source::Master;
-        self.written = Written::default();
-        self.known = Some(lineage.clone());
-        self.source = Source::Replica;
-        self.heard = heard;
-        asks
+    }
+
+    /// This is the present history from now on. Returns what was known before.
+    fn rename(&mut self, lineage: &Lineage, source: Source, heard: Duration) -> Option<Lineage> {
+        if !self.is_present(lineage) {
+            self.written = Written::default();
+        }
+        (self.source, self.heard) = (source, heard);
+        self.known.replace(lineage.clone())
+    }
+
+    fn is_present(&self, lineage: &Lineage) -> bool {
+        self.present().is_some_and(|known| known.now == lineage.now)
     }
 
     /// The newest history that is known, the present master's or the one it goes on from.
@@ -289,12 +285,12 @@ impl History {
     /// Whether so much of the present history ends long before the master was last heard: whoever has no more had lost
     /// touch with it by then, or lags far behind.
     pub(crate) fn is_outdated(&self, part: u64) -> bool {
-        part < self.written.before(LAG_MAX)
+        self.written.is_outdated(part)
     }
 
-    /// How much of the present history a successor must have where it is bounded what may be lost.
-    pub(crate) fn due_where_bounded(&self) -> u64 {
-        self.written.before(LAG_BOUNDED)
+    /// Whether so much of the present history is known to be enough where it is bounded what may be lost.
+    pub(crate) fn is_within_bound(&self, part: u64) -> bool {
+        self.written.is_within_bound(part)
     }
 
     /// What the present master's own data is worth, or that of a node that `follows` it and was in touch: so much of its
@@ -320,8 +316,7 @@ impl History {
         broken: Broken,
     ) -> Data {
         let follows = follows && !info.unsynced;
-        let present = self.present();
-        let has_followed = follows && present.is_some_and(|known| known.now == info.lineage.now);
+        let has_followed = follows && self.is_present(&info.lineage);
         // A copy that was broken off may have left it nothing, and one that has begun leaves it no offset but the first.
         let keeps = standing == Standing::Whole && info.keys > 0 && info.offset > 1;
         let part = self.part(info, follows);
@@ -414,7 +409,7 @@ mod tests {
         history.told_by_master(&lineage("b"), 9, at(2));
         // Whoever took the connection to its former process for alive has heard that just now, as it says.
         for name in ["b", "a", "c", "x"] {
-            history.told_by_replica(&lineage(name), at(3));
+            history.told_by_replica(&lineage(name), 0, at(3));
             assert_eq!(history.present(), Some(&lineage("b")));
         }
     }

@@ -30,7 +30,7 @@ pub(crate) struct Tenure<N> {
     origin: Origin,
     saved: u64,
     cut: Option<Cut<N>>,
-    /// Nodes that are not promoted before then.
+    /// Nodes that failed to become master, and when.
     spared: Vec<(N, Time)>,
 }
 
@@ -54,14 +54,22 @@ impl<N: Copy + Eq> Tenure<N> {
 
     /// A node failed to take the master's place: it is not tried again at once.
     pub(crate) fn spare(&mut self, now: Time, node: N) {
-        self.spared.retain(|(_, until)| *until > now);
-        self.spared.push((node, now.after(UNFIT)));
+        self.spared.retain(|(_, at)| now.since(*at) < UNFIT);
+        self.spared.push((node, now));
     }
 
-    /// Whether a node that says this of itself is not to be promoted now. It may have obeyed after all, too late.
-    pub(crate) fn is_spared(&self, now: Time, node: N, info: &Info) -> bool {
+    /// Whether a node that says this of itself is not to be promoted now. It may have obeyed after all, too late. One that failed
+    /// before the master went down is tried again: to wait costs more now than to try in vain.
+    pub(crate) fn is_spared(
+        &self,
+        now: Time,
+        node: N,
+        info: &Info,
+        master_down: Option<Time>,
+    ) -> bool {
+        let counts = |at: Time| now.since(at) < UNFIT && master_down.is_none_or(|down| down <= at);
         let mut spared = self.spared.iter();
-        info.role != Role::Master && spared.any(|(other, until)| *other == node && *until > now)
+        info.role != Role::Master && spared.any(|(other, at)| *other == node && counts(*at))
     }
 
     /// When this Duke learned of the master.

@@ -81,21 +81,30 @@ impl Open {
         self.carry_out(master)
     }
 
-    pub(super) fn group_view<'a>(&'a self, master: &'a Master, cause: Cause) -> GroupView<'a, u64> {
+    pub(crate) fn group_view<'a>(&'a self, master: &'a Master, cause: Cause) -> GroupView<'a, u64> {
         let own = &master.server;
         let mut replicas = master.replicas.values();
         let leader = replicas.find(|server| server.leads(own));
         let leader = leader.map(|server| server.id);
         let is_mistaken = master.meant_instead().is_some();
+        let timeout = master.settings.failover_timeout;
+        // Whoever comes back would copy an empty master. An order accepts that.
+        let awaits_data = cause == Cause::Outage
+            && own.down.is_some_and(|at| self.now.since(at) <= timeout)
+            && master.servers().any(|server| server.info.keys > 0);
         let said = |server: &'a Server| {
             let said = self.node_view(master, server);
             if is_mistaken && leader != Some(server.id) {
                 let data = Data::Useless("does not follow the group's master");
                 return (server.id, NodeView { data, ..said });
             }
+            let is_copy = server.reports_slave && !said.info.unsynced;
+            if awaits_data && !is_copy && said.info.keys == 0 {
+                let data = Data::Withheld("is empty, and a server that has data may come back");
+                return (server.id, NodeView { data, ..said });
+            }
             (server.id, said)
         };
-        let timeout = master.settings.failover_timeout;
         // While the master holds writes, it holds hellos too, and a sentinel that says one hears no PONG behind it: the
         // pause must be over before anybody finds the master down for it.
         let half = master
@@ -152,16 +161,11 @@ impl Open {
             is_fresh: server.is_known(),
             // A replica that will not say what it is would be waited for in vain.
             is_down: server.down.is_some() || (server.refuses_info && server.id != own.id),
-            is_spared: master.tenure.is_spared(now, server.id, info),
+            is_spared: master.tenure.is_spared(now, server.id, info, own.down),
             kept: None,
             data: worth(info.offset),
         };
         said.weighed(is_up && is_alive && has_told && is_in_touch, true)
-    }
-
-    /// The server to promote, if there is one.
-    pub(crate) fn candidate(&self, master: &Master) -> Option<u64> {
-        self.group_view(master, master.succession.cause()).best()
     }
 
     /// Carries out what was decided; false if that was nothing.

@@ -166,6 +166,54 @@ fn who_says_it_is_master_is_taken_if_nobody_else_is_left() {
     assert!(links.iter().any(|link| order(&stage, *link)));
 }
 
+/// The master, which has keys, falls silent; its only replica says this of itself.
+fn beside(says: &Frame) -> (Stage, LinkId) {
+    let mut stage = Stage::new(&format!("{POND}sentinel failover-timeout pond 10000\n"));
+    stage.written();
+    stage.command_link(
+        6379,
+        &Frame::bulk("run_id:m\r\nrole:master\r\ndb0:keys=5\r\n"),
+    );
+    let link = stage.command_link(6380, says);
+    (stage, link)
+}
+
+fn empty_replica() -> Frame {
+    Frame::bulk(
+        "run_id:a\r\nrole:slave\r\nmaster_host:10.0.0.1\r\nmaster_port:6379\r\nmaster_link_status:down\r\n\
+         master_link_down_since_seconds:-1\r\nslave_repl_offset:1\r\nslave_priority:100\r\n",
+    )
+}
+
+/// Whether the server that says this of itself is told to become master within so many milliseconds.
+fn is_promoted_within(stage: &mut Stage, link: LinkId, says: &Frame, millis: u64) -> bool {
+    (0..millis / 50).any(|_| {
+        stage.pass(50);
+        stage.written();
+        stage.reply(link, "PING", &Frame::simple("PONG"));
+        stage.reply(link, "INFO", says);
+        order(stage, link)
+    })
+}
+
+#[test]
+fn an_empty_server_waits_for_a_master_with_data_until_failover_timeout() {
+    for says in [empty_replica(), master("a")] {
+        let (mut stage, link) = beside(&says);
+        assert!(!is_promoted_within(&mut stage, link, &says, 10_000));
+        assert!(is_promoted_within(&mut stage, link, &says, 3_000));
+    }
+}
+
+#[test]
+fn an_order_promotes_an_empty_replica_at_once() {
+    let says = empty_replica();
+    let (mut stage, link) = beside(&says);
+    assert!(!is_promoted_within(&mut stage, link, &says, 3_000));
+    stage.ask("SENTINEL FAILOVER pond");
+    assert!(is_promoted_within(&mut stage, link, &says, 500));
+}
+
 #[test]
 fn of_two_masters_of_one_epoch_the_majority_is_right() {
     let others = ["2", "3"].map(|digit| digit.repeat(40));

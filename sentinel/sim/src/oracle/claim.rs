@@ -12,7 +12,7 @@
 //!
 //! The bound that is checked: when a leader decides, no *eligible* server has, by its own words in the
 //! same election, the better claim. Eligible is whoever answered this leader in this election, does not
-//! load, has a priority above 0, was in touch with its master lately enough, and was not tried in vain just
+//! load, has a write or a whole copy, has a priority above 0, was in touch with its master lately enough, and was not tried in vain just
 //! before; and answered so lately that the leader cannot have found it down again. Which of several answers
 //! the leader goes by nobody else knows: of the chosen one the best counts, and what it said before if it did not
 //! answer in time; of the others the last, unless they were asked anew since.
@@ -79,11 +79,13 @@ impl Oracle {
                 leads && (is_its_own || held.is_some_and(|held| held >= other.place.offset))
             })
         };
+        let is_copy = |witness: &Witness| witness.follows.is_some() && !witness.unsynced;
         let asked = watch.witnesses.iter();
         let rivals = asked
             .filter(|(asked, witness)| witness.node != chosen && now - asked < self.trust)
             .map(|(_, witness)| witness)
             .filter(|witness| made_way.is_none_or(|end| witness.place.offset >= end))
+            .filter(|witness| is_copy(witness) || history.has_writes(witness.place))
             .filter(|witness| self.is_candidate(duke, now, belief, witness));
         let best = rivals.min_by_key(|witness| claim(witness));
         // The leader may have gone by somebody with as good a claim who is not eligible here.

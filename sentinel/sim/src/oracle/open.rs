@@ -143,6 +143,10 @@ impl Oracle {
                 self.lost += history.give_up(server.place);
             }
         }
+        // What the second one took before it was known as a master is no safer.
+        if let (Some(one), Some(other)) = (Self::host(nodes, one), Self::host(nodes, other)) {
+            history.forsake(other.place.branch, one.place);
+        }
     }
 
     /// A Duke's order leaves it; `kept` is what its disk has.

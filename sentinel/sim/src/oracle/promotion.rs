@@ -32,6 +32,7 @@ impl Oracle {
         let watch = &mut self.watches[duke];
         let Some(belief) = &watch.belief else { return };
         let node = witness.node;
+        watch.said.insert(node, *witness);
         let in_touch = witness.follows == belief.master.map(|master| (master, true));
         if in_touch && !witness.outdated {
             watch.touched.insert(node, witness.life);

@@ -144,7 +144,7 @@ impl World {
             }
             Segment::End(_) | Segment::Data(Message::Refused) => self.start_over(client),
             Segment::Data(Message::Written(place)) => {
-                self.history.acknowledge(*place);
+                self.history.acknowledge(self.now, *place);
                 if self.history.is_given_up(*place) {
                     self.oracle.lost_by_order(*place);
                 }

@@ -208,6 +208,9 @@ impl World {
         if orders && user.is_some() {
             self.oracle.ordered_failover(duke);
         }
+        if words.ends_with(&["durability", "bounded"]) {
+            self.oracle.bound_loss();
+        }
         let client = self.introduce(duke, user, words)?;
         let mut answers = self.listen_for(duke, client, &[words]);
         let end = self.now + PATIENCE;
@@ -233,7 +236,7 @@ impl World {
             match server.write(now, WRITE_BYTES, needed) {
                 Ok(place) => {
                     self.history.write(place);
-                    self.history.acknowledge(place);
+                    self.history.acknowledge(now, place);
                 }
                 Err(refusal) => {
                     return self.tell(format_args!("{name} refuses a write: {refusal}"));

@@ -100,9 +100,10 @@ impl Closed {
         let mut needs_master = update.needs_master;
         if update.tells_history {
             let ago = Time::from_millis(node.unheard_seconds().saturating_mul(1000));
+            let (info, heard) = (&node.info, self.now.since(ago));
             needs_master |= self
                 .history
-                .told_by_replica(&node.info.lineage, self.now.since(ago));
+                .told_by_replica(&info.lineage, info.offset, heard);
         }
         if node.is_master() && node.standing == Standing::Former {
             // It may have taken writes that no other node has.

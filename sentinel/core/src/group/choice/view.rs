@@ -71,6 +71,13 @@ impl<'a, N: Ord> GroupView<'a, N> {
         said.map(|said| said.info)
     }
 
+    /// Whether a node has a claim only by what it said before it was asked anew, as in open groups for some seconds. It may have
+    /// more by now, or have thrown everything away for a new copy.
+    pub(crate) fn has_unheard_claim(&self) -> bool {
+        let mut others = self.nodes.iter().filter(|(node, _)| **node != self.master);
+        others.any(|(_, said)| !said.is_fresh && !said.is_down && said.data.obstacle().is_none())
+    }
+
     /// What keeps this Duke from standing for election, as stock's event for it: it would only burn epochs, or keep the
     /// others waiting.
     pub(crate) fn obstacle(&self) -> Option<&'static str>

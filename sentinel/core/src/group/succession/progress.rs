@@ -80,8 +80,8 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         // Who was set aside had just said how much it has: it may have more than the others, and is waited for until it is
         // found down.
         let is_there = |node: &N| group.nodes.get(node).is_some_and(|said| !said.is_down);
-        let waits = round > 0 && it.asked.iter().any(is_there);
-        let all_said = it.asked.is_empty() || (timed_out && !waits);
+        let waits = (round > 0 && it.asked.iter().any(is_there)) || group.has_unheard_claim();
+        let all_said = !waits && (it.asked.is_empty() || timed_out);
         if now.since(it.until) > LAPSE || (timed_out && !durable && group.disk_fails) {
             self.give_up(Why::Lapse);
         } else if timed_out && waits {

@@ -34,7 +34,7 @@ impl Open {
         if master.succession.is_on() || master.server.is_making_way(self.now) {
             return Some(Frame::error("INPROG Failover already in progress"));
         }
-        let nobody = self.candidate(master).is_none();
+        let nobody = self.group_view(master, Cause::Order).best().is_none();
         nobody.then(|| Frame::error("NOGOODSLAVE No suitable replica to promote"))
     }
 

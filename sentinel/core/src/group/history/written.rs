@@ -1,0 +1,115 @@
+//! When the master wrote what: turns bytes that a replica lacks into the time for which it lacks writes.
+
+use std::{collections::VecDeque, time::Duration};
+
+/// How far a replica may be behind a master that it is in touch with: what was written longer ago it has.
+const LAG_MAX: Duration = Duration::from_secs(2);
+
+/// The same where it is bounded what may be lost: a little more than from one question to the master to the next.
+const LAG_BOUNDED: Duration = Duration::from_millis(1_200);
+
+/// How far the master had written at one moment.
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    /// After the beginning of time.
+    at: Duration,
+    offset: u64,
+    /// The master said so itself. By a replica's word it may have been any further.
+    is_exact: bool,
+}
+
+/// What was told of one history, the oldest first. Reaches just beyond [`LAG_MAX`].
+#[derive(Debug, Default)]
+pub(super) struct Written(VecDeque<Sample>);
+
+impl Written {
+    /// The master says how far it is.
+    pub(super) fn note(&mut self, heard: Duration, offset: u64) {
+        self.push(heard, offset, true);
+    }
+
+    /// A replica says how far it is, which last heard the master at `heard`. That is news only if nobody has told of as much.
+    pub(super) fn note_at_least(&mut self, heard: Duration, offset: u64) {
+        if self.0.iter().all(|sample| sample.offset < offset) {
+            let last = self.0.back().map_or(heard, |last| last.at);
+            self.push(heard.max(last), offset, false);
+        }
+    }
+
+    /// Whether whoever has no more than `part` is known to lack what was written long before the master was last heard of.
+    pub(super) fn is_outdated(&self, part: u64) -> bool {
+        let older = self.0.iter().rfind(|sample| self.age(sample) > LAG_MAX);
+        older.is_some_and(|sample| part < sample.offset)
+    }
+
+    /// Whether it is known to lack no more than may be lost where that is bounded. What was written while the master did not
+    /// tell of it may be of any age.
+    pub(super) fn is_within_bound(&self, part: u64) -> bool {
+        let has_all = self.0.back().is_some_and(|last| last.offset <= part);
+        let is_matched = |sample: &Sample| sample.is_exact && sample.offset <= part;
+        has_all
+            || self
+                .0
+                .iter()
+                .any(|sample| is_matched(sample) && self.age(sample) <= LAG_BOUNDED)
+    }
+
+    fn push(&mut self, at: Duration, offset: u64, is_exact: bool) {
+        self.0.push_back(Sample {
+            at,
+            offset,
+            is_exact,
+        });
+        while self.0.get(1).is_some_and(|next| self.age(next) > LAG_MAX) {
+            self.0.pop_front();
+        }
+    }
+
+    /// How long before the last one a sample was taken.
+    fn age(&self, sample: &Sample) -> Duration {
+        let last = self.0.back().map_or(sample.at, |last| last.at);
+        last.saturating_sub(sample.at)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn at(millis: u64) -> Duration {
+        Duration::from_millis(millis)
+    }
+
+    #[test]
+    fn within_the_bound_is_who_had_everything_a_second_before_the_end() {
+        let mut written = Written::default();
+        let within = |written: &Written| [99, 100, 200].map(|part| written.is_within_bound(part));
+        assert_eq!(within(&written), [false; 3], "nothing is known");
+        written.note(at(0), 100);
+        written.note(at(1_000), 200);
+        assert_eq!(within(&written), [false, true, true]);
+        written.note(at(2_000), 200);
+        assert_eq!(within(&written), [false, false, true]);
+        written.note(at(9_000), 201);
+        assert_eq!(within(&written), [false; 3], "nobody told of seven seconds");
+    }
+
+    #[test]
+    fn a_replica_that_lags_does_not_vouch_for_itself() {
+        let mut written = Written::default();
+        written.note_at_least(at(0), 100);
+        written.note_at_least(at(1), 10_000);
+        assert!(!written.is_within_bound(100));
+    }
+
+    #[test]
+    fn a_replica_tells_of_what_the_master_did_not() {
+        let mut written = Written::default();
+        written.note(at(0), 100);
+        written.note_at_least(at(5_000), 100);
+        assert!(written.is_within_bound(100), "nothing more was written");
+        written.note_at_least(at(5_000), 150);
+        assert!(!written.is_within_bound(100) && written.is_within_bound(150));
+        assert!(written.is_outdated(99) && !written.is_outdated(100));
+    }
+}
