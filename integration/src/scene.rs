@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context, Result, bail};
-use k8s_openapi::api::core::v1::{Namespace, Pod};
+use k8s_openapi::api::core::v1::Pod;
 use kube::{
     Client,
     api::{Api, DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PropagationPolicy},
@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 mod command;
 mod manifest;
+mod namespace;
 
 /// How often a condition is looked at while a test waits for it.
 const LOOK_PERIOD: Duration = Duration::from_millis(50);
@@ -154,88 +155,6 @@ where
 }
 
 impl Scene {
-    /// Makes the namespace `name` anew.
-    ///
-    /// # Errors
-    /// When the API server refuses, or a former namespace of this name does not go away.
-    pub async fn open(client: Client, name: &str) -> Result<Self> {
-        let namespaces: Api<Namespace> = Api::all(client.clone());
-        let scene = Self {
-            client,
-            namespace: name.to_owned(),
-        };
-        scene.removed().await?;
-        let labels = json!({ "pod-security.kubernetes.io/enforce": "restricted" });
-        let namespace = json!({
-            "apiVersion": "v1", "kind": "Namespace",
-            "metadata": { "name": name, "labels": labels },
-        });
-        namespaces
-            .patch(
-                name,
-                &PatchParams::apply("integration"),
-                &Patch::Apply(&namespace),
-            )
-            .await
-            .with_context(|| format!("making namespace {name}"))?;
-        Ok(scene)
-    }
-
-    /// Lets the namespace go, without waiting for it: the next scene is another one.
-    ///
-    /// # Errors
-    /// When the API server refuses.
-    pub async fn close(&self) -> Result<()> {
-        let namespaces: Api<Namespace> = Api::all(self.client.clone());
-        let deletion = DeleteParams::background();
-        match namespaces.delete(&self.namespace, &deletion).await {
-            Err(kube::Error::Api(refusal)) if refusal.is_not_found() => Ok(()),
-            other => Ok(other.map(drop)?),
-        }
-    }
-
-    /// Removes the namespace and waits until it is gone.
-    ///
-    /// # Errors
-    /// When it is still there after two minutes.
-    pub async fn removed(&self) -> Result<()> {
-        self.close().await?;
-        let namespaces: Api<Namespace> = Api::all(self.client.clone());
-        eventually(
-            "the namespace goes away",
-            Duration::from_mins(2),
-            async || match namespaces.get_opt(&self.namespace).await? {
-                None => Ok(()),
-                Some(_) => bail!("namespace {} is still there", self.namespace),
-            },
-        )
-        .await
-    }
-
-    /// Waits until no namespace of another scene is there any more: for what is said of the whole cluster.
-    ///
-    /// # Errors
-    /// When one is still there after two minutes.
-    pub async fn alone(&self) -> Result<()> {
-        let namespaces: Api<Namespace> = Api::all(self.client.clone());
-        eventually(
-            "other scenes are gone",
-            Duration::from_mins(2),
-            async || {
-                let going = namespaces.list(&ListParams::default()).await?;
-                let left = going
-                    .items
-                    .iter()
-                    .find(|namespace| namespace.metadata.deletion_timestamp.is_some());
-                match left.and_then(|namespace| namespace.metadata.name.as_deref()) {
-                    None => Ok(()),
-                    Some(name) => bail!("namespace {name} is still there"),
-                }
-            },
-        )
-        .await
-    }
-
     /// Any kind of object of this namespace.
     ///
     /// # Errors

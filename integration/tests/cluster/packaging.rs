@@ -56,7 +56,7 @@ async fn try_example(bed: &Bed, name: &str) -> Result<usize> {
         let name = pipeline.metadata.name.as_deref().unwrap_or_default();
         scene.ready(name, 2 * SETTLE).await?;
     }
-    scene.removed().await?;
+    scene.close().await?;
     Ok(found.items.len())
 }
 
