@@ -7,29 +7,28 @@
 //! The note never says more than the disk has. A replica that was given a copy writes its log anew, and until that is done
 //! the disk has what was there before. A server that became master in its last moment may have left no more than a snapshot
 //! that names a stream of which the note knows nothing: that one is the newest.
+//!
+//! Pods that stop together hand the master's role on among themselves, and a promotion that comes to nothing leaves a stream
+//! beside the one that the group went on with. Offsets show that nothing was written there:
+//!
+//! ```text
+//! master log c=107 b:107 a:93 z      The data ends at offset 107 of c, which is all that it has of b: c added nothing.
+//!                                    It has a up to 93. Nothing is known of z but that it is older.
+//! ```
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::path::Path;
 
-use duke_http::{Page, StatusCode};
-use tokio::task::spawn_blocking;
-use tokio::time::timeout;
-use tracing::{info, warn};
-
-use self::snapshot::{SNAPSHOT, stream};
+pub use self::keeper::Keeper;
+use self::snapshot::{Position, SNAPSHOT, modified, position};
 use crate::link::field;
-use crate::link::kept::KeptLink;
-use crate::monitor::Monitor;
-use crate::settings::Settings;
 
+mod keeper;
+pub(crate) mod log;
 pub(crate) mod snapshot;
 
-/// From one look at the server to the next while its role stays as it is.
-const PERIOD: Duration = Duration::from_secs(5);
 /// The file beside the data.
 const NOTE: &str = "lineage";
 /// How many streams are remembered: each failover begins one.
@@ -44,12 +43,26 @@ pub struct Lineage {
     pub(crate) keeps_log: bool,
     /// The names of the streams, the newest first.
     streams: Vec<String>,
+    /// Up to which offset the data has these streams, at least.
+    reached: BTreeMap<String, u64>,
+    /// Whether the data ends at that offset of the newest stream: its server was stopped there, in good order.
+    has_ended: bool,
 }
 
 impl Lineage {
     /// What stands in a folder.
     pub(crate) fn read(folder: &Path) -> Option<Self> {
         Self::parse(&fs::read_to_string(folder.join(NOTE)).ok()?)
+    }
+
+    /// Writes it into a folder, as a file that is whole whenever it is there.
+    fn write(&self, folder: &Path) -> io::Result<()> {
+        let path = folder.join(NOTE);
+        let draft = path.with_extension("draft");
+        let mut file = File::create(&draft)?;
+        file.write_all(self.text().as_bytes())?;
+        file.sync_all()?;
+        fs::rename(draft, path)
     }
 
     /// Reads `master` or `replica`, `log` or `snapshots`, and the streams.
@@ -61,40 +74,97 @@ impl Lineage {
             _ => return None,
         };
         let keeps_log = words.next()? == "log";
-        let streams: Vec<String> = words.map(str::to_owned).collect();
-        (!streams.is_empty()).then_some(Self {
+        let has_ended = words.clone().next()?.contains('=');
+        let (mut streams, mut reached) = (Vec::new(), BTreeMap::new());
+        for word in words {
+            let (name, offset) = word.split_once([':', '=']).unwrap_or((word, ""));
+            streams.push(name.to_owned());
+            reached.extend(offset.parse().map(|offset| (name.to_owned(), offset)));
+        }
+        Some(Self {
             is_master,
             keeps_log,
             streams,
+            reached,
+            has_ended,
         })
     }
 
     fn text(&self) -> String {
         let role = if self.is_master { "master" } else { "replica" };
         let kept = if self.keeps_log { "log" } else { "snapshots" };
-        format!("{role} {kept} {}", self.streams.join(" "))
+        let word = |(at, name): (usize, &String)| match self.reached.get(name) {
+            Some(offset) if at == 0 && self.has_ended => format!("{name}={offset}"),
+            Some(offset) => format!("{name}:{offset}"),
+            None => name.clone(),
+        };
+        let streams: Vec<String> = self.streams.iter().enumerate().map(word).collect();
+        format!("{role} {kept} {}", streams.join(" "))
+    }
+
+    /// Whether it says more than another note, apart from offsets: those change with every write.
+    fn differs_from(&self, other: &Self) -> bool {
+        let gist = |it: &Self| (it.is_master, it.keeps_log, it.has_ended);
+        gist(self) != gist(other) || self.streams != other.streams
     }
 
     /// What a folder says of the data in it.
     fn find(folder: &Path) -> Option<Self> {
-        let noted = Self::read(folder)?;
-        let (path, snapshot) = (folder.join(NOTE), folder.join(SNAPSHOT));
-        let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
-        let is_newer = written(&snapshot) > written(&path);
-        match stream(&snapshot).filter(|last| is_newer && !noted.streams.contains(last)) {
-            Some(last) => Some(Self {
-                is_master: false,
-                keeps_log: noted.keeps_log,
-                streams: [vec![last], noted.streams].concat(),
-            }),
-            None => Some(noted),
+        let mut noted = Self::read(folder)?;
+        noted.has_ended &= !is_logged_since(folder);
+        let snapshot = folder.join(SNAPSHOT);
+        let is_newer = modified(&snapshot) > modified(&folder.join(NOTE));
+        let unnoted = |last: &Position| is_newer && !noted.streams.contains(&last.stream);
+        Some(match position(&snapshot).filter(unnoted) {
+            Some(last) => noted.continued_to(last),
+            None => noted,
+        })
+    }
+
+    /// The same of data that may go on behind the offset that is noted.
+    fn going_on(self) -> Self {
+        Self {
+            has_ended: false,
+            ..self
         }
+    }
+
+    /// The same after the server has saved a snapshot at this position, in the newest stream or in one that is not noted.
+    fn continued_to(mut self, Position { stream, offset }: Position) -> Self {
+        if !self.streams.contains(&stream) {
+            // Unless it is where it was seen last, a copy may have replaced what it had.
+            let seen = self.streams.first().and_then(|last| self.reached.get(last));
+            if seen != Some(&offset) {
+                self.reached.clear();
+            }
+            self.streams.insert(0, stream.clone());
+            self.is_master = false;
+        }
+        self.has_ended = false;
+        self.reached.insert(stream, offset);
+        self
+    }
+
+    /// The same after the server has saved this snapshot as the last thing that it did; nothing if that is older than the note.
+    fn ended_at(&self, last: Position) -> Option<Self> {
+        let has_passed = |reached: &u64| *reached > last.offset;
+        let is_older = match self.streams.iter().position(|name| *name == last.stream) {
+            Some(0) => self.reached.get(&last.stream).is_some_and(has_passed),
+            Some(_) => true,
+            None => false,
+        };
+        (!is_older).then(|| Self {
+            has_ended: true,
+            ..self.clone().continued_to(last)
+        })
     }
 
     /// What is to be noted when a server says this in `INFO`; the same if that is nothing new.
     fn after(known: Option<&Self>, info: &str) -> Option<Self> {
         let without_log = |known: &Self| Self {
             keeps_log: false,
+            reached: BTreeMap::new(),
+            has_ended: false,
             ..known.clone()
         };
         if field(info, "master_sync_in_progress") == Some("1") {
@@ -104,38 +174,51 @@ impl Lineage {
         let Some(seen) = Look::read(info) else {
             return known.cloned();
         };
-        let Look {
-            is_master,
-            stream,
-            before,
-            log,
-        } = seen;
+        let (stream, log) = (&seen.now.stream, seen.log);
+        let before = seen.before.as_ref().map(|before| &before.stream);
         let mut streams = known.map(|known| known.streams.clone()).unwrap_or_default();
+        let mut reached = known.map(|known| known.reached.clone()).unwrap_or_default();
         // It was given nothing but what came after that.
-        let goes_on = before.is_some() && before.as_ref() == streams.first();
+        let goes_on = before.is_some() && before == streams.first();
         let had_log = known.is_some_and(|known| known.keeps_log);
         let keeps_log = match log {
             Log::None => false,
             Log::Whole => true,
-            Log::BeingWritten => had_log && (goes_on || streams.first() == Some(&stream)),
+            Log::BeingWritten => had_log && (goes_on || streams.first() == Some(stream)),
         };
-        match streams.iter().position(|one| *one == stream) {
+        match streams.iter().position(|one| one == stream) {
             // It has read data that is older than the newest it ever had.
             Some(at) => drop(streams.drain(..at)),
             // A snapshot of the copy says itself where it is from.
             None if log == Log::BeingWritten && !goes_on => return known.map(without_log),
             None => {
                 let before = before.filter(|before| !streams.contains(before));
-                streams.splice(0..0, std::iter::once(stream).chain(before));
+                streams.splice(0..0, std::iter::once(stream).chain(before).cloned());
                 streams.truncate(STREAMS_MAX);
+                // A copy has replaced whatever it had.
+                reached.retain(|_, _| goes_on);
             }
         }
+        // An older stream cannot go further than where the data went on from it.
+        let fork = seen.before.as_ref().unwrap_or(&seen.now).offset;
+        reached.retain(|name, offset| streams.contains(name) && *offset <= fork);
+        let positions = [seen.now].into_iter().chain(seen.before);
+        reached.extend(positions.map(|it| (it.stream, it.offset)));
+        reached.retain(|name, _| seen.counts_writes && streams.contains(name));
         Some(Self {
-            is_master,
+            is_master: seen.is_master,
             keeps_log,
             streams,
+            reached,
+            has_ended: false,
         })
     }
+}
+
+/// Whether the log in a folder may have been written to after the note.
+fn is_logged_since(folder: &Path) -> bool {
+    let noted = modified(&folder.join(NOTE));
+    !log::last_written(folder).is_ok_and(|logged| logged <= noted)
 }
 
 /// A server's log of all writes.
@@ -153,9 +236,11 @@ enum Log {
 #[derive(Debug, Eq, PartialEq)]
 struct Look {
     is_master: bool,
-    stream: String,
-    /// The stream that this one goes on from.
-    before: Option<String>,
+    now: Position,
+    /// Where it left the stream that this one goes on from.
+    before: Option<Position>,
+    /// Whether its offset moves with every write: that of a master which keeps no backlog does not.
+    counts_writes: bool,
     log: Log,
 }
 
@@ -170,13 +255,21 @@ impl Look {
             return None;
         }
         let is_name = |name: &&str| name.bytes().any(|byte| byte != b'0');
+        // The second offset is that of the first byte which the stream before does not share.
+        let position = |name: &str, offset: &str, beyond: u64| {
+            Some(Position {
+                stream: field(name).filter(is_name)?.to_owned(),
+                offset: field(offset)?.parse::<u64>().ok()?.checked_sub(beyond)?,
+            })
+        };
         let writes_log = is_set("aof_rewrite_in_progress")
             || is_set("aof_rewrite_scheduled")
             || field("aof_last_bgrewrite_status") == Some("err");
         Some(Self {
             is_master,
-            stream: field("master_replid").filter(is_name)?.to_owned(),
-            before: field("master_replid2").filter(is_name).map(str::to_owned),
+            now: position("master_replid", "master_repl_offset", 0)?,
+            before: position("master_replid2", "second_repl_offset", 1),
+            counts_writes: field("repl_backlog_active") != Some("0"),
             log: match (is_set("aof_enabled"), writes_log) {
                 (false, _) => Log::None,
                 (true, false) => Log::Whole,
@@ -186,247 +279,5 @@ impl Look {
     }
 }
 
-/// Keeps the note.
-#[derive(Debug)]
-pub struct Keeper {
-    folder: PathBuf,
-    link: KeptLink,
-    /// Whether the note was looked for.
-    has_looked: AtomicBool,
-    known: Mutex<Option<Lineage>>,
-    /// Why nothing could be noted last: the same is told once.
-    trouble: Mutex<String>,
-}
-
-impl Keeper {
-    /// For the server of these settings; none if nobody said where its data is.
-    #[must_use]
-    pub fn new(settings: &Settings) -> Option<Self> {
-        Some(Self {
-            folder: settings.data.clone()?,
-            link: KeptLink::new(settings.server.clone(), settings.users.clone()),
-            has_looked: AtomicBool::new(false),
-            known: Mutex::default(),
-            trouble: Mutex::default(),
-        })
-    }
-
-    /// Looks at the server whenever its role changes, and now and then.
-    pub async fn run(&self, monitor: &Monitor) -> ! {
-        let folder = self.folder.clone();
-        let found = spawn_blocking(move || Lineage::find(&folder)).await;
-        *self.known() = found.ok().flatten();
-        self.has_looked.store(true, Ordering::Release);
-        loop {
-            let role = monitor.knowledge().role();
-            self.look_and_note().await;
-            let changed = monitor.wait_until(|knowledge| knowledge.role() != role);
-            // If it does not change it is looked at all the same.
-            drop(timeout(PERIOD, changed).await);
-        }
-    }
-
-    /// Notes what has changed since the last look.
-    pub(crate) async fn look_and_note(&self) {
-        if let Some(lineage) = self.look().await {
-            self.note(lineage).await;
-        }
-    }
-
-    /// What the operator is told.
-    #[must_use]
-    pub fn page(&self) -> Page {
-        match &*self.known() {
-            Some(lineage) => Page::line(StatusCode::OK, &lineage.text()),
-            None if self.has_looked.load(Ordering::Acquire) => Page::missing(),
-            None => Page::line(
-                StatusCode::SERVICE_UNAVAILABLE,
-                "the note has yet to be read",
-            ),
-        }
-    }
-
-    /// What there is to be noted, if that is something new.
-    async fn look(&self) -> Option<Lineage> {
-        let mut info = String::new();
-        for section in ["replication", "persistence"] {
-            let reply = self.link.order(&["INFO", section]).await.ok()?;
-            info.push_str(&String::from_utf8_lossy(reply.as_text()?));
-        }
-        let known = self.known().clone();
-        let next = Lineage::after(known.as_ref(), &info);
-        next.filter(|next| Some(next) != known.as_ref())
-    }
-
-    async fn note(&self, lineage: Lineage) {
-        let (path, text) = (self.folder.join(NOTE), lineage.text());
-        // The disk may hang, and nobody else is to wait for it.
-        let written = spawn_blocking(move || write(&path, &text)).await;
-        match written.unwrap_or_else(|error| Err(io::Error::other(error))) {
-            Ok(()) => {
-                info!(lineage = lineage.text(), "noted where the data is from");
-                *self.known() = Some(lineage);
-                self.is_news(String::new());
-            }
-            Err(error) if self.is_news(error.to_string()) => {
-                let folder = self.folder.display();
-                warn!(%error, %folder, "cannot note where the data is from");
-            }
-            Err(_) => {}
-        }
-    }
-
-    /// Whether this is another trouble than the last one.
-    fn is_news(&self, trouble: String) -> bool {
-        let mut known = self.trouble.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_other = *known != trouble;
-        *known = trouble;
-        is_other
-    }
-
-    fn known(&self) -> MutexGuard<'_, Option<Lineage>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Writes a file that is whole whenever it is there.
-fn write(path: &Path, text: &str) -> io::Result<()> {
-    let draft = path.with_extension("draft");
-    let mut file = File::create(&draft)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(draft, path)
-}
-
 #[cfg(test)]
-mod tests {
-    use std::env;
-
-    use super::*;
-
-    fn lineage(text: &str) -> Lineage {
-        Lineage::parse(text).unwrap()
-    }
-
-    fn info(role: &str, stream: &str, before: &str) -> String {
-        format!("role:{role}\r\nmaster_replid:{stream}\r\nmaster_replid2:{before}\r\n")
-    }
-
-    fn after(known: &str, info: &str) -> String {
-        let known = Lineage::parse(known);
-        let next = Lineage::after(known.as_ref(), info);
-        next.map_or_else(String::new, |next| next.text())
-    }
-
-    #[test]
-    fn a_stream_is_noted_when_the_disk_has_what_the_server_has() {
-        let writes = "aof_enabled:1\r\naof_rewrite_in_progress:1\r\n";
-        let replica = |rest: &str| format!("{}{rest}", info("slave", "b", "0"));
-        for (known, info, expected) in [
-            ("", info("master", "a", "000"), "master snapshots a"),
-            (
-                "replica snapshots a",
-                info("master", "b", "a"),
-                "master snapshots b a",
-            ),
-            (
-                "replica snapshots a",
-                info("master", "c", "b"),
-                "master snapshots c b a",
-            ),
-            (
-                "master snapshots a",
-                replica("master_link_status:up\r\n"),
-                "replica snapshots b a",
-            ),
-            (
-                "master snapshots a",
-                replica("master_link_status:down\r\n"),
-                "master snapshots a",
-            ),
-            (
-                "master log a",
-                replica(&format!("master_link_status:up\r\n{writes}")),
-                "master snapshots a",
-            ),
-            (
-                "master log b a",
-                replica(&format!("master_link_status:up\r\n{writes}")),
-                "replica log b a",
-            ),
-            // It was promoted in the middle of an ordinary rewrite.
-            (
-                "replica log a",
-                format!("{}{writes}", info("master", "b", "a")),
-                "master log b a",
-            ),
-            (
-                "replica snapshots a",
-                format!("{}{writes}", info("master", "b", "a")),
-                "master snapshots b a",
-            ),
-            (
-                "replica log a",
-                replica("master_link_status:down\r\nmaster_sync_in_progress:1\r\n"),
-                "replica snapshots a",
-            ),
-            (
-                "master snapshots c b a",
-                info("master", "b", "a"),
-                "master snapshots b a",
-            ),
-            (
-                "master snapshots a",
-                "loading:1\r\n".to_owned(),
-                "master snapshots a",
-            ),
-        ] {
-            assert_eq!(after(known, &info), expected, "{known}: {info}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_folder_that_cannot_be_written_is_told_once() {
-        let nowhere = PathBuf::from("/nowhere");
-        let keeper = Keeper {
-            link: KeptLink::new(
-                crate::settings::Server::Socket(nowhere.clone()),
-                nowhere.clone(),
-            ),
-            folder: nowhere,
-            has_looked: AtomicBool::new(false),
-            known: Mutex::default(),
-            trouble: Mutex::default(),
-        };
-        keeper.note(lineage("master log a")).await;
-        let told = keeper.trouble.lock().unwrap().clone();
-        assert!(!told.is_empty() && !keeper.is_news(told));
-        assert_eq!(*keeper.known(), None);
-    }
-
-    #[test]
-    fn a_snapshot_of_a_stream_that_nobody_noted_is_the_newest() {
-        let folder = env::temp_dir().join(format!("duke-agent-lineage-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        assert_eq!(Lineage::find(&folder), None);
-        write(&folder.join(NOTE), "master snapshots a").unwrap();
-        assert_eq!(Lineage::find(&folder), Some(lineage("master snapshots a")));
-        let name = "b".repeat(40);
-        let head = [b"REDIS0010\xfa\x07repl-id\x28", name.as_bytes(), b"\xfa"].concat();
-        let note = fs::metadata(folder.join(NOTE)).unwrap().modified().unwrap();
-        for (seconds, expected) in [
-            (1, format!("replica snapshots {name} a")),
-            (0, "master snapshots a".to_owned()),
-        ] {
-            fs::write(folder.join(SNAPSHOT), &head).unwrap();
-            let file = File::options()
-                .write(true)
-                .open(folder.join(SNAPSHOT))
-                .unwrap();
-            file.set_modified(note + Duration::from_secs(seconds))
-                .unwrap();
-            assert_eq!(Lineage::find(&folder), Some(lineage(&expected)));
-        }
-        fs::remove_dir_all(&folder).unwrap();
-    }
-}
+mod tests;

@@ -34,6 +34,8 @@ mod users;
 
 /// How long the last look at the server may take.
 const LOOK_PATIENCE: Duration = Duration::from_millis(500);
+/// How long the disk may take for the note of where the server has stopped.
+const NOTE_PATIENCE: Duration = Duration::from_secs(2);
 /// How long the signal may take that follows the hook. An agent that ends before the hook does makes that fail.
 const SIGNAL_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -103,12 +105,7 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
             drop(timeout(SIGNAL_PATIENCE, signals.next()).await);
         },
     }
-    if let Some(lineage) = &agent.lineage {
-        // What the server writes last is judged by this.
-        drop(timeout(LOOK_PATIENCE, lineage.look_and_note()).await);
-    }
-    let code = agent.supervisor.stop().await;
-    agent.report_exit().await;
+    let code = agent.stop_server().await;
     Ok(agent.end(code).await)
 }
 
@@ -191,6 +188,23 @@ impl Agent {
             }
         };
         tokio::join!(succession, script);
+    }
+
+    /// Stops the server, and tells the Dukes and the note beside its data. Returns its exit code.
+    async fn stop_server(&self) -> u8 {
+        let mut earlier = None;
+        if let Some(lineage) = &self.lineage {
+            let find = timeout(LOOK_PATIENCE, lineage.before_stop());
+            // What the server writes last is judged by this.
+            let look = timeout(LOOK_PATIENCE, lineage.look_and_note());
+            earlier = tokio::join!(find, look).0.ok().flatten();
+        }
+        let code = self.supervisor.stop().await;
+        self.report_exit().await;
+        if let (Some(lineage), Some(earlier), 0) = (&self.lineage, earlier, code) {
+            drop(timeout(NOTE_PATIENCE, lineage.after_stop(earlier)).await);
+        }
+        code
     }
 
     /// Tells the Dukes that the server has ended, if it was a master whom another node can succeed.

@@ -1,6 +1,6 @@
 //! What the agent of a data pod tells: which passwords everybody in the pod goes by, and where its data comes from.
 
-use std::net::SocketAddr;
+use std::{collections::BTreeMap, net::SocketAddr};
 
 use duke_http::StatusCode;
 
@@ -38,16 +38,31 @@ pub struct Lineage {
     pub kept_log: bool,
     /// The names of the streams, the newest first.
     pub streams: Vec<String>,
+    /// Up to which offset the data has these streams, at least.
+    pub reached: BTreeMap<String, u64>,
+    /// Whether the data ends at that offset of the newest stream: its server was stopped there, in good order.
+    pub has_ended: bool,
 }
 
 impl Lineage {
-    fn read(page: &str) -> Option<Self> {
-        let mut words = page.split_whitespace().map(str::to_owned);
-        Some(Self {
+    /// Reads `master log c=107 b:107 a`: role, what is kept, and streams, with `:` how far they were reached, or `=` where the
+    /// data ends.
+    #[must_use]
+    pub fn read(page: &str) -> Option<Self> {
+        let mut words = page.split_whitespace();
+        let mut lineage = Self {
             was_master: words.next()? == "master",
             kept_log: words.next()? == "log",
-            streams: words.collect(),
-        })
+            has_ended: words.clone().next()?.contains('='),
+            ..Self::default()
+        };
+        for word in words {
+            let (name, offset) = word.split_once([':', '=']).unwrap_or((word, ""));
+            lineage.streams.push(name.to_owned());
+            let reached = offset.parse().map(|offset| (name.to_owned(), offset));
+            lineage.reached.extend(reached);
+        }
+        Some(lineage)
     }
 }
 

@@ -1,26 +1,59 @@
 //! What the first bytes of a server's snapshot tell of it.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::Path;
+use std::time::SystemTime;
 
 /// The file with all data that a server saved last. The operator lets nobody name this and the others otherwise.
 pub(crate) const SNAPSHOT: &str = "dump.rdb";
-/// What comes before a snapshot's time and its stream, and how far from the beginning they stand at most.
+/// What comes before a snapshot's time, its stream and its offset, and how far from the beginning they stand at most.
 pub(crate) const TIME: &[u8] = b"\x05ctime\xc2";
 const STREAM: &[u8] = b"\x07repl-id\x28";
 const STREAM_LENGTH: usize = 40;
+const OFFSET: &[u8] = b"\x0brepl-offset";
 const HEAD: u64 = 1024;
+
+/// A place in a stream of writes.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Position {
+    pub(super) stream: String,
+    /// So many bytes of it come before.
+    pub(super) offset: u64,
+}
+
+/// When a file was written last, if it is there.
+pub(super) fn modified(file: &Path) -> Option<SystemTime> {
+    fs::metadata(file).and_then(|file| file.modified()).ok()
+}
 
 /// When a server began to write a snapshot: what was written later is not in it.
 pub(crate) fn begun(snapshot: &Path) -> Option<u64> {
-    let time = after(&head(snapshot)?, TIME, 4)?;
-    Some(u32::from_le_bytes(time.try_into().ok()?).into())
+    let head = head(snapshot)?;
+    Some(u32::from_le_bytes(*after(&head, TIME)?.first_chunk()?).into())
 }
 
-/// The stream of writes that a snapshot belongs to, if it names one.
-pub(crate) fn stream(snapshot: &Path) -> Option<String> {
-    String::from_utf8(after(&head(snapshot)?, STREAM, STREAM_LENGTH)?).ok()
+/// Where in its stream of writes a snapshot was taken, if it names one.
+pub(super) fn position(snapshot: &Path) -> Option<Position> {
+    let head = head(snapshot)?;
+    let stream = str::from_utf8(after(&head, STREAM)?.get(..STREAM_LENGTH)?).ok()?;
+    Some(Position {
+        stream: stream.to_owned(),
+        offset: number(after(&head, OFFSET)?)?,
+    })
+}
+
+/// Reads a number as snapshots have it: in one, two or four bytes, or as so many digits.
+fn number(bytes: &[u8]) -> Option<u64> {
+    match bytes.split_first()? {
+        (0xc0, rest) => rest.first().copied().map(u64::from),
+        (0xc1, rest) => Some(u16::from_le_bytes(*rest.first_chunk()?).into()),
+        (0xc2, rest) => Some(u32::from_le_bytes(*rest.first_chunk()?).into()),
+        (digits, rest) => {
+            let digits = rest.get(..usize::from(*digits))?;
+            str::from_utf8(digits).ok()?.parse().ok()
+        }
+    }
 }
 
 fn head(file: &Path) -> Option<Vec<u8>> {
@@ -33,9 +66,22 @@ fn head(file: &Path) -> Option<Vec<u8>> {
     Some(head)
 }
 
-/// So many bytes behind a mark.
-fn after(head: &[u8], mark: &[u8], length: usize) -> Option<Vec<u8>> {
+/// What stands behind a mark.
+fn after<'a>(head: &'a [u8], mark: &[u8]) -> Option<&'a [u8]> {
     let at = head.windows(mark.len()).position(|bytes| bytes == mark)?;
-    let behind = head.get(at.checked_add(mark.len())?..)?;
-    behind.get(..length).map(<[u8]>::to_vec)
+    head.get(at.checked_add(mark.len())?..)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_offset_is_read_in_each_of_its_forms() {
+        assert_eq!(number(b"\xc0\x6b\xfa"), Some(107));
+        assert_eq!(number(b"\xc1\xee\x05\xfa"), Some(1_518));
+        assert_eq!(number(b"\xc2\x28\x98\x2f\x00\xfa"), Some(3_119_144));
+        assert_eq!(number(b"\x0b30000000000\xfa"), Some(30_000_000_000));
+        assert_eq!(number(b"\xc2\x28"), None);
+    }
 }

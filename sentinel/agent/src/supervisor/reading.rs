@@ -13,20 +13,14 @@
 //! | any other log beside a snapshot | the snapshot |
 //! | nothing, or a log of long ago alone | what its configuration says |
 
-use std::fs;
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::lineage::Lineage;
+use crate::lineage::log::{LOG, UNFINISHED, last_written, written};
 use crate::lineage::snapshot::{SNAPSHOT, begun};
 
-/// The log: a folder with a list of what belongs to it, and a part that does not yet.
-const LOG: &str = "appendonlydir";
-const LIST: &str = "appendonly.aof.manifest";
-const UNFINISHED: &str = "temp-appendonly.aof.incr";
-/// The log of servers before 7.0.
-const OLDER_LOG: &str = "appendonly.aof";
 /// For how many seconds a log that was switched off may be all that there is. Later somebody does without both.
 const RECENT: u64 = 3600;
 
@@ -36,8 +30,8 @@ const RECENT: u64 = 3600;
 ///
 /// When something is there that cannot be looked at: the server will say so itself.
 pub(super) fn appendonly(folder: &Path, now: SystemTime) -> io::Result<Option<&'static str>> {
-    let snapshot = written(&folder.join(SNAPSHOT))?;
-    let log = last_logged(folder)?;
+    let snapshot = written(&folder.join(SNAPSHOT))?.map(seconds);
+    let log = last_written(folder)?.map(seconds);
     let kept = Lineage::read(folder).map(|noted| noted.keeps_log);
     let (Some(snapshot), Some(log)) = (snapshot, log) else {
         return Ok(match (snapshot, log) {
@@ -51,19 +45,9 @@ pub(super) fn appendonly(folder: &Path, now: SystemTime) -> io::Result<Option<&'
         return Ok(Some("yes"));
     }
     let unfinished = written(&folder.join(LOG).join(UNFINISHED))?;
-    let is_written_anew = unfinished.is_some_and(|unfinished| unfinished > log);
+    let is_written_anew = unfinished.is_some_and(|unfinished| seconds(unfinished) > log);
     let reads_log = kept == Some(true) && !is_written_anew;
     Ok(Some(if reads_log { "yes" } else { "no" }))
-}
-
-/// When a file was written last, in seconds of the epoch; nothing if it is not there, or empty.
-fn written(path: &Path) -> io::Result<Option<u64>> {
-    let found = match fs::metadata(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        found => found?,
-    };
-    let time = seconds(found.modified()?);
-    Ok((found.len() > 0).then_some(time))
 }
 
 fn seconds(time: SystemTime) -> u64 {
@@ -71,27 +55,10 @@ fn seconds(time: SystemTime) -> u64 {
     since.map_or(0, |since| since.as_secs())
 }
 
-/// When the log was written last, if there is a whole one.
-fn last_logged(folder: &Path) -> io::Result<Option<u64>> {
-    let log = folder.join(LOG);
-    if written(&log.join(LIST))?.is_none() {
-        return written(&folder.join(OLDER_LOG));
-    }
-    let mut last = None;
-    for part in fs::read_dir(log)? {
-        let part = part?;
-        let name = part.file_name();
-        if name != LIST && name != UNFINISHED {
-            last = last.max(written(&part.path())?);
-        }
-    }
-    Ok(last)
-}
-
 #[cfg(test)]
 mod tests {
     use std::env;
-    use std::fs::File;
+    use std::fs::{self, File};
     use std::time::Duration;
 
     use super::*;

@@ -279,3 +279,43 @@ fn a_server_that_does_not_listen_yet_is_stopped_at_once() {
     agent.signal("TERM");
     agent.ends_with(143);
 }
+
+#[test]
+fn the_note_says_where_a_promoted_server_began_and_where_it_stopped() {
+    let port = free_port();
+    let master = Process::server("noted-master", port, "repl-ping-replica-period 3600\n");
+    let mut agent = Pod {
+        lines: &format!("{SAVES}replicaof 127.0.0.1 {port}\n"),
+        options: &["--data", "."],
+        ..Pod::named("noted")
+    }
+    .start();
+    let position = |server: &Process| {
+        let info = server.ask(&["INFO", "replication"]).unwrap();
+        let info = String::from_utf8_lossy(info.as_text().unwrap()).into_owned();
+        ["master_replid:", "master_repl_offset:"].map(|name| {
+            let mut lines = info.lines();
+            lines
+                .find_map(|line| line.strip_prefix(name))
+                .unwrap()
+                .to_owned()
+        })
+    };
+    agent.becomes(200, "replica in sync");
+    fill(&master, 100);
+    wait_for("its writes", || position(&agent) == position(&master));
+    let [first, begin] = position(&agent);
+    agent.ask(&["REPLICAOF", "NO", "ONE"]);
+    fill(&agent, 10);
+    let [second, end] = position(&agent);
+    assert_ne!(begin, end);
+    // Without Dukes nobody takes over: the second signal says that no time is left.
+    wait_for("it to end", || {
+        agent.signal("TERM");
+        agent.log().contains("the server has stopped")
+    });
+    agent.ends_with(0);
+    let note = fs::read_to_string(agent.folder.join("lineage")).unwrap();
+    let expected = format!("master snapshots {second}={end} {first}:{begin}");
+    assert_eq!(note, expected);
+}

@@ -9,7 +9,9 @@
 //! | one names the group's newest stream, the other an unknown one | the first, unless the other is the last master itself |
 //! | one is the last master's own storage, read back; the other's stream is unknown or older | the last master |
 //! | one is empty | the other |
-//! | by the notes beside their data one's stream goes on from the other's, or one is the log of their stream's master | that one |
+//! | by the offsets in the notes beside their data one has every write of the other, and more | that one |
+//! | by these notes one's stream goes on from the other's, or one is the log of their stream's master | that one |
+//! | by these offsets both have the same writes, although their streams went apart | neither |
 //! | neither, or the notes speak against the record of who was master or in sync | they cannot be compared |
 //!
 //! A server that reads an RDB file back names the stream that it was written under, and how far it
@@ -93,7 +95,10 @@ impl<'a> Candidate<'a> {
             if ranked.is_some() && noted == ranked.map(Ordering::reverse) && !ours.is_of(&theirs) {
                 return None;
             }
-            ranked.or(noted)
+            // A stream without a write of its own is not newer than more of the one before it.
+            let written = ours.compare_writes(&theirs);
+            let has_more = written.filter(|order| order.is_ne());
+            ranked.or(has_more).or(noted).or(written)
         })
     }
 

@@ -3,7 +3,7 @@
 //! This decides where nothing else does: in a group that is made anew over volumes, whose Pipeline has no record of them. Where
 //! that record speaks against it nobody decides but a person.
 
-use std::cmp::Ordering;
+use std::{cmp::Ordering, collections::BTreeMap};
 
 use crate::{
     controller::observe::{DataPod, Lineage},
@@ -19,6 +19,8 @@ pub(super) struct Origin {
     is_masters_log: bool,
     /// Streams of the group in their order, the newest first.
     noted: Vec<String>,
+    /// Up to which offset it has its stream and those before; nothing unless it is known where it ends.
+    reached: BTreeMap<String, u64>,
 }
 
 impl Origin {
@@ -29,15 +31,26 @@ impl Origin {
             was_master,
             kept_log,
             streams: mut noted,
+            mut reached,
+            has_ended,
         } = pod.lineage.given().cloned().unwrap_or_default();
         if report.offset <= 1 {
+            reached.retain(|_, _| kept_log && has_ended);
             return Self {
                 stream: noted.first().filter(|_| kept_log).cloned(),
                 is_masters_log: was_master,
                 noted,
+                reached,
             };
         }
         let own = &report.history.id;
+        // A snapshot may be older than the note, or than the copy that replaced its data.
+        let is_continued = reached.contains_key(own);
+        let older = || noted.iter().skip_while(|stream| *stream != own);
+        reached.retain(|stream, offset| {
+            is_continued && *offset <= report.offset && older().any(|it| it == stream)
+        });
+        reached.insert(own.clone(), report.offset);
         if !noted.contains(own) {
             noted.insert(0, own.clone());
         }
@@ -45,6 +58,7 @@ impl Origin {
             stream: Some(own.clone()),
             is_masters_log: false,
             noted,
+            reached,
         }
     }
 
@@ -65,6 +79,24 @@ impl Origin {
             (false, true) => Some(Ordering::Less),
             _ => None,
         }
+    }
+
+    /// Which of two has every write that the other has, by offsets alone: also where their streams went apart, as long as
+    /// nothing was written to one of these.
+    pub(super) fn compare_writes(&self, other: &Self) -> Option<Ordering> {
+        match (self.holds_all_of(other), other.holds_all_of(self)) {
+            (true, true) => Some(Ordering::Equal),
+            (true, false) => Some(Ordering::Greater),
+            (false, true) => Some(Ordering::Less),
+            (false, false) => None,
+        }
+    }
+
+    /// Whether this data has some stream up to where the other ends in it.
+    fn holds_all_of(&self, other: &Self) -> bool {
+        let end = other.stream.as_ref().and_then(|own| other.reached.get(own));
+        let mut theirs = other.reached.iter();
+        theirs.any(|(stream, offset)| Some(offset) == end && self.reached.get(stream) >= end)
     }
 
     /// Whether this data goes on from the other.

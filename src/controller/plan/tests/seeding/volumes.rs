@@ -175,12 +175,30 @@ fn a_last_master_of_another_volume_is_not_the_last_master() {
 
 /// What stands beside a node's data.
 pub(super) fn noted(note: &str) -> Answer<Lineage> {
-    let mut words = note.split(' ').map(str::to_owned);
-    Answer::Given(Lineage {
-        was_master: words.next().unwrap() == "master",
-        kept_log: words.next() == Some("log".to_owned()),
-        streams: words.collect(),
-    })
+    Answer::Given(Lineage::read(note).unwrap_or_default())
+}
+
+/// What a server says that has read a snapshot back.
+fn snapshot(stream: &str, offset: u64) -> NodeReport {
+    NodeReport {
+        history: History {
+            id: stream.to_owned(),
+            ..History::default()
+        },
+        offset,
+        ..appended(0, 9)
+    }
+}
+
+/// Who becomes master of a group that is made anew over volumes with this data and these notes.
+fn made_anew(volumes: &[(NodeReport, &str)]) -> String {
+    let mut scene = Scene::fresh(volumes.len().try_into().unwrap(), 3);
+    for (ordinal, (report, note)) in (0..).zip(volumes) {
+        claim(&mut scene, ordinal, "kept", true);
+        scene.data(ordinal, report.clone());
+        scene.pod(ordinal).lineage = noted(note);
+    }
+    outcome(&mut scene)
 }
 
 #[test]
@@ -226,14 +244,7 @@ fn notes_that_speak_against_the_status_leave_the_choice_to_a_person() {
 /// A Pipeline made anew knows nothing of its volumes; the notes beside the data do.
 #[test]
 fn notes_beside_the_data_say_whose_is_the_newest() {
-    let snapshot = |stream: &str| NodeReport {
-        history: History {
-            id: stream.to_owned(),
-            ..History::default()
-        },
-        offset: 700,
-        ..appended(0, 9)
-    };
+    let snapshot = |stream| snapshot(stream, 700);
     let log = |ordinal| appended(ordinal, 9);
     let asks = "asks: the data of the servers cannot be compared";
     for (one, other, expected) in [
@@ -278,13 +289,70 @@ fn notes_beside_the_data_say_whose_is_the_newest() {
             asks,
         ),
     ] {
-        let mut scene = Scene::fresh(2, 3);
-        for (ordinal, (report, note)) in [(0, &one), (1, &other)] {
-            claim(&mut scene, ordinal, "kept", true);
-            scene.data(ordinal, report.clone());
-            scene.pod(ordinal).lineage = noted(note);
-        }
-        let found = outcome(&mut scene);
+        let found = made_anew(&[one.clone(), other.clone()]);
         assert!(found.starts_with(expected), "{one:?} {other:?}: {found}");
+    }
+}
+
+/// As all pods stop, the master of `a` hands over to one that stops just then, with `b`, and gets its role back, with `c`.
+#[test]
+fn a_stream_without_writes_of_its_own_is_no_other_history() {
+    let asks = "asks: the data of the servers cannot be compared";
+    for (b, c, a, expected) in [
+        (700, 700, 700, "pipeline-tea-0"),
+        (737, 700, 700, "pipeline-tea-0"),
+        (700, 737, 700, "pipeline-tea-1"),
+        // Both promotions came to nothing while the master went on.
+        (700, 700, 900, "pipeline-tea-2"),
+        // Each has writes that the other lacks, however alike they look.
+        (737, 737, 700, asks),
+    ] {
+        let notes = [
+            format!("master log b={b} a:700"),
+            format!("master log c={c} a:700"),
+            format!("replica log a={a}"),
+        ];
+        let snapshots = [snapshot("b", b), snapshot("c", c), snapshot("a", a)];
+        for reports in [snapshots, [0, 1, 2].map(|ordinal| appended(ordinal, 9))] {
+            let notes = notes.iter().map(String::as_str);
+            let volumes: Vec<_> = reports.into_iter().zip(notes).collect();
+            let found = made_anew(&volumes);
+            assert!(found.starts_with(expected), "{volumes:?}: {found}");
+        }
+    }
+}
+
+#[test]
+fn offsets_in_notes_decide_nothing_that_they_do_not_prove() {
+    let log = |ordinal| appended(ordinal, 9);
+    for volumes in [
+        // Its server was killed: the log may go on behind the last look.
+        [
+            (log(0), "master log b:700 a:700"),
+            (log(1), "master log c=737 a:700"),
+        ],
+        // The one with writes of its own began before the other ended.
+        [
+            (log(0), "master log b=700 a:700"),
+            (log(1), "master log c=737 a:690"),
+        ],
+        // The snapshot is from before the copy that replaced it, and has nothing of what that brought.
+        [
+            (snapshot("z", 700), "replica snapshots b:700 z a:700"),
+            (snapshot("c", 700), "master snapshots c:700 a:700"),
+        ],
+        // It cannot have gone on from what lies behind its own end.
+        [
+            (snapshot("b", 750), "replica snapshots b:750 a:900"),
+            (snapshot("c", 950), "master snapshots c:950 a:800"),
+        ],
+        // The snapshot was taken behind the last look.
+        [
+            (snapshot("b", 720), "master snapshots b:700 a:700"),
+            (snapshot("c", 737), "master snapshots c:700 a:700"),
+        ],
+    ] {
+        let found = made_anew(&volumes);
+        assert!(found.starts_with("asks: "), "{volumes:?}: {found}");
     }
 }

@@ -1,0 +1,197 @@
+//! Looks at the server, and keeps the note beside its data true.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use duke_http::{Page, StatusCode};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use tracing::{info, warn};
+
+use super::snapshot::{SNAPSHOT, modified, position};
+use super::{Lineage, is_logged_since};
+use crate::link::kept::KeptLink;
+use crate::monitor::Monitor;
+use crate::settings::Settings;
+
+/// From one look at the server to the next while its role stays as it is.
+const PERIOD: Duration = Duration::from_secs(5);
+
+/// When the snapshot was written that was there before the server was told to stop, if there was one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EarlierSnapshot(Option<SystemTime>);
+
+/// Keeps the note.
+#[derive(Debug)]
+pub struct Keeper {
+    folder: PathBuf,
+    link: KeptLink,
+    /// Whether the note was looked for.
+    has_looked: AtomicBool,
+    /// What is noted, with the offsets of the last look.
+    known: Mutex<Option<Lineage>>,
+    /// Held from a look until it is noted: an earlier one must not be written over a later one.
+    turn: tokio::sync::Mutex<()>,
+    /// Why nothing could be noted last: the same is told once.
+    trouble: Mutex<String>,
+}
+
+impl Keeper {
+    /// For the server of these settings; none if nobody said where its data is.
+    #[must_use]
+    pub fn new(settings: &Settings) -> Option<Self> {
+        Some(Self {
+            folder: settings.data.clone()?,
+            link: KeptLink::new(settings.server.clone(), settings.users.clone()),
+            has_looked: AtomicBool::new(false),
+            known: Mutex::default(),
+            turn: tokio::sync::Mutex::default(),
+            trouble: Mutex::default(),
+        })
+    }
+
+    /// Looks at the server whenever its role changes, and now and then.
+    pub async fn run(&self, monitor: &Monitor) -> ! {
+        let folder = self.folder.clone();
+        let found = spawn_blocking(move || Lineage::find(&folder)).await;
+        *self.known() = found.ok().flatten();
+        self.has_looked.store(true, Ordering::Release);
+        loop {
+            let role = monitor.knowledge().role();
+            self.look_and_note().await;
+            let changed = monitor.wait_until(|knowledge| knowledge.role() != role);
+            // If it does not change it is looked at all the same.
+            drop(timeout(PERIOD, changed).await);
+        }
+    }
+
+    /// Finds the snapshot that is there before the server is stopped.
+    pub(crate) async fn before_stop(&self) -> Option<EarlierSnapshot> {
+        let snapshot = self.folder.join(SNAPSHOT);
+        let found = spawn_blocking(move || modified(&snapshot)).await;
+        found.ok().map(EarlierSnapshot)
+    }
+
+    /// Notes where the data ends, if the server saved a snapshot as it stopped in good order. Its log does not say so.
+    pub(crate) async fn after_stop(&self, EarlierSnapshot(earlier): EarlierSnapshot) {
+        let _turn = self.turn.lock().await;
+        let snapshot = self.folder.join(SNAPSHOT);
+        let read = move || position(&snapshot).filter(|_| modified(&snapshot) != earlier);
+        let last = spawn_blocking(read).await.ok().flatten();
+        let ended = last.and_then(|last| self.known().as_ref()?.ended_at(last));
+        if let Some(ended) = ended {
+            self.note(ended).await;
+        }
+    }
+
+    /// Notes what has changed since the last look.
+    pub(crate) async fn look_and_note(&self) {
+        let _turn = self.turn.lock().await;
+        self.doubt_end().await;
+        let Some(info) = self.look().await else {
+            return;
+        };
+        let known = self.known().clone();
+        match Lineage::after(known.as_ref(), &info) {
+            Some(next) if known.is_none_or(|known| next.differs_from(&known)) => {
+                self.note(next).await;
+            }
+            same => *self.known() = same,
+        }
+    }
+
+    /// Forgets where the data ended if the log has grown since: its server may have been killed before it was looked at.
+    async fn doubt_end(&self) {
+        let has_ended = self.known().as_ref().is_some_and(|known| known.has_ended);
+        let folder = self.folder.clone();
+        if has_ended
+            && spawn_blocking(move || is_logged_since(&folder))
+                .await
+                .unwrap_or(true)
+        {
+            let known = self.known().clone();
+            *self.known() = known.map(Lineage::going_on);
+        }
+    }
+
+    /// What the operator is told.
+    #[must_use]
+    pub fn page(&self) -> Page {
+        match &*self.known() {
+            Some(lineage) => Page::line(StatusCode::OK, &lineage.text()),
+            None if self.has_looked.load(Ordering::Acquire) => Page::missing(),
+            None => Page::line(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the note has yet to be read",
+            ),
+        }
+    }
+
+    /// What the server says of its replication and its files.
+    async fn look(&self) -> Option<String> {
+        let mut info = String::new();
+        for section in ["replication", "persistence"] {
+            let reply = self.link.order(&["INFO", section]).await.ok()?;
+            info.push_str(&String::from_utf8_lossy(reply.as_text()?));
+        }
+        Some(info)
+    }
+
+    async fn note(&self, lineage: Lineage) {
+        let (folder, next) = (self.folder.clone(), lineage.clone());
+        // The disk may hang, and nobody else is to wait for it.
+        let written = spawn_blocking(move || next.write(&folder)).await;
+        match written.unwrap_or_else(|error| Err(io::Error::other(error))) {
+            Ok(()) => {
+                info!(lineage = lineage.text(), "noted where the data is from");
+                *self.known() = Some(lineage);
+                self.is_news(String::new());
+            }
+            Err(error) if self.is_news(error.to_string()) => {
+                let folder = self.folder.display();
+                warn!(%error, %folder, "cannot note where the data is from");
+            }
+            Err(_) => {}
+        }
+    }
+
+    /// Whether this is another trouble than the last one.
+    fn is_news(&self, trouble: String) -> bool {
+        let mut known = self.trouble.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_other = *known != trouble;
+        *known = trouble;
+        is_other
+    }
+
+    fn known(&self) -> MutexGuard<'_, Option<Lineage>> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_folder_that_cannot_be_written_is_told_once() {
+        let nowhere = PathBuf::from("/nowhere");
+        let keeper = Keeper {
+            link: KeptLink::new(
+                crate::settings::Server::Socket(nowhere.clone()),
+                nowhere.clone(),
+            ),
+            folder: nowhere,
+            has_looked: AtomicBool::new(false),
+            known: Mutex::default(),
+            turn: tokio::sync::Mutex::default(),
+            trouble: Mutex::default(),
+        };
+        keeper.note(Lineage::parse("master log a").unwrap()).await;
+        let told = keeper.trouble.lock().unwrap().clone();
+        assert!(!told.is_empty() && !keeper.is_news(told));
+        assert_eq!(*keeper.known(), None);
+    }
+}
