@@ -337,7 +337,7 @@ pub struct Expected {
     pub history: String,
     /// How much of it there was when it was chosen.
     pub offset: u64,
-    /// Whether it may be in touch with a master: only when a human chose it.
+    /// Whether it may be in touch with a master: only when a human chose it, or that master is known to have ended.
     pub may_be_linked: bool,
 }
 

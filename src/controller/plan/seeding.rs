@@ -203,7 +203,7 @@ struct Chosen<'a> {
 
 impl Chosen<'_> {
     /// The order to become master, unless it is one. It holds only for what was chosen.
-    fn promotion(&self, node: SocketAddr) -> Option<Action> {
+    fn promotion(&self, now: &Situation<'_>, node: SocketAddr) -> Option<Action> {
         let report = self.pod.answer.given()?;
         if report.role == Role::Master {
             return None;
@@ -212,7 +212,7 @@ impl Chosen<'_> {
             run_id: report.run_id.clone(),
             history: report.history.id.clone(),
             offset: report.offset,
-            may_be_linked: self.by_order,
+            may_be_linked: self.by_order || absence::has_dead_link(now, report),
         };
         Some(Action::Promote { node, expected })
     }
@@ -257,7 +257,7 @@ fn steps(
         ));
         seed
     });
-    if let Some(promotion) = chosen.promotion(node) {
+    if let Some(promotion) = chosen.promotion(now, node) {
         steps.push(Step::new(promotion, format!("{name} is chosen: {why}")));
     }
     memory.seeding = Some((seed.generation, membership.members.clone()));

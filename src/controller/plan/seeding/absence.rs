@@ -16,6 +16,8 @@
 //! | its pod runs and does not answer | may live |
 //! | its pod is gone, and its node is silent or may not be looked at | may live: a forced deletion proves nothing |
 
+use std::net::{IpAddr, SocketAddr};
+
 use super::super::situation::{Situation, majority};
 use crate::{
     api::DataNode,
@@ -23,6 +25,7 @@ use crate::{
         memory::{Memory, Missed},
         observe::{DataPod, Kubelet, MainContainer, Phase},
     },
+    redis_client::node::{NodeReport, Role},
 };
 
 /// What is known of a data node of record.
@@ -110,6 +113,33 @@ pub(super) fn doubt(now: &Situation<'_>, memory: &Memory) -> Option<String> {
             "{answering} of at least {needed} data nodes answer, and others may live: {}",
             doubts.join("; ")
         )
+    })
+}
+
+/// Whether a replica takes its link for up although the kubelet of its master has seen that one end. It was cut off at that moment,
+/// and nobody is left at the address to tell it: it would believe so for a minute.
+pub(super) fn has_dead_link(now: &Situation<'_>, report: &NodeReport) -> bool {
+    let Role::Replica {
+        host,
+        link_up: true,
+        ..
+    } = &report.role
+    else {
+        return false;
+    };
+    let has_ended = |uid: &String| now.seen.ended.contains(uid);
+    host.parse().is_ok_and(|ip: IpAddr| {
+        let was_there = |node: &DataNode| {
+            node.address
+                .parse()
+                .is_ok_and(|at: SocketAddr| at.ip() == ip)
+        };
+        let mut recorded = now.seen.status.data_nodes.iter();
+        recorded.any(|node| was_there(node) && has_ended(&node.uid))
+            && now
+                .seen
+                .data_at(ip)
+                .is_none_or(|pod| has_ended(&pod.facts.uid))
     })
 }
 

@@ -4,7 +4,7 @@
 //!
 //! | what is seen | what is done |
 //! |---|---|
-//! | a replica is in touch with a master that cannot be asked | wait: that master lives |
+//! | a replica is in touch with a master that cannot be asked, and that no kubelet saw end | wait: that master lives |
 //! | a data node of record may live out of sight ([`super::absence`]) | wait |
 //! | somebody is master already | it stays, unless another has newer data |
 //! | too few pods are left to be sure of confirmed writes ([`super::confirmed`]), but a log of all of them | its pod |
@@ -91,6 +91,8 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
     if let Ok(Some(best)) = best
         && best.provenance == Provenance::InTouch
         && doubt.is_none()
+        // Who missed the master's end has missed its last writes, too.
+        && !absence::has_dead_link(now, best.report)
     {
         let has_lasted = Memory::lasted(memory.leaderless_since, now.seen.at);
         return match silent_equal(now).filter(|_| has_lasted < PATIENCE) {
@@ -177,7 +179,8 @@ fn living_master(now: &Situation<'_>) -> Option<String> {
             followed.is_some_and(|followed| followed.answer.given().is_some())
         };
         let is_known = host.parse().is_ok_and(answers);
-        ((*link_up || *syncing) && !report.is_blank() && !is_known).then(|| {
+        let is_linked = *link_up && !absence::has_dead_link(now, report);
+        ((is_linked || *syncing) && !report.is_blank() && !is_known).then(|| {
             let name = &pod.facts.name;
             format!(
                 "{name} is in touch with a master at {host}:{port}, which lives and does not answer"

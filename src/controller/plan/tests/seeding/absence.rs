@@ -1,12 +1,15 @@
 //! Who may still be master out of sight: rows of what is known of a vanished data node.
 
 use super::{
-    super::scene::{Scene, blank, master, node, orphan, recorded},
+    super::scene::{Scene, blank, follower, master, node, orphan, recorded},
     outcome,
 };
 use crate::controller::{
     observe::{Answer, Kubelet, MainContainer, Phase},
-    plan::seeding::{PATIENCE, nodes_to_ask},
+    plan::{
+        seeding::{PATIENCE, nodes_to_ask},
+        step::Action,
+    },
 };
 
 /// Two of three Dukes and the master were removed by force; the new pods run on other nodes.
@@ -175,7 +178,7 @@ fn the_record_follows_whom_the_master_has_in_sync() {
     assert_eq!(uids(&mut scene)[2], (old.clone(), true));
     scene.mute_data(2);
     assert_eq!(uids(&mut scene)[2], (old, true));
-    scene.data(2, super::super::scene::follower(0, 100));
+    scene.data(2, follower(0, 100));
     assert_eq!(uids(&mut scene)[2], ("new".to_owned(), true));
     scene.seen.status = scene.plan().status;
     scene.data(2, orphan(0, 90));
@@ -183,6 +186,31 @@ fn the_record_follows_whom_the_master_has_in_sync() {
     // Without a master that answers nothing is known, and the record stays.
     scene.seen.status = scene.plan().status;
     scene.data(0, blank());
-    scene.data(2, super::super::scene::follower(0, 100));
+    scene.data(2, follower(0, 100));
     assert_eq!(uids(&mut scene)[2], ("new".to_owned(), false));
+}
+
+/// The replica was cut off while its master stopped, and nobody has that one's address any more.
+#[test]
+fn a_link_to_a_master_whose_kubelet_saw_it_end_is_no_sign_of_life() {
+    for (offset, expected, may_be_linked) in
+        [(80, "pipeline-tea-2", false), (99, "pipeline-tea-1", true)]
+    {
+        let mut scene = forced();
+        scene.data(1, follower(0, offset));
+        scene.data(2, orphan(0, 95));
+        let said = outcome(&mut scene);
+        assert!(
+            said.starts_with("waits: pipeline-tea-1 is in touch"),
+            "{said}"
+        );
+        scene.seen.ended = [recorded(0).uid].into();
+        assert_eq!(outcome(&mut scene), expected);
+        let steps = scene.plan().steps;
+        let is_promoted = |action: &Action| matches!(action, Action::Promote { expected, .. } if expected.may_be_linked == may_be_linked);
+        assert!(
+            steps.iter().any(|step| is_promoted(&step.action)),
+            "{steps:?}"
+        );
+    }
 }
