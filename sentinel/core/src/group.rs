@@ -3,6 +3,7 @@
 //! Each part owns its fields and offers verbs; nobody else writes them. None sends anything or knows how a
 //! group's members are found: closed groups are told theirs, open ones discover them, and both decide here.
 
+pub(crate) mod assent;
 pub(crate) mod ballot;
 pub(crate) mod choice;
 pub(crate) mod evidence;

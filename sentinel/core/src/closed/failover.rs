@@ -455,12 +455,8 @@ impl Closed {
     /// a moment old.
     pub(crate) fn start_by_order(&mut self, cause: Cause) -> bool {
         let master = self.durable.master;
-        let able = |node: &Node| {
-            node.is_known()
-                && node.down.is_none()
-                && node.info.priority > 0
-                && master != Some(node.address)
-        };
+        let able =
+            |node: &Node| !node.is_away() && node.info.priority > 0 && master != Some(node.address);
         let possible = self.nodes.values().any(able);
         if possible {
             self.stand(cause);

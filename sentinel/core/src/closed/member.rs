@@ -10,13 +10,13 @@ use self::recovery::Recollection;
 use crate::{
     closed::{Closed, durable::Durable, link::purpose::Purpose},
     group::{
+        assent::{Assent, Belief, Trust},
         evidence::{Opinion, mark},
         ledger::Unsaved,
         roster::Roster,
     },
     id::LinkId,
     link::Link,
-    mutation::Mutant,
     time::{Time, earliest},
 };
 
@@ -283,13 +283,6 @@ impl Closed {
         self.peers.spread_roster(self.now, saved);
     }
 
-    /// Whether the Dukes that agree are a majority together with this one.
-    fn carries(&self, agrees: impl Fn(&Peer) -> bool) -> bool {
-        let own = self.durable.id.as_str();
-        let counts = |name: &str| name == own || self.peers.get(name).is_some_and(&agrees);
-        self.durable.roster.carries(counts)
-    }
-
     /// Whether a majority names another master of our own epoch.
     ///
     /// Votes never make two masters in one epoch, but a roster that reached only some Dukes can, or two orders of the
@@ -324,27 +317,28 @@ impl Closed {
         self.peers.values().find(rival)
     }
 
-    /// Whether a majority believes in the same master just now, so that orders in its name are right.
-    ///
-    /// A Duke that is cut off from the others may see data nodes obey a leader it knows nothing of.
-    pub(crate) fn is_confirmed(&self) -> bool {
+    /// What all Dukes say of this one's master.
+    pub(crate) fn assent(&self) -> Assent<'_, SocketAddr> {
+        let others = self.peers.values().map(|peer| Belief {
+            id: &peer.id,
+            agreed: peer.last_hello.filter(|_| self.is_of_one_mind(peer)),
+            is_down: peer.down.is_some(),
+            is_linked: peer.link.up().is_some(),
+        });
         // Where replicas confirm writes they follow a new master only when a majority knows of it: others could take them back.
         let may_hurry = self.master_settings().witnesses == 0;
-        let leads = self.made_master() && self.now.since(self.tenure.since()) <= LEADERSHIP;
-        self.broken.is(Mutant::SteerInMinority)
-            || (may_hurry && leads)
-            || self.carries(|peer| self.is_of_one_mind(peer) && self.is_fresh(peer))
-    }
-
-    /// Whether a majority has said so after this moment.
-    pub(crate) fn is_confirmed_since(&self, since: Time) -> bool {
-        let said = |peer: &Peer| peer.last_hello.is_some_and(|at| at > since);
-        self.broken.is(Mutant::SteerInMinority)
-            || self.carries(|peer| self.is_of_one_mind(peer) && said(peer))
-    }
-
-    /// Whether this process promoted the present master.
-    pub(crate) fn made_master(&self) -> bool {
-        self.account_of_master().is_some()
+        Assent {
+            now: self.now,
+            id: &self.durable.id,
+            others: others.collect(),
+            roster: Some(&self.durable.roster),
+            tenure: &self.tenure,
+            durable: self.outbox.durable(),
+            trust: Trust {
+                hello: HELLO_LIFE,
+                leader: may_hurry.then_some(LEADERSHIP),
+            },
+            broken: self.broken,
+        }
     }
 }

@@ -67,7 +67,7 @@ impl Open {
     }
 
     /// Whether the connection to another sentinel stands.
-    fn is_reached(&self, peer: u64) -> bool {
+    pub(super) fn is_reached(&self, peer: u64) -> bool {
         let peer = self.peers.get(&peer);
         peer.is_some_and(|peer| peer.link.up().is_some())
     }

@@ -39,7 +39,7 @@ impl Closed {
         };
         let elsewhere = self.waits_for_another();
         let quiet = !self.succession.is_on() && self.durable.memory && !elsewhere;
-        if !quiet || !self.is_confirmed() {
+        if !quiet || !self.assent().is_given() {
             return;
         }
         let spared = self.spared_master(master);
@@ -93,7 +93,8 @@ impl Closed {
         // Who follows the master before this one has only not been told yet.
         let is_late = follows_former && self.now.since(self.tenure.since()) < UNFINISHED;
         let doubted = if is_late { self.tenure.since() } else { since };
-        let is_sure = !may_know || course == Course::Former || self.is_confirmed_since(doubted);
+        let is_sure =
+            !may_know || course == Course::Former || self.assent().is_given_since(doubted);
         is_sure.then_some(Stray {
             node: node.address,
             course,
@@ -114,15 +115,9 @@ impl Closed {
     /// The old master whose clients are not cut off yet, because some Duke may still send them back to it.
     fn spared_master(&mut self, master: SocketAddr) -> Option<SocketAddr> {
         let cut = self.tenure.cut()?;
-        let ours = self.durable.configured();
-        let all_know = self.is_durable(self.tenure.saved())
-            && self.peers.values().all(|peer| {
-                let out_of_reach = peer.down.is_some() || peer.link.up().is_none();
-                out_of_reach || peer.names(ours).is_some()
-            });
         let follows = |node: &Node| node.info.role.follows(master);
         let old = cut.old.at;
-        let spared = !cut.is_due(self.now, all_know);
+        let spared = !cut.is_due(self.now, self.assent().is_unanimous());
         if self.nodes.get(&old).is_none_or(follows) {
             self.tenure.take_cut(|_| true);
         }
@@ -134,7 +129,7 @@ impl Closed {
         let durable = &self.durable;
         let somebody_made_it =
             durable.leader_epoch == durable.config_epoch && !durable.leader.is_empty();
-        if self.made_master() {
+        if self.tenure.is_own() {
             0
         } else {
             self.rank().saturating_add(u32::from(somebody_made_it))
@@ -174,9 +169,8 @@ impl Closed {
     /// The master, if it is well and said so after it became master.
     fn sane_master(&self) -> Option<SocketAddr> {
         let node = self.master()?;
-        let sane = node.is_known()
+        let sane = !node.is_away()
             && node.is_master()
-            && node.down.is_none()
             && !self.reign.is_lost()
             && node.informed.is_some_and(|at| at >= self.tenure.since());
         sane.then_some(node.address)

@@ -95,7 +95,7 @@ impl Closed {
 
         // A master that this Duke promoted stands by votes that are on disk, whatever becomes of this Duke. So the others
         // are told while this one is still writing it down.
-        let is_news = self.made_master()
+        let is_news = self.tenure.is_own()
             && self.outbox.is_last(self.tenure.saved())
             && self.is_durable(self.peers.roster_saved);
         let purpose = if is_news {

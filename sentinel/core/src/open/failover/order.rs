@@ -110,14 +110,7 @@ impl Open {
         let Some(cut) = master.tenure.cut() else {
             return;
         };
-        let epoch = Some(master.term.config_epoch);
-        let all_know = self.outbox.is_durable(master.tenure.saved())
-            && master.sentinels.values().all(|witness| {
-                let peer = self.peers.get(&witness.peer);
-                let reached = peer.is_some_and(|peer| peer.link.up().is_some());
-                witness.down.is_some() || !reached || witness.believes == epoch
-            });
-        if !cut.is_due(self.now, all_know) {
+        if !cut.is_due(self.now, self.assent(master).is_unanimous()) {
             return;
         }
         let (now, id, held) = (self.now, cut.old.at, cut.old.held);

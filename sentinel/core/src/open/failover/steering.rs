@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::{
     group::{
+        assent::{Assent, Belief, Trust},
         steering::{self, Course, Patience, Stray},
         succession::transaction::Besides,
     },
@@ -22,7 +23,7 @@ impl Open {
         if (master.succession.is_on() && !following) || !master.is_sane(now, self.periods.info) {
             return;
         }
-        let confirmed = self.is_confirmed(master);
+        let confirmed = self.assent(master).is_given();
         let calm = self.periods.publish.saturating_mul(4);
         let astray = if confirmed {
             calm
@@ -101,20 +102,27 @@ impl Open {
         self.request_info_anew(master, id);
     }
 
-    /// Whether a majority believes in the same master just now, so that orders in its name are right.
-    fn is_confirmed(&self, master: &Master) -> bool {
-        let now = self.now;
-        let life = self.periods.publish.saturating_mul(2);
-        let made = master.tenure.is_own() && now.since(master.tenure.since()) <= LEADERSHIP;
-        let agreeing = master
-            .sentinels
-            .values()
-            .filter(|witness| {
-                witness.down.is_none()
-                    && witness.believes == Some(master.term.config_epoch)
-                    && now.since(witness.last_hello) <= life
-            })
-            .count();
-        made || agreeing.saturating_add(1) >= master.majority()
+    /// What all sentinels say of this one's master.
+    pub(super) fn assent<'a>(&'a self, master: &'a Master) -> Assent<'a, u64> {
+        let epoch = Some(master.term.config_epoch);
+        let others = master.sentinels.iter().map(|(id, witness)| Belief {
+            id,
+            agreed: (witness.believes == epoch).then_some(witness.last_hello),
+            is_down: witness.down.is_some(),
+            is_linked: self.is_reached(witness.peer),
+        });
+        Assent {
+            now: self.now,
+            id: &self.settings.sentinel.id,
+            others: others.collect(),
+            roster: None,
+            tenure: &master.tenure,
+            durable: self.outbox.durable(),
+            trust: Trust {
+                hello: self.periods.publish.saturating_mul(2),
+                leader: Some(LEADERSHIP),
+            },
+            broken: self.broken,
+        }
     }
 }
