@@ -49,7 +49,7 @@ pub enum Mutant {
     /// A replica is promoted before the old master made way.
     PromoteFirst,
     /// A node is promoted although it is in its first copy, empty or of another history, once the master has been
-    /// away for long.
+    /// away for long; in an open group, an empty one at once.
     PromoteHalfSynced,
     /// Where it is bounded what may be lost, a replica that lacks more is promoted while a better one is out of reach.
     PromoteLeftBehind,

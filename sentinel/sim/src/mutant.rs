@@ -59,7 +59,7 @@ impl Mutation {
     ];
 
     /// Those of an open group.
-    pub const OPEN: [Self; 14] = [
+    pub const OPEN: [Self; 15] = [
         Self::Driver(DriverMutant::AcknowledgeEarly),
         Self::Driver(DriverMutant::ForgetEpochs),
         Self::Engine(Mutant::HearOlderMasters),
@@ -69,6 +69,7 @@ impl Mutation {
         Self::Engine(Mutant::PassOverHeir),
         Self::Engine(Mutant::PromoteAtOnce),
         Self::Engine(Mutant::PromoteFirst),
+        Self::Engine(Mutant::PromoteHalfSynced),
         Self::Engine(Mutant::PromoteLowest),
         Self::Engine(Mutant::StandAgainInEpoch),
         Self::Engine(Mutant::StandLate),

@@ -98,6 +98,8 @@ struct Watch {
     best: BTreeMap<Host, Witness>,
     /// When a node was last told to become master.
     targets: BTreeMap<Host, Micros>,
+    /// When it last came to find its master down, in an open group.
+    found_down: Micros,
     /// When it last voted.
     voted: Micros,
     /// When it came to believe in its master.
@@ -146,6 +148,8 @@ pub(crate) struct Oracle {
     trust: Micros,
     /// How long a replica that is to be promoted may have been out of touch, in an open group.
     apart_max: Micros,
+    /// How long a master with data is certainly waited for before an empty server takes its place, in an open group.
+    awaited: Micros,
     watches: Vec<Watch>,
     /// Who was made master in which epoch.
     masters: BTreeMap<Epoch, SocketAddr>,
@@ -191,6 +195,7 @@ impl Oracle {
                 Group::Open => options.majority().max(options.quorum),
             },
             trust: options.down_after * MILLI * 4 / 5,
+            awaited: options.failover_timeout * MILLI * 4 / 5,
             apart_max: 10 * options.down_after * MILLI * 4 / 5,
             floors: vec![Floor::default(); options.dukes],
             written: None,

@@ -88,19 +88,10 @@ impl Open {
         let leader = leader.map(|server| server.id);
         let is_mistaken = master.meant_instead().is_some();
         let timeout = master.settings.failover_timeout;
-        // Whoever comes back would copy an empty master. An order accepts that.
-        let awaits_data = cause == Cause::Outage
-            && own.down.is_some_and(|at| self.now.since(at) <= timeout)
-            && master.servers().any(|server| server.info.keys > 0);
         let said = |server: &'a Server| {
             let said = self.node_view(master, server);
             if is_mistaken && leader != Some(server.id) {
                 let data = Data::Useless("does not follow the group's master");
-                return (server.id, NodeView { data, ..said });
-            }
-            let is_copy = server.reports_slave && !said.info.unsynced;
-            if awaits_data && !is_copy && said.info.keys == 0 {
-                let data = Data::Withheld("is empty, and a server that has data may come back");
                 return (server.id, NodeView { data, ..said });
             }
             (server.id, said)
@@ -118,7 +109,7 @@ impl Open {
             }
             Cause::Coordination => (timeout, timeout),
         };
-        GroupView {
+        let mut group = GroupView {
             master: master.server.id,
             nodes: master.servers().map(said).collect(),
             electorate: self.electorate(master),
@@ -136,7 +127,12 @@ impl Open {
             },
             order: Order::Stock(leader),
             broken: self.broken,
+        };
+        // An order accepts that the data is lost.
+        if cause == Cause::Outage && own.down.is_some_and(|at| self.now.since(at) <= timeout) {
+            group.await_data();
         }
+        group
     }
 
     /// What is known of a server that may be promoted.

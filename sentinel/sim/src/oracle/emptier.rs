@@ -4,12 +4,16 @@
 //! is back without a single write. A leader may promote one only if every other node answered it in the same
 //! election, and none of them holds an acknowledged write that it lacks. Who read more of the master's very history
 //! from its disk than the master itself, which is back, is not poor.
+//!
+//! An open group knows no history, and promises less: until failover-timeout an elected leader does not put a server that
+//! told it of no key, and has nothing of the master's history, in the place of a master that told it of some.
 
 use std::net::SocketAddr;
 
 use super::{Belief, Oracle};
 use crate::{
     history::History,
+    queue::Micros,
     server::{Server, Witness},
 };
 
@@ -65,6 +69,41 @@ impl Oracle {
                 "d{} promotes {target}, which never had a whole copy or is empty, although {better} may have more",
                 duke + 1
             ));
+        }
+    }
+
+    /// A leader of an open group chose whom to promote.
+    pub(super) fn check_empty(
+        &mut self,
+        duke: usize,
+        now: Micros,
+        belief: &Belief,
+        target: SocketAddr,
+        (nodes, history): (&[Server], &History),
+    ) {
+        let watch = &self.watches[duke];
+        let host = |address| Self::host(nodes, address).map(|server| server.host);
+        let has_keys = |said: &Witness| !said.loading && history.has_writes(said.place);
+        // Which of its answers the leader goes by nobody else knows.
+        let chosen = host(target).and_then(|host| watch.best.get(&host).zip(watch.said.get(&host)));
+        let master = belief
+            .master
+            .and_then(host)
+            .and_then(|host| watch.said.get(&host));
+        let is_empty = |said: &Witness| {
+            let part = master.and_then(|master| history.held(said.place, master.place.branch));
+            !has_keys(said) && part.is_none()
+        };
+        let is_ordered = belief
+            .leads
+            .is_some_and(|epoch| self.seeds.contains(&(0, epoch)));
+        let is_awaited = belief.master_down && now - watch.found_down < self.awaited && !is_ordered;
+        if is_awaited
+            && master.is_some_and(has_keys)
+            && chosen.is_some_and(|(best, last)| is_empty(best) && is_empty(last))
+        {
+            let name = duke + 1;
+            self.fail(format!("d{name} promotes {target}, which is empty, although the master has data and may come back"));
         }
     }
 }

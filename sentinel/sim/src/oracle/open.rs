@@ -14,7 +14,12 @@ use std::net::SocketAddr;
 use duke_core::OpenView;
 
 use super::{Belief, Epoch, Oracle, Order, Watch};
-use crate::{disk::Kept, history::History, queue::Micros, server::Server};
+use crate::{
+    disk::Kept,
+    history::History,
+    queue::{MILLI, Micros},
+    server::Server,
+};
 
 /// What a Duke's file said at most, over all its lives.
 #[derive(Clone, Copy, Debug, Default)]
@@ -55,6 +60,9 @@ impl Oracle {
             self.check_floor(duke, floor, seen);
         }
         self.check_progress(duke, known.as_ref(), &next);
+        if next.master_down && known.as_ref().is_none_or(|known| !known.master_down) {
+            self.watches[duke].found_down = now;
+        }
         let led = known.as_ref().and_then(|known| known.leads);
         if next.leads != led {
             let watch = &mut self.watches[duke];
@@ -77,6 +85,7 @@ impl Oracle {
             && !gives_back
             && let Some(target) = next.target
         {
+            self.check_empty(duke, now, &next, target, (nodes, history));
             self.check_claim(duke, now, &next, target, (nodes, history));
         }
     }
@@ -94,6 +103,12 @@ impl Oracle {
         } else {
             self.check_election(duke, belief, epoch, Some(kept));
         }
+    }
+
+    /// A Duke's clock jumped ahead: for all it knows it has waited so much longer for its master.
+    pub(crate) fn jumped(&mut self, duke: usize, millis: u64) {
+        let found = &mut self.watches[duke].found_down;
+        *found = found.saturating_sub(millis * MILLI);
     }
 
     /// A Duke's file was written.

@@ -217,6 +217,7 @@ impl World {
 
     /// A Duke's clock jumps ahead.
     pub(super) fn jump(&mut self, duke: usize, millis: u64) {
+        self.oracle.jumped(duke, millis);
         self.dukes[duke].clock.ahead_millis += millis;
         self.reckon(duke);
     }

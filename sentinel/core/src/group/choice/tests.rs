@@ -41,7 +41,11 @@ fn all_useless<'a>(infos: &[&'a Info]) -> Vec<(u64, NodeView<'a>)> {
 
 /// Whom a group chooses whose master is number 0.
 fn choose(order: Order<u64>, nodes: &[(u64, NodeView<'_>)]) -> Option<u64> {
-    let group = GroupView {
+    group(order, nodes).best()
+}
+
+fn group<'a>(order: Order<u64>, nodes: &[(u64, NodeView<'a>)]) -> GroupView<'a, u64> {
+    GroupView {
         master: 0,
         nodes: nodes.iter().copied().collect(),
         electorate: Electorate {
@@ -63,8 +67,7 @@ fn choose(order: Order<u64>, nodes: &[(u64, NodeView<'_>)]) -> Option<u64> {
         },
         order,
         broken: Broken::default(),
-    };
-    group.best()
+    }
 }
 
 #[test]
@@ -282,5 +285,19 @@ fn an_open_group_waits_for_who_may_have_been_promoted_but_not_for_who_never_said
         unheard.is_fresh = false;
         let [master, other] = [0, 1].map(|at| node(at, &replica, Data::Sure));
         assert_eq!(choose(STOCK, &[master, other, (at, unheard)]), chosen);
+    }
+}
+
+#[test]
+fn an_empty_copy_of_a_stranger_is_no_successor_of_a_master_with_keys() {
+    let (master, stranger) = (server("master", "a", 9), server("master", "b", 0));
+    for (history, expected) in [("b", None), ("a", Some(2))] {
+        let replica = server("slave", history, 0);
+        let mut nodes = [(0, &master), (1, &stranger), (2, &replica)]
+            .map(|(at, info)| node(at, info, Data::Sure));
+        nodes[0].1.is_down = true;
+        let mut group = group(STOCK, &nodes);
+        group.await_data();
+        assert_eq!(group.best(), expected, "{history}");
     }
 }

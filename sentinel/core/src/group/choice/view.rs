@@ -9,7 +9,7 @@ use crate::{
         history::{Data, Kept},
     },
     info::{Info, Role},
-    mutation::Broken,
+    mutation::{Broken, Mutant},
 };
 
 /// What a group allows whoever leads a succession.
@@ -76,6 +76,24 @@ impl<'a, N: Ord> GroupView<'a, N> {
     pub(crate) fn has_unheard_claim(&self) -> bool {
         let mut others = self.nodes.iter().filter(|(node, _)| **node != self.master);
         others.any(|(_, said)| !said.is_fresh && !said.is_down && said.data.obstacle().is_none())
+    }
+
+    /// Keeps nodes from being chosen that are empty and no whole copy of the master, if anybody was seen with keys: who comes
+    /// back with them would copy the empty one. For groups that know no history of their data.
+    pub(crate) fn await_data(&mut self) {
+        let has_keys = self.nodes.values().any(|said| said.info.keys > 0);
+        if !has_keys || self.broken.is(Mutant::PromoteHalfSynced) {
+            return;
+        }
+        let master = self.nodes.get(&self.master).map(|master| master.info);
+        for said in self.nodes.values_mut() {
+            // A server that was started anew may follow an empty one, as its file says.
+            let shares = master.is_some_and(|it| it.lineage.now == said.info.lineage.now);
+            let is_copy = said.is_replica() && !said.info.unsynced && shares;
+            if said.info.keys == 0 && !is_copy && !matches!(said.data, Data::Useless(_)) {
+                said.data = Data::Withheld("is empty, and a server that has data may come back");
+            }
+        }
     }
 
     /// What keeps this Duke from standing for election, as stock's event for it: it would only burn epochs, or keep the
