@@ -5,7 +5,10 @@ use std::{fs, path::Path};
 use anyhow::{Context, Result};
 use serde_json::Value;
 
+pub use self::pod_logs::PodLogs;
 use super::{Cluster, operator::DEPLOYMENT};
+
+mod pod_logs;
 
 /// The lines of all operators of the cluster about a namespace's Pipelines, and about themselves, oldest first.
 ///

@@ -151,6 +151,11 @@ impl Bed {
         Ok(bed)
     }
 
+    /// The cluster itself, for faults of its cables and for its logs.
+    pub(crate) fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
     /// How often something is done: more in the long form, which `STORIES_LONG` asks for.
     pub(crate) fn often(usually: usize, long: usize) -> usize {
         if is_long() { long } else { usually }

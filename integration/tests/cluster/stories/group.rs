@@ -154,6 +154,13 @@ impl<'a> Group<'a> {
         self.writer(&words, per_second).await
     }
 
+    /// The same, when they and the master have it on their disks.
+    pub(super) async fn writes_durably(&self, by: usize, per_second: u64) -> Result<Writer> {
+        let (address, by) = (self.host("duke", 26379), by.to_string());
+        let words = ["--sentinel", &address, "--confirmations", &by, "--durable"];
+        self.writer(&words, per_second).await
+    }
+
     /// A client that writes to the Service of the master as often as told, until it is stopped.
     pub(super) async fn writes_by_service(&self, per_second: u64) -> Result<Writer> {
         let address = self.host("pipeline", 6379);
@@ -276,6 +283,17 @@ impl<'a> Group<'a> {
     /// Changes the Pipeline.
     pub(super) async fn change(&self, spec: &Value) -> Result<()> {
         self.scene.pipeline("demo", spec.clone()).await
+    }
+
+    /// Deletes the Pipeline, and waits until its data pods are gone.
+    pub(super) async fn delete(&self) -> Result<()> {
+        self.scene.delete_pipeline("demo").await?;
+        patiently("all pods are gone", SETTLE, async || {
+            let left = self.data().await?.len();
+            ensure!(left == 0, "{left} are there");
+            Ok(())
+        })
+        .await
     }
 
     /// Waits until every server has a setting.

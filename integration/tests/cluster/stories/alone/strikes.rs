@@ -6,17 +6,17 @@ use anyhow::{Context, Result, ensure};
 use integration::{
     bench::percentile,
     client::{listen::now_us, probe::Report},
-    scene::patiently,
 };
-use k8s_openapi::api::core::v1::Pod;
-use kube::{Api, api::EvictParams};
-use rustix::process::Signal;
 use serde_json::json;
 
+use self::blow::Blow;
 use crate::{
     bed::{Bed, SETTLE},
     stories::{Group, SOME, figure, nothing_lost},
 };
+
+mod blow;
+mod nemesis;
 
 /// The longest that writes may take at one and the same master: Dukes and agents hold them for longer if they do so in
 /// vain, and a busy machine for less.
@@ -26,29 +26,6 @@ const PAUSE: u64 = 1_000;
 const UNRELAYED: u64 = 1_400;
 /// From so many values on 95 of 100 can be told from the greatest.
 const MANY: usize = 20;
-
-/// What happens to the master.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Blow {
-    /// The Dukes are told to move it.
-    Order,
-    /// Its pod is deleted as people do it.
-    Deletion,
-    /// Its pod is evicted, as soon as the disruption budget allows it.
-    Eviction,
-    /// Its node is drained.
-    Drain,
-    /// Its pod is deleted by force: Kubernetes forgets it at once, and its kubelet kills what is left.
-    ForcedDeletion,
-    /// Its server is killed.
-    Kill,
-    /// Its server is killed, and comes back without its data.
-    Loss,
-    /// Its agent is killed, with which the container ends.
-    KillOfAgent,
-    /// All in its container is killed at once, as for want of memory.
-    KillOfContainer,
-}
 
 /// What happens again and again, and the longest that 95 of 100 times may keep a client from writing, in milliseconds.
 struct Strike {
@@ -165,40 +142,6 @@ async fn clients_of_a_master_whose_container_is_killed_write_on_at_the_next_one(
         service_p95: UNRELAYED,
     };
     strike.again_and_again().await
-}
-
-impl Blow {
-    /// Whether the master is told before: then no write may be lost.
-    fn is_planned(self) -> bool {
-        [Self::Order, Self::Deletion, Self::Eviction, Self::Drain].contains(&self)
-    }
-
-    async fn strike(self, group: &Group<'_>, master: &str) -> Result<()> {
-        let Group { bed, scene, .. } = group;
-        match self {
-            Self::Order => {
-                let order = async || group.order_move(master).await;
-                patiently("a Duke takes the order", SETTLE, order).await
-            }
-            Self::Eviction => {
-                let pods: Api<Pod> = Api::namespaced(scene.client.clone(), &scene.namespace);
-                let evict = async || Ok(pods.evict(master, &EvictParams::default()).await?);
-                patiently("it may be evicted", SETTLE, evict)
-                    .await
-                    .map(drop)
-            }
-            Self::Drain => bed.drain(&scene.pod(master).await?.node).await,
-            Self::Deletion => scene.delete_pod(master, false).await,
-            Self::ForcedDeletion => scene.delete_pod(master, true).await,
-            Self::Kill => bed.kill_server(scene, master).await,
-            Self::Loss => bed.empty_server(scene, master).await,
-            Self::KillOfAgent => {
-                let agent = bed.container(scene, master).await?.first;
-                agent.signal(Signal::KILL)
-            }
-            Self::KillOfContainer => bed.container(scene, master).await?.kill(),
-        }
-    }
 }
 
 impl Strike {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::{
     bed::{Bed, SETTLE},
-    stories::{Group, nothing_lost},
+    stories::{Group, SOME, nothing_lost},
 };
 
 /// What the volume of the first pod has.
@@ -37,15 +37,26 @@ fn with_volumes(config: &[&str]) -> Value {
     } })
 }
 
-/// Its Pipeline is deleted, and its data pods go with it.
-async fn is_deleted(group: &Group<'_>) -> Result<()> {
-    group.scene.delete_pipeline("demo").await?;
-    patiently("all pods are gone", SETTLE, async || {
-        let left = group.data().await?.len();
-        ensure!(left == 0, "{left} are there");
-        Ok(())
-    })
-    .await
+/// Its Pipeline is deleted, and the pods stop with three histories of the same data: as when they hand the master's role on
+/// while they stop, and a promotion comes to nothing.
+async fn is_deleted_with_three_histories(group: &Group<'_>) -> Result<()> {
+    let Group { bed, scene, .. } = group;
+    let master = group.settled().await?;
+    let replicas = group.data().await?;
+    let run = async |words: &str| {
+        let words = format!("-n {} {words}", scene.namespace);
+        bed.kubectl(&words.split(' ').collect::<Vec<_>>()).await
+    };
+    // Nobody is left who would put the servers right.
+    run("delete pipeline demo --cascade=orphan").await?;
+    run("delete deployment duke-demo --cascade=foreground").await?;
+    for pod in replicas.iter().filter(|pod| pod.name != master.name) {
+        let order = ["REPLICAOF", "NO", "ONE"];
+        let answer = bed.as_operator(scene, &pod.name, &order).await?;
+        ensure!(answer.trim() == "OK", "{}: {answer}", pod.name);
+    }
+    run("delete statefulset pipeline-demo --cascade=foreground").await?;
+    Ok(())
 }
 
 /// A group with data is deleted; of its volumes only the first pod's is left, without a claim. Returns its name.
@@ -70,7 +81,7 @@ async fn only_a_volume_is_left(group: &Group<'_>) -> Result<String> {
     volumes
         .patch(&volume, &PatchParams::default(), &Patch::Merge(&keep))
         .await?;
-    is_deleted(group).await?;
+    group.delete().await?;
     for ordinal in 0..3 {
         let name = format!("data-pipeline-demo-{ordinal}");
         claims.delete(&name, &DeleteParams::default()).await?;
@@ -178,7 +189,7 @@ async fn a_group_that_is_made_anew_goes_on_with_its_volumes() -> Result<()> {
     group.fill(FEW).await?;
     let mut keys = FEW;
     for logs in [true, true, false, true] {
-        is_deleted(&group).await?;
+        group.delete().await?;
         let spec = if logs { spec() } else { with_volumes(&[]) };
         group.change(&spec).await?;
         group.has_kept(keys).await?;
@@ -188,4 +199,21 @@ async fn a_group_that_is_made_anew_goes_on_with_its_volumes() -> Result<()> {
         group.fill(keys).await?;
     }
     group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn histories_that_went_apart_without_a_write_need_nobody_to_choose() -> Result<()> {
+    let bed = Bed::get().await?;
+    for (name, spec) in [("logs", spec()), ("snapshots", with_volumes(&[]))]
+        .iter()
+        .take(Bed::often(1, 2))
+    {
+        let group = Group::whole(&bed, &format!("apart-{name}"), spec).await?;
+        group.fill(SOME).await?;
+        is_deleted_with_three_histories(&group).await?;
+        group.change(spec).await?;
+        group.has_kept(SOME).await?;
+        group.end().await?;
+    }
+    Ok(())
 }

@@ -1,0 +1,66 @@
+//! What can happen to one pod.
+
+use anyhow::Result;
+use integration::scene::patiently;
+use k8s_openapi::api::core::v1::Pod;
+use kube::{Api, api::EvictParams};
+use rustix::process::Signal;
+
+use crate::{bed::SETTLE, stories::Group};
+
+/// What happens to a pod, mostly to the master's.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Blow {
+    /// The Dukes are told to move the master.
+    Order,
+    /// Its pod is deleted as people do it.
+    Deletion,
+    /// Its pod is evicted, as soon as the disruption budget allows it.
+    Eviction,
+    /// Its node is drained.
+    Drain,
+    /// Its pod is deleted by force: Kubernetes forgets it at once, and its kubelet kills what is left.
+    ForcedDeletion,
+    /// Its server is killed.
+    Kill,
+    /// Its server is killed, and comes back without its data.
+    Loss,
+    /// Its agent is killed, with which the container ends.
+    KillOfAgent,
+    /// All in its container is killed at once, as for want of memory.
+    KillOfContainer,
+}
+
+impl Blow {
+    /// Whether the master is told before: then no write may be lost.
+    pub(super) fn is_planned(self) -> bool {
+        [Self::Order, Self::Deletion, Self::Eviction, Self::Drain].contains(&self)
+    }
+
+    pub(super) async fn strike(self, group: &Group<'_>, pod: &str) -> Result<()> {
+        let Group { bed, scene, .. } = group;
+        match self {
+            Self::Order => {
+                let order = async || group.order_move(pod).await;
+                patiently("a Duke takes the order", SETTLE, order).await
+            }
+            Self::Eviction => {
+                let pods: Api<Pod> = Api::namespaced(scene.client.clone(), &scene.namespace);
+                let evict = async || Ok(pods.evict(pod, &EvictParams::default()).await?);
+                patiently("it may be evicted", SETTLE, evict)
+                    .await
+                    .map(drop)
+            }
+            Self::Drain => bed.drain(&scene.pod(pod).await?.node).await,
+            Self::Deletion => scene.delete_pod(pod, false).await,
+            Self::ForcedDeletion => scene.delete_pod(pod, true).await,
+            Self::Kill => bed.kill_server(scene, pod).await,
+            Self::Loss => bed.empty_server(scene, pod).await,
+            Self::KillOfAgent => {
+                let agent = bed.container(scene, pod).await?.first;
+                agent.signal(Signal::KILL)
+            }
+            Self::KillOfContainer => bed.container(scene, pod).await?.kill(),
+        }
+    }
+}
