@@ -77,6 +77,8 @@ pub struct NodeReport {
     pub history: History,
     /// For a replica: whether it was ever in touch with the master that it follows now.
     pub was_in_touch: bool,
+    /// For a replica whose link is up: whether it has heard nothing for three seconds, in each of which a master pings it.
+    pub is_link_silent: bool,
     /// The identity of its process.
     pub run_id: String,
     /// What it is a server of.
@@ -246,6 +248,7 @@ impl NodeReport {
             offset: info.number(offset),
             history: History::of(info),
             was_in_touch: !is_master && info.text("master_link_down_since_seconds") != "-1",
+            is_link_silent: info.number("master_last_io_seconds_ago") >= 3,
             run_id: info.text("run_id").to_owned(),
             product: Product::of(info),
             version: version(info),

@@ -128,19 +128,21 @@ pub(super) fn has_dead_link(now: &Situation<'_>, report: &NodeReport) -> bool {
         return false;
     };
     let has_ended = |uid: &String| now.seen.ended.contains(uid);
-    host.parse().is_ok_and(|ip: IpAddr| {
-        let was_there = |node: &DataNode| {
-            node.address
-                .parse()
-                .is_ok_and(|at: SocketAddr| at.ip() == ip)
-        };
-        let mut recorded = now.seen.status.data_nodes.iter();
-        recorded.any(|node| was_there(node) && has_ended(&node.uid))
-            && now
-                .seen
-                .data_at(ip)
-                .is_none_or(|pod| has_ended(&pod.facts.uid))
-    })
+    // What a kubelet said last may be old: a link that carries something is believed.
+    report.is_link_silent
+        && host.parse().is_ok_and(|ip: IpAddr| {
+            let was_there = |node: &DataNode| {
+                node.address
+                    .parse()
+                    .is_ok_and(|at: SocketAddr| at.ip() == ip)
+            };
+            let mut recorded = now.seen.status.data_nodes.iter();
+            recorded.any(|node| was_there(node) && has_ended(&node.uid))
+                && now
+                    .seen
+                    .data_at(ip)
+                    .is_none_or(|pod| has_ended(&pod.facts.uid))
+        })
 }
 
 /// A group with a past whose data nodes nobody wrote down: most of those that are wanted must answer.

@@ -4,7 +4,7 @@
 //!
 //! | what is seen | what is done |
 //! |---|---|
-//! | a replica is in touch with a master that cannot be asked, and that no kubelet saw end | wait: that master lives |
+//! | a replica is in touch with a master that cannot be asked ([`absence::has_dead_link`] says when it errs) | wait: that master lives |
 //! | a data node of record may live out of sight ([`super::absence`]) | wait |
 //! | somebody is master already | it stays, unless another has newer data |
 //! | too few pods are left to be sure of confirmed writes ([`super::confirmed`]), but a log of all of them | its pod |
@@ -260,14 +260,12 @@ fn best<'c, 'a>(
     now: &Situation<'_>,
     candidates: &'c [Candidate<'a>],
 ) -> Result<Option<&'c Candidate<'a>>, &'static str> {
-    let has_most = |one: &&Candidate<'_>| {
-        candidates
-            .iter()
-            .all(|other| one.compare(other).is_some_and(Ordering::is_ge))
-    };
+    let has_most =
+        |one: &&Candidate<'a>| candidates.iter().all(|other| one.covers(other, candidates));
     let best = candidates.iter().filter(has_most).max_by_key(|candidate| {
         let is_last = is_last_master(now, candidate.pod);
         (
+            !absence::has_dead_link(now, candidate.report),
             is_last,
             candidate.report.keys,
             Reverse(candidate.pod.ordinal),

@@ -5,11 +5,11 @@
 //! | both name the same stream of writes | the one with the greater offset |
 //! | one's stream goes on from the other's | the one that goes on: it was promoted over the other |
 //! | both name streams of the group's record | the one whose stream is newer |
+//! | by the offsets in the notes beside their data one has every write of the other, and more | that one |
 //! | one was in sync with the master until that was lost | that one, unless the other names the same stream |
 //! | one names the group's newest stream, the other an unknown one | the first, unless the other is the last master itself |
 //! | one is the last master's own storage, read back; the other's stream is unknown or older | the last master |
 //! | one is empty | the other |
-//! | by the offsets in the notes beside their data one has every write of the other, and more | that one |
 //! | by these notes one's stream goes on from the other's, or one is the log of their stream's master | that one |
 //! | by these offsets both have the same writes, although their streams went apart | neither |
 //! | neither, or the notes speak against the record of who was master or in sync | they cannot be compared |
@@ -87,19 +87,33 @@ impl<'a> Candidate<'a> {
     /// Which of two has more, if that can be said.
     pub(super) fn compare(&self, other: &Self) -> Option<Ordering> {
         self.compare_streams(other).or_else(|| {
-            let origin = |one: &Self| Origin::of(one.pod, one.report);
-            let (ours, theirs) = (origin(self), origin(other));
+            let (ours, theirs) = (self.origin(), other.origin());
+            let written = ours.compare_writes(&theirs);
+            // Whoever either of them was: nothing is lost with one that has every write of the other.
+            if written.is_some_and(Ordering::is_ne) {
+                return written;
+            }
             let (ranked, noted) = (self.compare_provenance(other), ours.compare(&theirs));
             // The status may be older than the data, as after a restored backup, and a note may tell of a promotion that nobody
             // heard of.
             if ranked.is_some() && noted == ranked.map(Ordering::reverse) && !ours.is_of(&theirs) {
                 return None;
             }
-            // A stream without a write of its own is not newer than more of the one before it.
-            let written = ours.compare_writes(&theirs);
-            let has_more = written.filter(|order| order.is_ne());
-            ranked.or(has_more).or(noted).or(written)
+            ranked.or(noted).or(written)
         })
+    }
+
+    /// Whether it has at least as much as another one. Where that one's note lacks offsets, a third of its stream may have them.
+    pub(super) fn covers(&self, other: &Self, all: &[Self]) -> bool {
+        let has_as_much = |one: &Self| one.compare(other).is_some_and(Ordering::is_ge);
+        let stands_in = |third: &Self| third.origin().is_of(&other.origin()) && has_as_much(third);
+        let is_behind =
+            |third: &Self| self.origin().compare_writes(&third.origin()) == Some(Ordering::Greater);
+        has_as_much(self) || all.iter().any(|third| stands_in(third) && is_behind(third))
+    }
+
+    fn origin(&self) -> Origin {
+        Origin::of(self.pod, self.report)
     }
 
     /// The same by what servers say of their streams, and by those that the Pipeline's status has.
@@ -159,7 +173,7 @@ impl<'a> Candidate<'a> {
         );
         match self.provenance {
             Provenance::Empty => format!("{name}: empty"),
-            Provenance::Kept if Origin::of(self.pod, self.report).is_masters_log() => {
+            Provenance::Kept if self.origin().is_masters_log() => {
                 format!("{name}: {part}, it was a master by the note beside its data")
             }
             Provenance::Kept => format!("{name}: {part}"),

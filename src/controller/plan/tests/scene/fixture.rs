@@ -205,6 +205,7 @@ fn replica(host: &str, port: u16, link_up: bool, offset: u64, keys: u64) -> Node
             ..History::default()
         },
         was_in_touch: true,
+        is_link_silent: false,
         run_id: "run".to_owned(),
         version: "7.0.15".to_owned(),
         loading: false,

@@ -4,12 +4,15 @@ use super::{
     super::scene::{Scene, blank, follower, master, node, orphan, recorded},
     outcome,
 };
-use crate::controller::{
-    observe::{Answer, Kubelet, MainContainer, Phase},
-    plan::{
-        seeding::{PATIENCE, nodes_to_ask},
-        step::Action,
+use crate::{
+    controller::{
+        observe::{Answer, Kubelet, MainContainer, Phase},
+        plan::{
+            seeding::{PATIENCE, nodes_to_ask},
+            step::Action,
+        },
     },
+    redis_client::node::NodeReport,
 };
 
 /// Two of three Dukes and the master were removed by force; the new pods run on other nodes.
@@ -193,18 +196,27 @@ fn the_record_follows_whom_the_master_has_in_sync() {
 /// The replica was cut off while its master stopped, and nobody has that one's address any more.
 #[test]
 fn a_link_to_a_master_whose_kubelet_saw_it_end_is_no_sign_of_life() {
-    for (offset, expected, may_be_linked) in
-        [(80, "pipeline-tea-2", false), (99, "pipeline-tea-1", true)]
-    {
+    for (offset, expected, may_be_linked) in [
+        (80, "pipeline-tea-2", false),
+        (95, "pipeline-tea-2", false),
+        (99, "pipeline-tea-1", true),
+    ] {
         let mut scene = forced();
-        scene.data(1, follower(0, offset));
+        let silent = NodeReport {
+            is_link_silent: true,
+            ..follower(0, offset)
+        };
         scene.data(2, orphan(0, 95));
-        let said = outcome(&mut scene);
-        assert!(
-            said.starts_with("waits: pipeline-tea-1 is in touch"),
-            "{said}"
-        );
-        scene.seen.ended = [recorded(0).uid].into();
+        for (report, has_ended) in [(silent.clone(), false), (follower(0, offset), true)] {
+            scene.data(1, report);
+            scene.seen.ended.extend(has_ended.then(|| recorded(0).uid));
+            let said = outcome(&mut scene);
+            assert!(
+                said.starts_with("waits: pipeline-tea-1 is in touch"),
+                "{said}"
+            );
+        }
+        scene.data(1, silent);
         assert_eq!(outcome(&mut scene), expected);
         let steps = scene.plan().steps;
         let is_promoted = |action: &Action| matches!(action, Action::Promote { expected, .. } if expected.may_be_linked == may_be_linked);

@@ -1,7 +1,7 @@
 //! Volumes that may hold data: who is waited for, and what becomes of data from before the Pipeline.
 
 use super::{
-    super::scene::{Scene, blank, last_master, node, recorded, restarted},
+    super::scene::{Scene, blank, last_master, node, orphan, recorded, restarted},
     appended,
     evidence::{claim, forgotten, replace},
     outcome,
@@ -354,5 +354,24 @@ fn offsets_in_notes_decide_nothing_that_they_do_not_prove() {
     ] {
         let found = made_anew(&volumes);
         assert!(found.starts_with("asks: "), "{volumes:?}: {found}");
+    }
+}
+
+#[test]
+fn a_log_with_every_write_of_the_others_wins_whoever_they_were() {
+    let log = |ordinal| appended(ordinal, 9);
+    // The third one was killed: that its stream has no writes is known by the second.
+    let volumes = [
+        (log(0), "master log b=700 a:700"),
+        (log(1), "replica log b:700 a:700"),
+        (log(2), "master log a=714"),
+    ];
+    assert_eq!(made_anew(&volumes), "pipeline-tea-2");
+
+    // The replicas were cut off before the master stopped.
+    let mut scene = forgotten([log(0), orphan(0, 80), orphan(0, 95)]);
+    for (end, expected) in [(":120", "pipeline-tea-2"), ("=120", "pipeline-tea-0")] {
+        scene.pod(0).lineage = noted(&format!("master log lineage{end}"));
+        assert_eq!(outcome(&mut scene), expected);
     }
 }
