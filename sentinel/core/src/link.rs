@@ -373,6 +373,11 @@ impl<P> Link<P> {
         is_alive
     }
 
+    /// The PINGs that are still to be answered count as sent now.
+    pub(crate) fn redate_pings(&mut self, now: Time) {
+        self.pings.iter_mut().for_each(|sent| *sent = now);
+    }
+
     /// Since when the peer owes an answer.
     pub(crate) fn silent_since(&self) -> Option<Time> {
         match (self.waiting, self.pings.front()) {

@@ -57,11 +57,16 @@ impl Closed {
 
     /// Gives up connections on which nothing is heard any more, makes those that are missing, and pings.
     pub(super) fn tend_links(&mut self) {
-        let (now, down_after) = (self.now, self.master_settings().down_after);
-        let stale: Vec<LinkId> = links(&mut self.nodes, &mut self.peers)
-            .filter(|link| link.is_stale(now, down_after))
-            .filter_map(|link| link.id())
-            .collect();
+        let (now, patience) = (self.now, self.patience());
+        let down_after = patience.down_after;
+        let nodes = self
+            .nodes
+            .values()
+            .filter(|node| node.is_link_stale(now, patience));
+        let peers = self.peers.values().map(|peer| &peer.link);
+        let peers = peers.filter(|link| link.is_stale(now, down_after));
+        let stale = nodes.map(|node| &node.link).chain(peers);
+        let stale: Vec<LinkId> = stale.filter_map(Link::id).collect();
         for link in stale {
             self.disconnect(link, LinkError::TimedOut);
         }

@@ -94,6 +94,21 @@ impl Vetoes {
         }
     }
 
+    /// How long a connection to it may be silent before a new one is tried.
+    ///
+    /// One that stands still answers on the old connection first, and may be too full by then to let a new one in. Where its
+    /// streams advance it is the connection that is at fault.
+    pub(crate) fn link_patience(&self, patience: Patience) -> Duration {
+        let down_after = patience.down_after;
+        let half = down_after.checked_div(2).unwrap_or_default();
+        // Replicas are still reading for a moment when it has stopped.
+        if matches!(self.worked, Some((silence, Veto::StreamsAdvance)) if silence >= half) {
+            return down_after;
+        }
+        let (span, _) = self.allowance(patience);
+        span.saturating_sub(half).max(down_after)
+    }
+
     /// How long its silence may last, and why longer than down-after.
     pub(crate) fn allowance(&self, patience: Patience) -> (Duration, Option<Veto>) {
         let Patience {

@@ -40,6 +40,15 @@ impl Node {
         }
     }
 
+    /// Whether a new connection may hear what the present one does not.
+    pub(crate) fn is_link_stale(&self, now: Time, patience: Patience) -> bool {
+        let waited = match self.down {
+            None => self.vetoes.link_patience(patience),
+            Some(_) => patience.down_after,
+        };
+        self.link.is_stale(now, waited)
+    }
+
     /// Whether it may only be stalled: who ends connections, or answers with refusals, is not.
     fn may_be_stalled(&self) -> bool {
         let has_spoken = self.link.refusal.is_some() || self.link.replied > self.link.answered;
@@ -54,6 +63,10 @@ impl Node {
             .is_some_and(|text| text.starts_with(b"BUSY"));
         let waited = now.since(self.link.silent_since().unwrap_or(now));
         if self.link.ponged(now, reply) {
+            if self.vetoes.has_host_answered() {
+                // It stood still, and the other answers are right behind this one: without the veto they would be overdue.
+                self.link.redate_pings(now);
+            }
             self.vetoes.reset();
             match master {
                 Some(patience) => self.latency.note(waited, patience.down_after),
