@@ -104,7 +104,7 @@ pub(crate) struct Info {
     pub(crate) copying: bool,
     /// It has not been in touch with any master since it started, or was master itself.
     pub(crate) untouched: bool,
-    /// One of both.
+    /// One of both, or a copy was broken off after it had given up what it had.
     pub(crate) unsynced: bool,
     pub(crate) lineage: Lineage,
     /// The replicas a master names, as host and port.
@@ -122,6 +122,11 @@ impl Info {
     /// Its run id counts as not known.
     pub(crate) fn forget_process(&mut self) {
         self.run_id.clear();
+    }
+
+    /// Whether it has received a whole new data set from `master`, and reads that. It needs nobody for the rest.
+    pub(crate) fn loads_copy_of(&self, master: SocketAddr) -> bool {
+        self.loading && self.copying && self.role.follows(master)
     }
 }
 
@@ -238,6 +243,8 @@ pub(crate) fn read(text: &[u8]) -> Info {
         }
     }
     info.offset = replica_offset.unwrap_or(master_offset);
+    // A replica without a place in any stream says 1; its other offset is still that of what it had.
+    info.unsynced |= replica_offset == Some(1) && master_offset > 1 && !link_up;
     info.role = match role {
         "master" => Role::Master,
         "slave" => Role::Replica {
@@ -320,6 +327,18 @@ mod tests {
               slave1:ip=10.0.9.9,port=6379,state=send_bulk,type=rdb-channel\r\n",
         );
         assert_eq!(info.replicas, [("10.0.0.2".to_owned(), 6379)]);
+    }
+
+    #[test]
+    fn a_replica_whose_copy_was_broken_off_has_no_whole_data() {
+        let apart = |offset: u64| {
+            let text = format!(
+                "role:slave\r\nmaster_link_status:down\r\nmaster_sync_in_progress:0\r\nslave_repl_offset:{offset}\r\n\
+                 master_link_down_since_seconds:4\r\nmaster_repl_offset:900\r\n"
+            );
+            read(text.as_bytes())
+        };
+        assert!(apart(1).unsynced && !apart(900).unsynced);
     }
 
     #[test]

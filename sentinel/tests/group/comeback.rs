@@ -7,7 +7,7 @@ use std::io::Write as _;
 use anyhow::{Context as _, Result, ensure};
 
 use crate::wire::text;
-use crate::world::{Duke, Node, World, wait_for};
+use crate::world::{Duke, Node, REPLICA_PASSWORD, World, wait_for};
 
 /// What was written so many seconds before a master's death is not taken for its last writes.
 const LONG_AGO: u64 = 8;
@@ -68,6 +68,46 @@ fn a_replica_that_has_the_masters_address_after_a_power_cut_is_not_taken_for_it(
         Ok(())
     });
     assert!(info(&world.nodes[0], "db0").unwrap().starts_with("keys=2,"));
+}
+
+#[test]
+fn a_replica_that_loads_a_copy_is_waited_for_by_one_that_is_far_behind() {
+    let mut world = World::seeded("comeback-loading");
+    for duke in &world.dukes {
+        let patience = ["SENTINEL", "SET", "mymaster", "failover-timeout", "1000"];
+        duke.ask(&patience).unwrap();
+    }
+    let [master, loading, behind] = &world.nodes[..] else {
+        panic!("there are three");
+    };
+    let set = |node: &Node, name: &str, value: &str| ask(node, &["CONFIG", "SET", name, value]);
+    ask(master, &["SET", "old", "x"]);
+    for replica in [loading, behind] {
+        wait_for("a replica to have a key", || info(replica, "db0"));
+        set(replica, "masterauth", "wrong");
+        ask(replica, &["CLIENT", "KILL", "TYPE", "master"]);
+    }
+    // More than the master keeps for those who are away, and five seconds to read.
+    set(master, "repl-backlog-size", "16384");
+    let fill = "for key = 1, 2500 do redis.call('SET', key, string.rep('x', 19)) end";
+    ask(master, &["EVAL", fill, "0"]);
+    set(loading, "key-load-delay", "2000");
+    set(loading, "loading-process-events-interval-bytes", "1024");
+    wait_for("the other one to be far behind", || {
+        let seconds = info(behind, "master_link_down_since_seconds")?;
+        ensure!(seconds.parse::<u64>()? >= LONG_AGO / 2, "{seconds} s");
+        Ok(())
+    });
+    set(loading, "masterauth", REPLICA_PASSWORD);
+    wait_for("it to load its copy", || {
+        ensure!(info(loading, "loading")? == "1");
+        Ok(())
+    });
+    let (master, loading) = (master.address(), loading.address());
+    world.node(master).process.kill();
+    assert_eq!(world.next_master(master), loading);
+    let keys = info(world.node(loading), "db0").unwrap();
+    assert!(keys.starts_with("keys=2501,"), "{keys}");
 }
 
 fn goes_on(disk: Disk) {

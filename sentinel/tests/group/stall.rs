@@ -1,7 +1,11 @@
 //! A master that runs a slow script stays master, as long as its host takes connections or it says that it is busy.
 
-use anyhow::ensure;
+use std::collections::BTreeSet;
+use std::net::TcpStream;
 
+use anyhow::{Result, ensure};
+
+use crate::wire::{Wire, text};
 use crate::world::{World, wait_for};
 
 /// Keeps a server from everything else for so many seconds.
@@ -38,4 +42,53 @@ fn a_master_that_says_it_is_busy_is_waited_for_longer() {
     let words = ["CONFIG", "SET", "busy-reply-threshold", "2000"];
     world.nodes[0].login().unwrap().ask(&words).unwrap();
     outlasts_a_slow_script(&world, "5", "+veto");
+}
+
+#[test]
+fn a_master_that_fills_up_with_clients_while_it_stands_still_stays_master() {
+    let world = World::seeded("crowded");
+    let master = &world.nodes[0];
+    let mut wire = master.login().unwrap();
+    wire.ask(&["CONFIG", "SET", "maxclients", "20"]).unwrap();
+    // Connections are given up only when they have stood for two seconds.
+    let before = wait_for("the Dukes' connections to be old", || old_links(&mut wire));
+    assert!(wire.ask(&["EVAL", SLOW_SCRIPT, "0", "2"]).is_err());
+    let connect = |_| TcpStream::connect(master.address()).unwrap();
+    let crowd: Vec<TcpStream> = (0..40).map(connect).collect();
+    wait_for("the script to end", || wire.receive());
+    for duke in &world.dukes {
+        wait_for("the Duke to hear it again", || {
+            let told = duke.ask(&["SENTINEL", "MASTER", "mymaster"])?;
+            let mut fields = told.as_array().unwrap_or_default().iter().map(text);
+            fields.find(|field| field == "last-ok-ping-reply");
+            let silence: u64 = fields.next().unwrap_or_default().parse()?;
+            ensure!(silence < 500, "silent for {silence} ms");
+            Ok(())
+        });
+        assert!(!duke.log().contains("+sdown master"), "{}", duke.log());
+    }
+    assert_eq!(old_links(&mut wire).unwrap(), before);
+    drop(crowd);
+}
+
+/// The ids of the Dukes' connections to a server, if all have stood for three seconds.
+fn old_links(wire: &mut Wire) -> Result<BTreeSet<String>> {
+    let clients = text(&wire.ask(&["CLIENT", "LIST"])?);
+    let dukes = || clients.lines().filter(|line| line.contains("user=duke"));
+    let is_young = |line: &str| (0..3).any(|age| line.contains(&format!(" age={age} ")));
+    ensure!(dukes().count() == 3 && !dukes().any(is_young), "{clients}");
+    let ids = dukes().filter_map(|line| line.split(' ').next());
+    Ok(ids.map(str::to_owned).collect())
+}
+
+#[test]
+fn a_master_that_hung_with_its_memory_full_is_demoted() {
+    let mut world = World::seeded("full");
+    let old = world.nodes[0].address();
+    let words = ["CONFIG", "SET", "maxmemory", "1"];
+    world.node(old).login().unwrap().ask(&words).unwrap();
+    world.node(old).process.signal("STOP");
+    let new = world.next_master(old);
+    world.node(old).process.signal("CONT");
+    world.settled(new);
 }

@@ -33,7 +33,7 @@ const AGENT_PASSWORD: &str = "agent-secret";
 /// What lets Dukes hold clients' writes.
 const PAUSE_RIGHTS: &str = "+client|pause +client|unpause";
 const DUKE_PASSWORD: &str = "duke-secret";
-const REPLICA_PASSWORD: &str = "replica-secret";
+pub(crate) const REPLICA_PASSWORD: &str = "replica-secret";
 
 /// Three data servers and three Dukes.
 #[derive(Debug)]

@@ -103,16 +103,21 @@ impl Closed {
             let history = &self.history;
             history.appraise(info, node.standing, follows, self.broken)
         };
-        let is_outdated = matches!(whole, Data::Sure(part) if self.history.is_outdated(part));
+        let part = self.history.part_worth(info, whole);
         let data = match down {
             _ if is_master => whole,
             None if !node.replicates(master) => {
                 Data::Useless("has lost touch with the master, which lives")
             }
             None => whole,
-            Some(_) => match self.better_replica(info, whole, master) {
+            Some(_) if info.loads_copy_of(master) && !self.is_data_back(master) => {
+                Data::Withheld("is loading its data")
+            }
+            Some(_) => match part.and_then(|part| self.better_replica(part, master)) {
                 Some(why) => Data::Withheld(why),
-                None if is_outdated => whole.outdated(self.master_data(master)),
+                None if part.is_some_and(|part| self.history.is_outdated(part)) => {
+                    whole.outdated(self.master_data(master))
+                }
                 None => whole,
             },
         };
@@ -135,16 +140,12 @@ impl Closed {
         said.weighed(is_reached, is_awaited)
     }
 
-    /// Why a node whose data is worth this much has to wait for a replica that was seen to have more, in words for people.
+    /// Why a node with this `part` of the master's history has to wait for a replica that was seen to have more, in words for people.
     ///
     /// That one is waited for until it is found down. Where it is bounded what may be lost, and this node may lack more than that,
-    /// it is waited for until it or the master's data is back, it leaves the group, or a person accepts the loss.
-    fn better_replica(&self, info: &Info, worth: Data, master: SocketAddr) -> Option<&'static str> {
-        let part = match worth {
-            Data::Sure(part) => part,
-            Data::Doubtful(_) => self.history.keeps(info, worth).map_or(0, Kept::part),
-            Data::Useless(_) | Data::Withheld(_) => return None,
-        };
+    /// it is waited for until it or the master's data is back, it leaves the group, or a person accepts the loss. One that loads a
+    /// copy does not say how new that is, and is waited for by whoever is far behind.
+    fn better_replica(&self, part: u64, master: SocketAddr) -> Option<&'static str> {
         let mut better = self.nodes.values().filter(|other| {
             let has_more = self.history.part(&other.info, false) > Some(part);
             other.address != master && other.info.priority > 0 && has_more
@@ -153,10 +154,19 @@ impl Closed {
             && !self.broken.is(Mutant::PromoteLeftBehind);
         let lacks_too_much = is_bounded && !self.history.is_within_bound(part);
         let is_hindered = |other: &Node| other.is_away() || self.is_spared(other);
+        let loads = |other: &Node| {
+            other.info.loads_copy_of(master) && other.info.priority > 0 && other.down.is_none()
+        };
         if better.clone().any(Node::owes_info) {
             Some("has less than a replica that has yet to answer")
-        } else if lacks_too_much && !self.is_data_back(master) && better.any(is_hindered) {
+        } else if self.is_data_back(master) {
+            None
+        } else if lacks_too_much && better.any(is_hindered) {
             Some("lacks the last second of writes, and a replica that had more is out of reach")
+        } else if (lacks_too_much || self.history.is_outdated(part))
+            && self.nodes.values().any(loads)
+        {
+            Some("lacks the last writes, and another replica is loading a copy that may have them")
         } else {
             None
         }
@@ -353,6 +363,9 @@ impl Closed {
         } else {
             Purpose::Nothing
         };
+        if besides.cut && self.nodes.get(&address).is_some_and(Node::is_master) {
+            self.ask_node(address, part, &transaction::PRELUDE);
+        }
         for words in transaction::commands("REPLICAOF", role, besides) {
             self.ask_node(address, part, &words);
         }

@@ -282,6 +282,24 @@ impl History {
         }
     }
 
+    /// How much of the present history a node is known to have whose data is worth this much; nothing if it is worth nothing.
+    pub(crate) fn part_worth(&self, info: &Info, worth: Data) -> Option<u64> {
+        match worth {
+            Data::Sure(part) => Some(part),
+            Data::Doubtful(_) | Data::Useless(_) | Data::Withheld(_) => {
+                self.keeps(info, worth).map(Kept::part)
+            }
+        }
+    }
+
+    /// Whether the present master can go on from where a node's data ends, as long as its backlog reaches that far.
+    pub(crate) fn continues(&self, info: &Info) -> bool {
+        let part = self
+            .keeps(info, Data::Doubtful(info.offset))
+            .and_then(|kept| kept.part);
+        part == Some(info.offset) && !info.copying
+    }
+
     /// Whether so much of the present history ends long before the master was last heard: whoever has no more had lost
     /// touch with it by then, or lags far behind.
     pub(crate) fn is_outdated(&self, part: u64) -> bool {

@@ -71,6 +71,8 @@ pub(crate) struct Stray<N> {
     pub(crate) node: N,
     pub(crate) course: Course,
     pub(crate) takes_writes: bool,
+    /// Whether the master can go on from where its data ends, as long as its backlog reaches that far: to wait makes a copy likelier.
+    pub(crate) continues: bool,
     /// For how long it has been seen so.
     pub(crate) seen_for: Duration,
 }
@@ -85,7 +87,8 @@ pub(crate) fn due<N>(
 ) -> Vec<(N, &'static str)> {
     let mut due = Vec::new();
     for stray in strays.filter(|stray| stray.seen_for >= patience.with(stray.course)) {
-        let Some(left) = places.checked_sub(usize::from(stray.course.serves_readers())) else {
+        let takes_place = stray.course.serves_readers() && !stray.continues;
+        let Some(left) = places.checked_sub(usize::from(takes_place)) else {
             continue;
         };
         places = left;
@@ -121,6 +124,7 @@ mod tests {
             node: course,
             course,
             takes_writes: course == Course::Master,
+            continues: false,
             seen_for: Duration::from_millis(millis),
         });
         let due = due(strays, PATIENCE, places, Broken::default());

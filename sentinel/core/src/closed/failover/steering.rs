@@ -99,6 +99,7 @@ impl Closed {
             node: node.address,
             course,
             takes_writes: node.is_master(),
+            continues: self.history.continues(&node.info),
             seen_for: node.informed?.since(since),
         })
     }

@@ -12,6 +12,10 @@ pub(crate) const NOWHERE: [&str; 2] = ["127.0.0.1", "1"];
 /// To be a master, as `REPLICAOF` says it.
 pub(crate) const NO_ONE: [&str; 2] = ["NO", "ONE"];
 
+/// What goes before the transaction of a master whose writes are not held. Above its `maxmemory` a master of Redis 7.0 or 7.2
+/// refuses every command of a transaction, unless it holds writes.
+pub(crate) const PRELUDE: [&str; 4] = ["CLIENT", "PAUSE", "50", "WRITE"];
+
 /// What belongs to the transaction besides the role.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Besides {

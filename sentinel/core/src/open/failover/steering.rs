@@ -52,6 +52,7 @@ impl Open {
                 node: server.id,
                 course: Course::of(&server.info, server.standing, false),
                 takes_writes: !server.reports_slave,
+                continues: false,
                 seen_for,
             })
         });
