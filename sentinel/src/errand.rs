@@ -122,23 +122,15 @@ impl Errands {
         tokio::task::spawn_blocking(move || drop(done.send(errand())));
     }
 
-    /// A host's address; IPv4 first, as most configurations mean it.
+    /// A host's address; IPv4 first, as most configurations mean it. Of several always the same: connections go when it changes,
+    /// and name servers take turns with their order.
     pub(crate) fn resolve(&self, host: String) {
         let (done, lookups) = (self.done.clone(), Arc::clone(&self.lookups));
         tokio::spawn(async move {
             // Never closed.
             let _turn = lookups.acquire().await;
             let found = tokio::net::lookup_host((host.as_str(), 0)).await;
-            let all: Vec<_> = found
-                .into_iter()
-                .flatten()
-                .map(|found| found.ip())
-                .collect();
-            let address = all
-                .iter()
-                .find(|ip| ip.is_ipv4())
-                .or_else(|| all.first())
-                .copied();
+            let address = found.into_iter().flatten().map(|found| found.ip()).min();
             drop(done.send(ErrandInput::Resolved { host, address }));
         });
     }

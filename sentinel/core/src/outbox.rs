@@ -9,6 +9,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use duke_resp::Frame;
+
 use crate::{
     id::{ClientId, LinkId, RequestId},
     output::Output,
@@ -81,6 +83,23 @@ impl Outbox {
     /// between outputs that were added together: those leave together.
     pub(crate) fn overtake(&mut self, output: Output) {
         self.free.push_back(output);
+    }
+
+    /// Answers `QUIT`, which promises nothing.
+    pub(crate) fn quit(&mut self, client: ClientId) {
+        let reply = Frame::ok();
+        self.free(Output::Answer { client, reply });
+        self.close(client);
+    }
+
+    /// Ends a client's connection behind what was said to it, and waits for the disk only if that does.
+    pub(crate) fn close(&mut self, client: ClientId) {
+        let close = Output::Close { client };
+        if self.is_owed(client) {
+            self.hold(close);
+        } else {
+            self.overtake(close);
+        }
     }
 
     /// Remembers `state` before anything held from now on leaves; says under which sequence.

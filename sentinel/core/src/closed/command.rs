@@ -133,11 +133,7 @@ impl Closed {
             return session.info.subscriptions.change(&name, names);
         }
         if name == "quit" {
-            self.emit(Output::Answer {
-                client,
-                reply: Frame::ok(),
-            });
-            self.emit(Output::Close { client });
+            self.outbox.quit(client);
             return Vec::new();
         }
         vec![self.answer(client, &name, words)]

@@ -122,11 +122,8 @@ impl Open {
             return frames.into_iter().map(Reply::Now).collect();
         }
         if name == "quit" {
-            self.emit(Output::Answer {
-                client,
-                reply: Frame::ok(),
-            });
-            self.close(client);
+            self.sessions.leave(client);
+            self.outbox.quit(client);
             return Vec::new();
         }
         vec![self.reply(client, &name, words, subscribed)]

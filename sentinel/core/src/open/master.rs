@@ -158,10 +158,11 @@ impl Master {
     /// How many more replicas may be given the master's data just now, by parallel-syncs.
     pub(crate) fn syncs_to_spare(&self, now: Time) -> usize {
         let on_its_way = |server: &Server| {
-            server.next_order > now
-                || server.follows(&self.server.address)
-                    && !server.in_touch()
-                    && server.down.is_none()
+            let is_behind =
+                server.follows(&self.server.address) && !server.in_touch() && server.down.is_none();
+            // One that does not get in touch for so long may never: others do not wait for it.
+            let is_given_up = now.since(server.next_order) > self.settings.failover_timeout;
+            server.next_order > now || (is_behind && !is_given_up)
         };
         let busy = self.replicas.values().filter(|it| on_its_way(it)).count();
         self.syncs_at_once().saturating_sub(busy)

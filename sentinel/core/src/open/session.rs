@@ -370,6 +370,6 @@ impl Open {
     /// Ends a client's connection, after what was said to it is sent.
     pub(super) fn close(&mut self, client: ClientId) {
         self.sessions.leave(client);
-        self.emit(Output::Close { client });
+        self.outbox.close(client);
     }
 }

@@ -1,7 +1,7 @@
 //! A disk that takes longer for a vote than a candidate waits at first.
 
-use duke_core::{DiskInput, Input, Output};
-use duke_resp::Frame;
+use duke_core::{ClientId, ClientInput, DiskInput, Input, Output};
+use duke_resp::{Bytes, Frame};
 
 use crate::stage::Stage;
 
@@ -68,4 +68,18 @@ fn a_quorum_is_not_promised_by_who_cannot_write() {
     stage.written();
     stage.ask("SENTINEL CKQUORUM lone");
     assert_eq!(stage.answers(), [Frame::simple(ok)], "it can again");
+}
+
+#[test]
+fn a_client_that_quits_does_not_wait_for_the_disk() {
+    let mut stage = Stage::new(LONE);
+    let (other, address) = (ClientId(77), ([127, 0, 0, 1], 77).into());
+    let flush = ["SENTINEL", "FLUSHCONFIG"].map(Bytes::from).to_vec();
+    stage.tell(Input::Client(other, ClientInput::Joined(address)));
+    stage.tell(Input::Client(other, ClientInput::Asked(flush)));
+    assert!(stage.file().is_some(), "something is to be written");
+    stage.ask("QUIT");
+    assert_eq!(stage.answers(), [Frame::ok()]);
+    let is_close = |output: &Output| matches!(output, Output::Close { .. });
+    assert!(stage.wanted.iter().any(is_close));
 }

@@ -4,7 +4,7 @@
 //! One command that is refused costs the whole transaction. It is given again without whatever was refused, and the
 //! log names the missing right, once for each server.
 
-use duke_resp::Frame;
+use duke_resp::{Bytes, Frame};
 
 use crate::{
     group::succession::transaction::Courtesy,
@@ -14,7 +14,9 @@ use crate::{
 impl Open {
     /// A command that goes with an order was taken or not.
     pub(crate) fn courtesy_answered(master: &mut Master, id: u64, what: Courtesy, reply: &Frame) {
-        if let Some(refusal) = reply.as_error()
+        // A server that is busy, loading or full refuses everything, and only for now.
+        let is_lasting = |text: &&Bytes| text.starts_with(b"NOPERM") || text.starts_with(b"ERR");
+        if let Some(refusal) = reply.as_error().filter(is_lasting)
             && let Some(server) = master.server_of_mut(id)
             && server.order_log.refuse(what)
         {
