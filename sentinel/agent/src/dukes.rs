@@ -62,16 +62,33 @@ type SharedLink = Arc<Turns<Option<Link>>>;
 pub(crate) struct Consent {
     /// Who is master.
     pub(crate) master: SocketAddr,
-    /// How many others have to follow one that takes writes without them; nothing where nothing is bounded.
-    pub(crate) replicas: Option<usize>,
+    /// Who has to follow one that takes writes without them; nothing where nothing is bounded.
+    pub(crate) replicas: Option<Replicas>,
     /// Where the Dukes are.
     pub(crate) dukes: BTreeSet<SocketAddr>,
+}
+
+/// The data nodes that the Dukes could make master instead of the agent's server.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Replicas {
+    pub(crate) count: usize,
+    /// Where they are. Dukes of an earlier version do not say.
+    pub(crate) hosts: BTreeSet<IpAddr>,
+}
+
+impl Replicas {
+    /// Those of both.
+    fn and(mut self, other: Self) -> Self {
+        self.count = self.count.max(other.count);
+        self.hosts.extend(other.hosts);
+        self
+    }
 }
 
 /// What one Duke says.
 struct Opinion {
     master: Option<SocketAddr>,
-    replicas: Option<usize>,
+    replicas: Option<Replicas>,
     others: Vec<SocketAddr>,
 }
 
@@ -266,7 +283,7 @@ impl Dukes {
         let others = others.as_array().unwrap_or_default();
         Some(Opinion {
             master: named,
-            replicas: read_replicas(master),
+            replicas: read_replicas(master, self.announced.ip()),
             others: others.iter().filter_map(read_peer).collect(),
         })
     }
@@ -288,7 +305,7 @@ impl Dukes {
         };
         let mut asked: JoinSet<_> = others.iter().map(ask).collect();
         let mut heard = first;
-        let mut naming: BTreeMap<SocketAddr, (usize, Option<usize>)> = BTreeMap::new();
+        let mut naming: BTreeMap<SocketAddr, (usize, Option<Replicas>)> = BTreeMap::new();
         let mut dukes = BTreeSet::new();
         loop {
             if let Some(opinion) = heard.take() {
@@ -297,7 +314,8 @@ impl Dukes {
                     let (agreeing, replicas) = naming.entry(master).or_default();
                     *agreeing += 1;
                     // A Duke that was replaced just now may not have been told of them.
-                    *replicas = opinion.replicas.max(*replicas);
+                    let told = replicas.take().into_iter().chain(opinion.replicas);
+                    *replicas = told.reduce(Replicas::and);
                     if *agreeing > size / 2 {
                         // The others' connections wait for the next question, too.
                         asked.detach_all();
@@ -306,7 +324,7 @@ impl Dukes {
                         }
                         return Some(Consent {
                             master,
-                            replicas: *replicas,
+                            replicas: replicas.take(),
                             dukes,
                         });
                     }
@@ -325,11 +343,19 @@ fn read_address(reply: &Frame) -> Option<SocketAddr> {
     address(ip, port)
 }
 
-/// How many replicas have to stand by a master, by the reply to `SENTINEL MASTER`; nothing where nothing is bounded.
-fn read_replicas(master: &Frame) -> Option<usize> {
+/// Who has to stand by a master at `own`, by the reply to `SENTINEL MASTER`; nothing where nothing is bounded.
+fn read_replicas(master: &Frame, own: IpAddr) -> Option<Replicas> {
     let text = |name| std::str::from_utf8(value(master, name)?.as_text()?).ok();
     let is_bounded = text("durability") == Some("bounded");
-    text("num-slaves").filter(|_| is_bounded)?.parse().ok()
+    let count = text("num-slaves").filter(|_| is_bounded)?.parse().ok()?;
+    let nodes = text("data-nodes").unwrap_or_default().split(',');
+    let hosts = nodes
+        .filter_map(|ip| ip.parse().ok())
+        .filter(|ip| *ip != own);
+    Some(Replicas {
+        count,
+        hosts: hosts.collect(),
+    })
 }
 
 /// Where a Duke in the reply to `SENTINEL SENTINELS` answers.
@@ -417,10 +443,8 @@ mod tests {
         assert!(known.remove(&first));
         known.insert("10.0.0.9:26379".parse().unwrap());
         let agreed = dukes.consult_all(&known).await.unwrap();
-        assert_eq!(
-            (agreed.master.to_string().as_str(), agreed.replicas),
-            (NEW, Some(2))
-        );
+        assert_eq!(agreed.master.to_string(), NEW);
+        assert_eq!(agreed.replicas.unwrap().count, 2);
         assert!(agreed.dukes.contains(&first));
     }
 

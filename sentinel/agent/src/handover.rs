@@ -101,8 +101,8 @@ impl<'a> Handover<'a> {
         self.deadline
     }
 
-    /// Carries it out.
-    pub async fn run(mut self) -> Outcome {
+    /// Carries it out; again, if it is called again.
+    pub async fn run(&mut self) -> Outcome {
         let (begun, deadline) = (self.begun, self.deadline);
         let outcome = timeout_at(deadline, self.attempts()).await;
         let outcome = outcome.unwrap_or(Outcome::TimeUp);

@@ -23,7 +23,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use tracing::{info, warn};
 
-use crate::dukes::Dukes;
+use crate::dukes::{Dukes, Replicas};
 use crate::link::kept::{KeptLink, PATIENCE};
 use crate::link::{Link, LinkError};
 use crate::metrics::Metrics;
@@ -56,6 +56,8 @@ const SECOND_CALL: Duration = Duration::from_millis(100);
 const LOOK: Duration = Duration::from_secs(5);
 /// From one look for the Dukes to the next while the server is no master.
 const REST: Duration = Duration::from_mins(1);
+/// For how long the connection by which writes are held may be idle.
+const KEEP_ALIVE: Duration = Duration::from_secs(20);
 /// The shortest hold. Writes are held for as long again as the lease has been over, so a short lapse costs little.
 const HOLD_MIN: Duration = Duration::from_millis(500);
 /// The longest hold, which outlasts stalls of the agent.
@@ -76,10 +78,10 @@ pub(crate) struct Lease {
 }
 
 /// What the Dukes said of this master. Receivers are woken when that begins a new term of the lease.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct Mandate {
-    /// How many replicas there have to be, as a majority of the Dukes said last. Nothing where nothing is bounded.
-    replicas: Option<usize>,
+    /// Which replicas there have to be, as a majority of the Dukes said last. Nothing where nothing is bounded.
+    replicas: Option<Replicas>,
     /// Whether a majority named another master when last asked: then the replicas cannot renew the lease.
     is_refuted: bool,
 }
@@ -103,7 +105,7 @@ impl Lease {
                 () = monitor.wait_until(Knowledge::is_master) => {}
                 never = self.look_around(&mut replicas) => never,
             }
-            // It has as many replicas as the master before, and may be cut off before it hears of them.
+            // It has the same data nodes around it as the master before, and may be cut off before it hears of them.
             let (mandate, terms) = watch::channel(Mandate {
                 replicas,
                 is_refuted: false,
@@ -112,15 +114,16 @@ impl Lease {
                 biased;
                 () = monitor.wait_until(Knowledge::is_deposed) => {}
                 never = self.ask_dukes(&mandate) => never,
+                never = self.keep_link() => never,
                 never = self.enforce(terms) => never,
             }
             self.metrics.stop_writes(false);
         }
     }
 
-    /// Learns now and then where the Dukes are, and how many replicas the master has to have: when the server becomes master
+    /// Learns now and then where the Dukes are, and which replicas it has to have as master: when the server becomes master
     /// their name may not be found. Dukes of a new group may not know either yet, and are soon asked again.
-    async fn look_around(&self, replicas: &mut Option<usize>) -> ! {
+    async fn look_around(&self, replicas: &mut Option<Replicas>) -> ! {
         let mut pause = PATIENCE;
         loop {
             if let Some(consent) = self.dukes.consult_known().await {
@@ -146,22 +149,21 @@ impl Lease {
             let named = consent.as_ref().map(|consent| consent.master);
             let is_named = named == Some(self.dukes.announced);
             let told = consent.and_then(|consent| consent.replicas);
-            let known = mandate.borrow().replicas;
-            // They may still name the master before this one, which had as many replicas.
-            let replicas = if is_named { told } else { known.or(told) };
             mandate.send_if_modified(|mandate| {
-                *mandate = Mandate {
-                    replicas,
-                    is_refuted: named.is_some() && !is_named,
-                };
-                is_named || replicas != known
+                mandate.is_refuted = named.is_some() && !is_named;
+                // They may still name the master before this one, among the same data nodes.
+                let is_news = is_named || (mandate.replicas.is_none() && told.is_some());
+                if is_news {
+                    mandate.replicas = told;
+                }
+                is_news
             });
             failures = if is_named {
                 0
             } else {
                 failures.saturating_add(1)
             };
-            pause = match (failures, replicas) {
+            pause = match (failures, &mandate.borrow().replicas) {
                 (0, None) => LOOK,
                 (0, Some(_)) => RENEWAL,
                 // Whoever refuses at once may answer a moment later.
@@ -171,10 +173,16 @@ impl Lease {
         }
     }
 
+    /// Sees that the server is connected to before it is full, and stays so although it may end idle connections.
+    async fn keep_link(&self) -> ! {
+        loop {
+            drop(self.link.order(&["PING"]).await);
+            sleep(KEEP_ALIVE).await;
+        }
+    }
+
     /// Holds clients' writes whenever a term ends before the Dukes or the replicas have begun another one.
     async fn enforce(&self, mut terms: watch::Receiver<Mandate>) -> ! {
-        // Whatever comes of it: the link only has to be connected before the server is full.
-        drop(self.link.order(&["PING"]).await);
         let mandate = terms.clone();
         loop {
             let is_bounded = terms.borrow_and_update().replicas.is_some();
@@ -202,21 +210,24 @@ impl Lease {
     /// Waits until all replicas that there have to be follow the server, and the Dukes name no other master.
     async fn wait_for_followers(&self, mandate: &watch::Receiver<Mandate>) {
         loop {
-            let replicas = mandate.borrow().replicas.unwrap_or_default();
-            if self.is_followed_by(replicas).await && !mandate.borrow().is_refuted {
+            let replicas = mandate.borrow().replicas.clone().unwrap_or_default();
+            if self.is_followed_by(&replicas).await && !mandate.borrow().is_refuted {
                 return;
             }
             sleep(TICK).await;
         }
     }
 
-    async fn is_followed_by(&self, replicas: usize) -> bool {
+    async fn is_followed_by(&self, replicas: &Replicas) -> bool {
         let Ok(info) = self.link.order(&["INFO", "replication"]).await else {
             return false;
         };
         let in_sync = info.as_text().map(|text| followers::read(text));
         let in_sync = in_sync.unwrap_or_default();
-        in_sync.len() >= replicas && are_in_reach(&in_sync).await
+        // One that is on its way out of the group may still follow, and stands in for nobody.
+        let follows = |host: &IpAddr| in_sync.iter().any(|replica| replica.ip() == *host);
+        let are_all = in_sync.len() >= replicas.count && replicas.hosts.iter().all(follows);
+        are_all && are_in_reach(&in_sync).await
     }
 
     /// Lets an overdue lease run out, and has clients' writes wait from then on.

@@ -4,9 +4,9 @@
 //! group is made anew over the volumes of one that is gone, nothing else tells whose data is the newest. The operator asks
 //! for it when it looks for a master.
 //!
-//! The note never says more than the disk has. A replica that was given a copy writes its log anew, and until that is done
-//! the disk has what was there before. A server that became master in its last moment may have left no more than a snapshot
-//! that names a stream of which the note knows nothing: that one is the newest.
+//! The note names no stream of which the disk's log has nothing. A replica that was given a copy writes its log anew, and until
+//! that is done the disk has what was there before. A server that became master in its last moment may have left no more than a
+//! snapshot that names a stream of which the note knows nothing: that one is the newest.
 //!
 //! Pods that stop together hand the master's role on among themselves, and a promotion that comes to nothing leaves a stream
 //! beside the one that the group went on with. Offsets show that nothing was written there:
@@ -15,6 +15,9 @@
 //! master log c=107 b:107 a:93 z      The data ends at offset 107 of c, which is all that it has of b: c added nothing.
 //!                                    It has a up to 93. Nothing is known of z but that it is older.
 //! ```
+//!
+//! Offsets behind a `:` are those of the server's memory: a snapshot may be older, and says so itself. The operator is told
+//! `intact` behind the note if the data has every write that its server confirmed.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -25,6 +28,7 @@ pub use self::keeper::Keeper;
 use self::snapshot::{Position, SNAPSHOT, modified, position};
 use crate::link::field;
 
+mod intact;
 mod keeper;
 pub(crate) mod log;
 pub(crate) mod snapshot;

@@ -58,12 +58,15 @@ pub enum Answer {
     Refused(String),
     /// Who it is.
     Role(Role),
+    /// Who it is, and its words for why it takes no writes: it cannot save its data.
+    Unsaved(Role, String),
 }
 
 impl Answer {
     /// Reads the replies to PING and ROLE.
     #[must_use]
     pub fn read(ping: &Frame, role: &Frame) -> Self {
+        let mut unsaved = None;
         for reply in [ping, role] {
             let Some(text) = reply.as_error() else {
                 continue;
@@ -73,13 +76,15 @@ impl Answer {
                 Some(b"LOADING") => return Self::Loading,
                 // PING is refused by replicas that may not serve stale data; ROLE tells the rest.
                 Some(b"MASTERDOWN") => {}
+                Some(b"MISCONF") => unsaved = Some(shown(text)),
                 _ => return Self::Refused(shown(text)),
             }
         }
-        read_role(role).map_or_else(
-            || Self::Refused("it answered ROLE as no server does".to_owned()),
-            Self::Role,
-        )
+        match (read_role(role), unsaved) {
+            (Some(role), None) => Self::Role(role),
+            (Some(role), Some(words)) => Self::Unsaved(role, words),
+            (None, _) => Self::Refused("it answered ROLE as no server does".to_owned()),
+        }
     }
 }
 
@@ -167,6 +172,11 @@ impl Knowledge {
             }
             Answer::Refused(reason) => {
                 self.contact = Contact::Refused(reason);
+                return;
+            }
+            Answer::Unsaved(role, words) => {
+                self.learn(asked, Answer::Role(role));
+                self.contact = Contact::Refused(words);
                 return;
             }
             Answer::Loading => Said::Loading,
@@ -425,5 +435,24 @@ mod tests {
         let (begin, knowledge) = known(&[(0, MASTER), (1, Answer::Loading)]);
         assert!(knowledge.readiness(begin + seconds(1)).is_err());
         assert_eq!(knowledge.role(), None);
+    }
+
+    #[test]
+    fn a_master_that_cannot_save_is_not_ready_and_is_seen_to_make_way() {
+        let full = Frame::error("MISCONF Errors writing to the AOF file: No space left on device");
+        let (now, mut knowledge) = (Instant::now(), Knowledge::default());
+        knowledge.learn(now, Answer::read(&full, &master(2)));
+        assert!(knowledge.is_master());
+        assert!(
+            knowledge
+                .readiness(now)
+                .unwrap_err()
+                .contains("No space left")
+        );
+        knowledge.learn(
+            now,
+            Answer::read(&full, &replica("10.0.0.2", 6379, "connected")),
+        );
+        assert!(knowledge.is_deposed() && knowledge.readiness(now).is_err());
     }
 }

@@ -12,6 +12,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::{info, warn};
 
@@ -25,6 +26,7 @@ use crate::lineage::Keeper;
 use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
+use crate::readiness::Knowledge;
 use crate::relay::{self, LateClients, Relay};
 use crate::settings::Settings;
 use crate::supervisor::Supervisor;
@@ -80,15 +82,11 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     let mut signals = Signals::hear()?;
     let pre_stop = PreStop::listen(settings.pre_stop.as_deref());
     let agent = Agent::start(settings)?;
-    let make_way = async || {
-        let relay = agent.wait_for_relay(Instant::now() + relay::TIME);
-        tokio::join!(agent.report_exit(), relay);
-    };
     let hook = tokio::select! {
         biased;
         () = signals.next() => None,
         hook = pre_stop.called() => Some(hook),
-        code = agent.supervisor.keep_running(&agent.monitor, make_way) => return Ok(agent.end(code?).await),
+        code = agent.keep_running() => return Ok(agent.end(code?).await),
     };
     info!("was told to stop");
     let time_up = async {
@@ -170,24 +168,61 @@ impl Agent {
         })
     }
 
-    /// Has another server made master, and the user's script run.
-    async fn prepare_to_stop(&self) {
-        let handover = Handover::new(&self.monitor, &self.dukes, self.settings.grace_period);
-        let deadline = handover.deadline();
-        let succession = async {
-            let outcome = handover.run().await;
-            let has_died = outcome == Outcome::Gone && self.monitor.knowledge().was_followed();
-            if outcome == Outcome::HandedOver || has_died {
-                let until = deadline.min(Instant::now() + relay::TIME);
-                self.wait_for_relay(until).await;
+    /// Runs the server until it is given up, and says how it ended last. If this is dropped the server goes on.
+    async fn keep_running(&self) -> io::Result<u8> {
+        if let Some(lineage) = &self.lineage {
+            lineage.before_start().await;
+        }
+        let after_end = async |known: &Knowledge| {
+            if let Some(lineage) = &self.lineage {
+                lineage.after_crash();
+            }
+            // The clients of a master whom another node can succeed come first.
+            if known.was_followed() {
+                let relay = self.wait_for_relay(Instant::now() + relay::TIME);
+                tokio::join!(self.report_exit(), relay);
             }
         };
+        self.supervisor.keep_running(&self.monitor, after_end).await
+    }
+
+    /// Has another server made master, and the user's script run.
+    async fn prepare_to_stop(&self) {
+        let mut handover = Handover::new(&self.monitor, &self.dukes, self.settings.grace_period);
+        let deadline = handover.deadline();
+        let (script_ends, mut script_has_ended) = watch::channel(false);
         let script = async {
             if let Some(script) = &self.settings.shutdown {
                 self.supervisor.run_script(script, deadline).await;
             }
+            script_ends.send_replace(true);
+        };
+        let succession = async {
+            // A replica may be promoted for as long as it runs.
+            while let Outcome::NotMaster | Outcome::HandedOver = self.make_way(&mut handover).await
+            {
+                tokio::select! {
+                    _ = script_has_ended.wait_for(|has_ended| *has_ended) => {}
+                    () = self.monitor.wait_until(Knowledge::is_master) => {}
+                }
+                let known = self.monitor.look(Duration::ZERO, LOOK_PATIENCE).await;
+                if *script_has_ended.borrow() && !known.is_master() {
+                    break;
+                }
+            }
         };
         tokio::join!(succession, script);
+    }
+
+    /// Hands the role over if the server is master, and waits until its clients are passed on.
+    async fn make_way(&self, handover: &mut Handover<'_>) -> Outcome {
+        let outcome = handover.run().await;
+        let has_died = outcome == Outcome::Gone && self.monitor.knowledge().was_followed();
+        if outcome == Outcome::HandedOver || has_died {
+            let until = handover.deadline().min(Instant::now() + relay::TIME);
+            self.wait_for_relay(until).await;
+        }
+        outcome
     }
 
     /// Stops the server, and tells the Dukes and the note beside its data. Returns its exit code.

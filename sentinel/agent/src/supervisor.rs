@@ -12,6 +12,7 @@
 mod backoff;
 mod child;
 pub(crate) mod install;
+mod leftovers;
 mod reading;
 
 use std::ffi::OsString;
@@ -31,6 +32,7 @@ use self::backoff::{Backoff, Life};
 use self::child::{Child, ExitCode, Reaper};
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
+use crate::readiness::Knowledge;
 use crate::settings::Settings;
 
 /// When a server is told again to stop. One that cannot save its data goes on, and does not try again by itself.
@@ -78,11 +80,11 @@ impl Supervisor {
 
     /// Runs the server until it is given up, and says how it ended last. If this is dropped the server goes on.
     ///
-    /// `make_way` is awaited after the end of a master whom another node can succeed: its clients come first.
+    /// `after_end` is awaited after each end, with what was known of the server then.
     pub(crate) async fn keep_running(
         &self,
         monitor: &Monitor,
-        make_way: impl AsyncFn(),
+        after_end: impl AsyncFn(&Knowledge),
     ) -> io::Result<ExitCode> {
         let mut backoff = Backoff::new(self.restarts);
         loop {
@@ -98,9 +100,7 @@ impl Supervisor {
                 came_up: known.told_role >= Some(started),
             });
             warn!(code, starts_again = pause.is_some(), "the server has ended");
-            if known.was_followed() {
-                make_way().await;
-            }
+            after_end(&known).await;
             let Some(pause) = pause else {
                 return Ok(code);
             };
@@ -148,6 +148,7 @@ impl Supervisor {
         let mut command = Command::new(program);
         command.args(arguments);
         let _gate = self.gate.lock().await;
+        self.remove_leftovers().await;
         if let Some(value) = self.appendonly().await {
             command.args(["--appendonly", value]);
         }
@@ -157,6 +158,14 @@ impl Supervisor {
         })?;
         *self.server() = Some(server.clone());
         Ok(server)
+    }
+
+    async fn remove_leftovers(&self) {
+        if let Some(folder) = self.data.clone()
+            && let Ok(Err(error)) = spawn_blocking(move || leftovers::remove(&folder)).await
+        {
+            warn!(%error, "cannot remove what former servers had not finished writing");
+        }
     }
 
     /// What has the server read the newer of its log and its snapshot, if it can be told and has to be.

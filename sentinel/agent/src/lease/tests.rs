@@ -132,6 +132,28 @@ async fn a_master_that_lost_dukes_and_a_replica_is_held_until_it_is_named_again(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_follower_that_has_left_the_group_stands_in_for_nobody() {
+    let scene = Scene::new("bounded").await;
+    scene.dukes.give_nodes("127.0.0.1,10.0.0.9");
+    sleep(LONG).await;
+    scene.dukes.name(&[None; 3]);
+    assert!(scene.is_held(BOUND).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_that_the_server_has_ended_is_made_again_before_it_is_needed() {
+    let scene = Scene::new("bounded").await;
+    let before = scene.server.connected();
+    scene.server.cut();
+    sleep(KEEP_ALIVE + NOTICE).await;
+    assert_eq!(
+        scene.server.connected(),
+        before + 2,
+        "the monitor's, and this one"
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_master_in_whose_place_another_is_named_is_held() {
     let scene = Scene::new("bounded").await;
     let other = scene.replicas[0].address().to_string();

@@ -1,7 +1,7 @@
 //! Looks at the server, and keeps the note beside its data true.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
@@ -11,8 +11,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
+use super::intact::{Intact, leave_mark, take_mark};
 use super::snapshot::{SNAPSHOT, modified, position};
-use super::{Lineage, is_logged_since};
+use super::{Lineage, Look, is_logged_since};
 use crate::link::kept::KeptLink;
 use crate::monitor::Monitor;
 use crate::settings::Settings;
@@ -33,6 +34,7 @@ pub struct Keeper {
     has_looked: AtomicBool,
     /// What is noted, with the offsets of the last look.
     known: Mutex<Option<Lineage>>,
+    intact: Mutex<Intact>,
     /// Held from a look until it is noted: an earlier one must not be written over a later one.
     turn: tokio::sync::Mutex<()>,
     /// Why nothing could be noted last: the same is told once.
@@ -48,6 +50,7 @@ impl Keeper {
             link: KeptLink::new(settings.server.clone(), settings.users.clone()),
             has_looked: AtomicBool::new(false),
             known: Mutex::default(),
+            intact: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
             trouble: Mutex::default(),
         })
@@ -55,8 +58,7 @@ impl Keeper {
 
     /// Looks at the server whenever its role changes, and now and then.
     pub async fn run(&self, monitor: &Monitor) -> ! {
-        let folder = self.folder.clone();
-        let found = spawn_blocking(move || Lineage::find(&folder)).await;
+        let found = self.on_disk(|folder| Ok(Lineage::find(folder))).await;
         *self.known() = found.ok().flatten();
         self.has_looked.store(true, Ordering::Release);
         loop {
@@ -66,6 +68,24 @@ impl Keeper {
             // If it does not change it is looked at all the same.
             drop(timeout(PERIOD, changed).await);
         }
+    }
+
+    /// Learns whether the server was stopped intact. To be awaited before it is started for the first time.
+    pub(crate) async fn before_start(&self) {
+        match self.on_disk(take_mark).await {
+            Ok(true) => {
+                let mut intact = self.intact();
+                let first = intact.present();
+                intact.find(first);
+            }
+            Ok(false) => {}
+            Err(error) => warn!(%error, "cannot find out how the server was stopped"),
+        }
+    }
+
+    /// The server has ended without being told to.
+    pub(crate) fn after_crash(&self) {
+        self.intact().lose();
     }
 
     /// Finds the snapshot that is there before the server is stopped.
@@ -85,15 +105,25 @@ impl Keeper {
         if let Some(ended) = ended {
             self.note(ended).await;
         }
+        // One that has followed nobody since its start ends where it ended before.
+        let has_ended = self.known().as_ref().is_some_and(|known| known.has_ended);
+        let is_intact = has_ended && self.intact().holds();
+        if is_intact && let Err(error) = self.on_disk(leave_mark).await {
+            warn!(%error, "cannot note that the server was stopped with all of its data");
+        }
     }
 
     /// Notes what has changed since the last look.
     pub(crate) async fn look_and_note(&self) {
         let _turn = self.turn.lock().await;
         self.doubt_end().await;
+        let process = self.intact().present();
         let Some(info) = self.look().await else {
             return;
         };
+        if Look::read(&info).is_some() {
+            self.intact().find(process);
+        }
         let known = self.known().clone();
         match Lineage::after(known.as_ref(), &info) {
             Some(next) if known.is_none_or(|known| next.differs_from(&known)) => {
@@ -106,12 +136,8 @@ impl Keeper {
     /// Forgets where the data ended if the log has grown since: its server may have been killed before it was looked at.
     async fn doubt_end(&self) {
         let has_ended = self.known().as_ref().is_some_and(|known| known.has_ended);
-        let folder = self.folder.clone();
-        if has_ended
-            && spawn_blocking(move || is_logged_since(&folder))
-                .await
-                .unwrap_or(true)
-        {
+        let has_grown = self.on_disk(|folder| Ok(is_logged_since(folder)));
+        if has_ended && has_grown.await.unwrap_or(true) {
             let known = self.known().clone();
             *self.known() = known.map(Lineage::going_on);
         }
@@ -121,6 +147,9 @@ impl Keeper {
     #[must_use]
     pub fn page(&self) -> Page {
         match &*self.known() {
+            Some(lineage) if lineage.has_ended && self.intact().holds() => {
+                Page::line(StatusCode::OK, &format!("{} intact", lineage.text()))
+            }
             Some(lineage) => Page::line(StatusCode::OK, &lineage.text()),
             None if self.has_looked.load(Ordering::Acquire) => Page::missing(),
             None => Page::line(
@@ -141,10 +170,8 @@ impl Keeper {
     }
 
     async fn note(&self, lineage: Lineage) {
-        let (folder, next) = (self.folder.clone(), lineage.clone());
-        // The disk may hang, and nobody else is to wait for it.
-        let written = spawn_blocking(move || next.write(&folder)).await;
-        match written.unwrap_or_else(|error| Err(io::Error::other(error))) {
+        let next = lineage.clone();
+        match self.on_disk(move |folder| next.write(folder)).await {
             Ok(()) => {
                 info!(lineage = lineage.text(), "noted where the data is from");
                 *self.known() = Some(lineage);
@@ -158,12 +185,25 @@ impl Keeper {
         }
     }
 
+    /// Does something in the folder with the data. The disk may hang, and nobody else is to wait for it.
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let folder = self.folder.clone();
+        spawn_blocking(move || work(&folder)).await?
+    }
+
     /// Whether this is another trouble than the last one.
     fn is_news(&self, trouble: String) -> bool {
         let mut known = self.trouble.lock().unwrap_or_else(PoisonError::into_inner);
         let is_other = *known != trouble;
         *known = trouble;
         is_other
+    }
+
+    fn intact(&self) -> MutexGuard<'_, Intact> {
+        self.intact.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn known(&self) -> MutexGuard<'_, Option<Lineage>> {
@@ -186,6 +226,7 @@ mod tests {
             folder: nowhere,
             has_looked: AtomicBool::new(false),
             known: Mutex::default(),
+            intact: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
             trouble: Mutex::default(),
         };

@@ -15,6 +15,7 @@ pub(crate) struct Electorate {
     pub(crate) address: String,
     named: Arc<Mutex<Vec<Option<String>>>>,
     durability: Arc<Mutex<&'static str>>,
+    nodes: Arc<Mutex<String>>,
     users: Users,
     /// Lets in whoever comes to the first one.
     service: AbortHandle,
@@ -27,13 +28,14 @@ impl Electorate {
         let address = addresses.first().unwrap().to_string();
         let named = Arc::new(Mutex::new(vec![None; dukes]));
         let durability = Arc::new(Mutex::new("async"));
+        let nodes = Arc::<Mutex<String>>::default();
         let mut services = Vec::new();
         for (duke, mut calls) in calls.into_iter().enumerate() {
             let others = addresses.iter().enumerate();
             let others = others.filter(|(other, _)| *other != duke);
             let others: Vec<_> = others.map(|(_, address)| row(address)).collect();
             let named: Arc<Mutex<Vec<Option<String>>>> = Arc::clone(&named);
-            let durability = Arc::clone(&durability);
+            let (durability, nodes) = (Arc::clone(&durability), Arc::clone(&nodes));
             let answer = move |words: &[String]| {
                 let sub = words.get(1).map(String::as_str);
                 if sub == Some("SENTINELS") {
@@ -45,7 +47,15 @@ impl Electorate {
                 let (ip, port) = master.rsplit_once(':').unwrap();
                 let durability = *durability.lock().unwrap();
                 let replicas = replicas.to_string();
-                let master = ["num-slaves", &replicas, "durability", durability];
+                let nodes = nodes.lock().unwrap();
+                let master = [
+                    "num-slaves",
+                    &replicas,
+                    "durability",
+                    durability,
+                    "data-nodes",
+                    &nodes,
+                ];
                 let told = if sub == Some("MASTER") {
                     &master[..]
                 } else {
@@ -67,12 +77,18 @@ impl Electorate {
             address,
             named,
             durability,
+            nodes,
         }
     }
 
     /// What may become of writes at a master that is cut off, as Dukes write it.
     pub(crate) fn give_durability(&self, durability: &'static str) {
         *self.durability.lock().unwrap() = durability;
+    }
+
+    /// Where the data nodes are, as Dukes write it.
+    pub(crate) fn give_nodes(&self, nodes: &str) {
+        nodes.clone_into(&mut self.nodes.lock().unwrap());
     }
 
     /// From now on the first one is not found, to which their name leads.

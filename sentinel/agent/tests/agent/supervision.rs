@@ -261,11 +261,49 @@ fn a_shutdown_script_finds_the_server_running() {
 }
 
 #[test]
+fn a_replica_that_is_promoted_during_its_shutdown_script_is_handed_over() {
+    let pod = Pod {
+        lines: "replicaof 127.0.0.1 1\n",
+        options: &["--shutdown", "script"],
+        ..Pod::named("promoted-late")
+    };
+    let script = "until [ -e go ]; do sleep 0.01; done";
+    fs::write(folder(pod.name).join("script"), script).unwrap();
+    let mut agent = pod.start();
+    agent.becomes(503, "no Duke has given the server a role yet");
+    agent.signal("TERM");
+    wait_for("it to be let go", || agent.log().contains("NotMaster"));
+    agent.ask(&["REPLICAOF", "NO", "ONE"]);
+    fs::write(agent.folder.join("go"), "").unwrap();
+    agent.ends_with(0);
+    let log = agent.log();
+    assert!(
+        log.contains("asked the Dukes to hand the master over"),
+        "{log}"
+    );
+}
+
+#[test]
 fn a_shutdown_script_that_hangs_leaves_the_server_its_time_to_save() {
     let mut agent = stopped_with("hangs", "sleep 100", "2");
     agent.ends_with(0);
     assert!(agent.log().contains("kills the shutdown script"));
     assert!(agent.folder.join("dump.rdb").exists(), "{}", agent.log());
+}
+
+#[test]
+fn what_a_killed_server_had_not_finished_writing_is_removed() {
+    let agent = Pod {
+        options: &["--data", "."],
+        ..Pod::named("leftovers")
+    }
+    .start();
+    agent.becomes(200, "master");
+    let unfinished = agent.folder.join("temp-17.rdb");
+    fs::write(&unfinished, "REDIS").unwrap();
+    agent.kill_server();
+    agent.waits_for_server();
+    assert!(!unfinished.exists(), "{}", agent.log());
 }
 
 #[test]
@@ -318,4 +356,47 @@ fn the_note_says_where_a_promoted_server_began_and_where_it_stopped() {
     let note = fs::read_to_string(agent.folder.join("lineage")).unwrap();
     let expected = format!("master snapshots {second}={end} {first}:{begin}");
     assert_eq!(note, expected);
+}
+
+#[test]
+fn a_server_is_intact_after_any_number_of_stops_and_not_after_a_crash() {
+    let port = free_port();
+    let master = Process::server("intact-master", port, "");
+    fill(&master, 10);
+    let following = format!("{SAVES}replicaof 127.0.0.1 {port}\n");
+    let mut pod = Pod {
+        lines: &following,
+        options: &["--data", "."],
+        ..Pod::named("intact")
+    };
+    // Each is kept, since the folder goes with it.
+    let mut agents = vec![pod.start()];
+    agents[0].becomes(200, "replica in sync");
+    fill(&master, 100);
+    wait_for("its writes", || {
+        agents[0].ask(&["DBSIZE"]) == Some(Frame::Integer(100))
+    });
+    let alone = format!("{SAVES}replicaof 127.0.0.1 {}\n", free_port());
+    pod.lines = &alone;
+    let is_intact = |agent: &Process| {
+        agent.becomes(503, "the replica has no connection to its master");
+        wait_for("its data", || {
+            agent.ask(&["DBSIZE"]) == Some(Frame::Integer(100))
+        });
+        wait_for("its note", || agent.get("/lineage").0 == 200);
+        agent.get("/lineage").1.ends_with(" intact")
+    };
+    for was_intact in [true, true, false] {
+        let agent = agents.last_mut().unwrap();
+        if !was_intact {
+            agent.kill_server();
+            assert!(!is_intact(agent));
+        }
+        agent.signal("TERM");
+        agent.ends_with(0);
+        let next = pod.start();
+        assert_eq!(is_intact(&next), was_intact, "{}", next.log());
+        assert!(!next.folder.join("stopped").exists());
+        agents.push(next);
+    }
 }

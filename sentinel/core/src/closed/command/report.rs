@@ -45,6 +45,8 @@ impl Closed {
         fields.add("failover-timeout", millis(settings.failover_timeout));
         fields.add("parallel-syncs", settings.parallel_syncs);
         fields.add(Durability::OPTION, settings.durability.as_str());
+        let nodes: Vec<String> = self.nodes.keys().map(|it| it.ip().to_string()).collect();
+        fields.add("data-nodes", nodes.join(","));
         Some(fields.frame())
     }
 

@@ -1,0 +1,73 @@
+//! What servers leave in their folder when they are killed while they save their data, or receive a copy.
+//!
+//! No server ever reads or removes such a file, and each may be as large as all the data: a few of them fill the volume.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use tracing::info;
+
+/// Removes them from a folder in which no server runs.
+///
+/// # Errors
+///
+/// When the folder cannot be read, or a file not removed.
+pub(super) fn remove(folder: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if let Some(name) = entry.file_name().to_str().filter(|name| is_leftover(name)) {
+            fs::remove_file(entry.path())?;
+            info!(
+                name,
+                "removed what a former server had not finished writing"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Servers name these files by their process, and copies by the time, too.
+fn is_leftover(name: &str) -> bool {
+    let forms = [
+        ("temp-", ".rdb"),
+        ("temp-rewriteaof-", ".aof"),
+        ("temp-rewriteaof-bg-", ".aof"),
+    ];
+    forms.into_iter().any(|(begin, end)| {
+        let numbers = name
+            .strip_prefix(begin)
+            .and_then(|rest| rest.strip_suffix(end));
+        numbers.is_some_and(|numbers| {
+            numbers
+                .split('.')
+                .all(|number| number.parse::<u64>().is_ok())
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_servers_name_so_is_a_leftover() {
+        for name in [
+            "temp-17.rdb",
+            "temp-1798356600.17.rdb",
+            "temp-rewriteaof-17.aof",
+            "temp-rewriteaof-bg-17.aof",
+        ] {
+            assert!(is_leftover(name), "{name}");
+        }
+        for name in [
+            "dump.rdb",
+            "temp-backup.rdb",
+            "temp-.rdb",
+            "temp-17.rdb.old",
+            "temp-appendonly.aof.incr",
+        ] {
+            assert!(!is_leftover(name), "{name}");
+        }
+    }
+}
