@@ -36,7 +36,7 @@ use crate::{
     telemetry::traces::within,
 };
 
-pub use agent::{Lineage, PodPasswords};
+pub use agent::{Lineage, LineageEnd, PodPasswords};
 pub use claim::ClaimFacts;
 pub use kubelet::{Kubelet, ask as ask_kubelets};
 pub use pod::{MainContainer, Phase, PodFacts, has_ended};

@@ -40,20 +40,37 @@ pub struct Lineage {
     pub streams: Vec<String>,
     /// Up to which offset the data has these streams, at least.
     pub reached: BTreeMap<String, u64>,
-    /// Whether the data ends at that offset of the newest stream: its server was stopped there, in good order.
-    pub has_ended: bool,
+    /// Whether the data ends at that offset of the newest stream.
+    pub end: LineageEnd,
+}
+
+/// What is known of where a server's data ends.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub enum LineageEnd {
+    /// It may go on behind what is noted.
+    #[default]
+    Unknown,
+    /// Its server was stopped there, in good order.
+    Stopped,
+    /// The same, and with every write that it ever confirmed: it has not crashed since it was last in sync.
+    Intact,
 }
 
 impl Lineage {
     /// Reads `master log c=107 b:107 a`: role, what is kept, and streams, with `:` how far they were reached, or `=` where the
-    /// data ends.
+    /// data ends. The word `intact` may follow.
     #[must_use]
     pub fn read(page: &str) -> Option<Self> {
-        let mut words = page.split_whitespace();
+        let intact = page.trim_end().strip_suffix(" intact");
+        let mut words = intact.unwrap_or(page).split_whitespace();
         let mut lineage = Self {
             was_master: words.next()? == "master",
             kept_log: words.next()? == "log",
-            has_ended: words.clone().next()?.contains('='),
+            end: match (words.clone().next()?.contains('='), intact) {
+                (false, _) => LineageEnd::Unknown,
+                (true, None) => LineageEnd::Stopped,
+                (true, Some(_)) => LineageEnd::Intact,
+            },
             ..Self::default()
         };
         for word in words {

@@ -76,7 +76,8 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
     {
         return serving(now, &candidates);
     }
-    let doubt = confirmed::doubt(now, &candidates);
+    let best = best(now, &candidates);
+    let doubt = confirmed::doubt(now, &candidates, best.unwrap_or_default());
     if doubt.is_some()
         && let Some(log) = confirmed::complete_log(now, &candidates)
     {
@@ -87,7 +88,6 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
             lost: None,
         };
     }
-    let best = best(now, &candidates);
     if let Ok(Some(best)) = best
         && best.provenance == Provenance::InTouch
         && doubt.is_none()
@@ -120,7 +120,8 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
 /// Whether too few pods are left to be sure of confirmed writes, and the last master is back with a log of all of them.
 pub(super) fn needs_log(now: &Situation<'_>) -> bool {
     let candidates = candidates(now);
-    let is_doubted = confirmed::doubt(now, &candidates).is_some();
+    let best = best(now, &candidates).unwrap_or_default();
+    let is_doubted = confirmed::doubt(now, &candidates, best).is_some();
     is_doubted && confirmed::complete_log(now, &candidates).is_some()
 }
 

@@ -2,14 +2,14 @@
 //! Pure.
 //!
 //! A write is confirmed once a majority of the data pods has it. Of all but half of them, rounded down, at least one has
-//! it as long as none of them was started anew.
+//! it as long as none of them has crashed: one that was stopped in good order has saved all that it had.
 
 use super::{
     super::situation::Situation,
     evidence::{Candidate, Provenance, has_storage_of},
     is_marked,
 };
-use crate::api::Durability;
+use crate::{api::Durability, controller::observe::LineageEnd};
 
 /// So many have to be heard, none where nobody relies on confirmed writes; nothing if that cannot be known.
 ///
@@ -22,11 +22,18 @@ pub(in crate::controller::plan) fn witnesses(now: &Situation<'_>) -> Option<usiz
     is_known.then(|| durability.witnesses(pods))
 }
 
-/// Why nobody may take the lost master's place yet.
-pub(super) fn doubt(now: &Situation<'_>, candidates: &[Candidate<'_>]) -> Option<String> {
+/// Why the `best` of the candidates may not take the lost master's place yet.
+pub(super) fn doubt(
+    now: &Situation<'_>,
+    candidates: &[Candidate<'_>],
+    best: Option<&Candidate<'_>>,
+) -> Option<String> {
     let all = usize::from(now.wanted.data);
     let needed = witnesses(now).unwrap_or_else(|| now.wanted.durability.witnesses(all));
-    let left = candidates.iter().filter(|one| is_whole(one)).count();
+    // The log of a master that crashed passes for the newest, and may lack what the others have saved.
+    let is_best_whole = best.is_none_or(|best| is_whole(now, best));
+    let counts = |one: &&Candidate<'_>| is_in_touch(one) || (is_best_whole && is_whole(now, one));
+    let left = candidates.iter().filter(counts).count();
     let had_some = now.seen.status.had_data == Some(true);
     let may_lose = had_some || candidates.iter().any(Candidate::has_data);
     (may_lose && left < needed).then(|| {
@@ -36,8 +43,31 @@ pub(super) fn doubt(now: &Situation<'_>, candidates: &[Candidate<'_>]) -> Option
     })
 }
 
-fn is_whole(one: &Candidate<'_>) -> bool {
+/// Whether it has all that it has confirmed.
+fn is_whole(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
+    let mut recorded = now.seen.status.data_nodes.iter();
+    is_in_touch(one)
+        || (is_read_intact(one) && recorded.any(|node| has_storage_of(now, one.pod, node)))
+}
+
+fn is_in_touch(one: &Candidate<'_>) -> bool {
     one.provenance == Provenance::InTouch
+}
+
+/// Whether its server was stopped with all that it had confirmed, and the present one has read just that.
+fn is_read_intact(one: &Candidate<'_>) -> bool {
+    let Some(noted) = one
+        .pod
+        .lineage
+        .given()
+        .filter(|noted| noted.end == LineageEnd::Intact)
+    else {
+        return false;
+    };
+    let stream = &one.report.history.id;
+    let is_at_end = noted.streams.first() == Some(stream)
+        && noted.reached.get(stream) == Some(&one.report.offset);
+    is_at_end || is_whole_log(one)
 }
 
 /// Whoever the Dukes remember as master, back with its log, if that holds everything that was confirmed to be on disks: as
@@ -48,7 +78,7 @@ pub(super) fn complete_log<'c, 'a>(
     candidates: &'c [Candidate<'a>],
 ) -> Option<&'c Candidate<'a>> {
     let at_once = now.wanted.live.get("appendfsync").map(String::as_str) == Some("always");
-    let is_newest = at_once || !candidates.iter().any(is_whole);
+    let is_newest = at_once || !candidates.iter().any(is_in_touch);
     if now.wanted.durability != Durability::AckedDurable || !is_newest {
         return None;
     }

@@ -6,7 +6,7 @@
 use std::{cmp::Ordering, collections::BTreeMap};
 
 use crate::{
-    controller::observe::{DataPod, Lineage},
+    controller::observe::{DataPod, Lineage, LineageEnd},
     redis_client::node::NodeReport,
 };
 
@@ -32,10 +32,10 @@ impl Origin {
             kept_log,
             streams: mut noted,
             mut reached,
-            has_ended,
+            end,
         } = pod.lineage.given().cloned().unwrap_or_default();
         if report.offset <= 1 {
-            reached.retain(|_, _| kept_log && has_ended);
+            reached.retain(|_, _| kept_log && end != LineageEnd::Unknown);
             return Self {
                 stream: noted.first().filter(|_| kept_log).cloned(),
                 is_masters_log: was_master,

@@ -15,6 +15,7 @@ use crate::{
 };
 
 mod absence;
+mod confirmed;
 mod data_loss;
 mod evidence;
 mod volumes;

@@ -5,11 +5,11 @@ use futures::future::try_join_all;
 use integration::scene::patiently;
 use kube::api::{Patch, PatchParams};
 use pipeline_operator::api::label::ACCEPT_DATA_LOSS;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     bed::{Bed, SETTLE},
-    stories::{Group, SOME, figure},
+    stories::{Group, SOME, figure, nothing_lost},
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,14 +71,7 @@ async fn a_person_decides_when_too_few_are_left_that_confirmed_writes() -> Resul
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_that_are_on_disks_outlive_all_servers_and_pods() -> Result<()> {
     let bed = Bed::get().await?;
-    let spec = json!({
-        "durability": "AckedDurable",
-        "pipeline": { "storage": { "persistentVolumeClaim": { "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "resources": { "requests": { "storage": "512Mi" } },
-        } } } },
-    });
-    let group = Group::whole(&bed, "on-disks", &spec).await?;
+    let group = Group::whole(&bed, "on-disks", &on_volumes("AckedDurable")).await?;
     group.fill(SOME).await?;
     group.settled().await?;
     let before = generation(&group).await?;
@@ -98,10 +91,49 @@ async fn writes_that_are_on_disks_outlive_all_servers_and_pods() -> Result<()> {
     .await?;
     group.has_kept(SOME).await?;
 
+    replace_all(&group, true).await?;
+    group.has_kept(SOME).await?;
+    group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn confirmed_writes_outlive_all_pods_and_dukes_that_stop_in_good_order() -> Result<()> {
+    let bed = Bed::get().await?;
+    let group = Group::whole(&bed, "stopped", &on_volumes("Acked")).await?;
+    group.fill(SOME).await?;
+    let writer = group.writes_confirmed(1, 200).await?;
+    for _ in 0..Bed::often(1, 10) {
+        group.settled().await?;
+        for duke in group.dukes().await? {
+            group.scene.delete_pod(&duke.name, false).await?;
+        }
+        replace_all(&group, false).await?;
+        group.has_kept(SOME).await?;
+    }
+    nothing_lost(
+        "a client that has its writes confirmed",
+        &writer.stop().await?,
+    )?;
+    group.end().await
+}
+
+/// The spec of a group of this class whose data is on volumes.
+fn on_volumes(durability: &str) -> Value {
+    json!({
+        "durability": durability,
+        "pipeline": { "storage": { "persistentVolumeClaim": { "spec": {
+            "accessModes": ["ReadWriteOnce"],
+            "resources": { "requests": { "storage": "512Mi" } },
+        } } } },
+    })
+}
+
+/// Deletes all data pods at once, and waits for others in their place.
+async fn replace_all(group: &Group<'_>, by_force: bool) -> Result<()> {
     let pods = group.data().await?;
     let deletions = pods
         .iter()
-        .map(|pod| group.scene.delete_pod(&pod.name, true));
+        .map(|pod| group.scene.delete_pod(&pod.name, by_force));
     try_join_all(deletions).await?;
     patiently("all pods are new", SETTLE, async || {
         let now = group.data().await?;
@@ -111,9 +143,7 @@ async fn writes_that_are_on_disks_outlive_all_servers_and_pods() -> Result<()> {
         ensure!(now.len() == pods.len() && !is_old, "{now:?}");
         Ok(())
     })
-    .await?;
-    group.has_kept(SOME).await?;
-    group.end().await
+    .await
 }
 
 /// How often the operator gave the group a beginning.

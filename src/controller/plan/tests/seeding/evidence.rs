@@ -5,13 +5,11 @@ use std::time::Duration;
 use super::{
     super::scene::{Scene, blank, follower, master, node, orphan, recorded, restarted},
     appended, outcome,
-    volumes::noted,
 };
 use crate::{
-    api::Durability,
     controller::{
         observe::{Answer, ClaimFacts, Phase},
-        plan::seeding::{IS_LOST, PATIENCE},
+        plan::seeding::PATIENCE,
     },
     redis_client::node::{NodeReport, Role},
 };
@@ -305,119 +303,6 @@ fn dukes_and_master_lost_together_heal_with_the_replicas_data() {
             "{lost} of {size} Dukes"
         );
     }
-}
-
-#[test]
-fn where_writes_were_confirmed_enough_have_to_be_left_that_confirmed_them() {
-    use Durability::{Acked, AckedDurable, Bounded};
-    let (one, two) = (
-        [blank(), orphan(0, 80), blank()],
-        [blank(), orphan(0, 80), orphan(0, 95)],
-    );
-    let log = [restarted("log", 0, 7), blank(), blank()];
-    for (durability, said, chosen) in [
-        (Bounded, &one, Some(1)),
-        (Acked, &one, None),
-        (AckedDurable, &one, None),
-        (Acked, &two, Some(2)),
-        (AckedDurable, &two, Some(2)),
-        (Acked, &log, None),
-        // Somebody may have been master after it.
-        (AckedDurable, &log, None),
-    ] {
-        let mut scene = forgotten(said.clone());
-        scene.wanted.durability = durability;
-        assert_eq!(
-            after_patience(&mut scene, chosen),
-            Ok(()),
-            "{durability:?} {said:?}"
-        );
-    }
-}
-
-/// A group of which the Dukes say that too few are left that confirmed writes; its last master is back with its log.
-fn back_with_its_log(durability: Durability, appendfsync: &str) -> Scene {
-    let mut scene = Scene::settled(3, 3);
-    scene.wanted.durability = durability;
-    let live = ("appendfsync".to_owned(), appendfsync.to_owned());
-    scene.wanted.live.extend([live]);
-    let said = [restarted("log", 0, 7), orphan(0, 80), blank()];
-    for (ordinal, report) in (0..).zip(said) {
-        scene.data(ordinal, report);
-    }
-    scene.pod(0).lineage = noted("master log a");
-    for index in 0..3 {
-        let report = scene.report(index);
-        report.flags = vec!["o_down".to_owned()];
-        report.reason = "too few data nodes are left".to_owned();
-    }
-    scene
-}
-
-#[test]
-fn a_log_of_all_confirmed_writes_goes_on_while_the_dukes_remember_whose_it_is() {
-    use Durability::{Acked, AckedDurable};
-    for (durability, appendfsync, forgetful, chosen) in [
-        (AckedDurable, "always", None, Some(0)),
-        (AckedDurable, "always", Some(2), None),
-        // The replica may have more.
-        (AckedDurable, "everysec", None, None),
-        (Acked, "always", None, None),
-    ] {
-        let mut scene = back_with_its_log(durability, appendfsync);
-        if let Some(index) = forgetful {
-            scene.mute_duke(index);
-        }
-        let outcome = after_patience(&mut scene, chosen);
-        assert_eq!(
-            outcome,
-            Ok(()),
-            "{durability:?} {appendfsync} {forgetful:?}"
-        );
-    }
-}
-
-#[test]
-fn what_was_not_read_from_a_log_that_was_kept_has_not_all_confirmed_writes() {
-    let mut scene = back_with_its_log(Durability::AckedDurable, "always");
-    scene.pod(0).lineage = noted("master snapshots a");
-    assert_eq!(after_patience(&mut scene, None), Ok(()));
-}
-
-#[test]
-fn the_log_is_that_of_whom_the_dukes_remember_though_the_status_has_not_heard_of_it() {
-    let mut scene = back_with_its_log(Durability::AckedDurable, "always");
-    scene.data(1, restarted("newer", 0, 9));
-    scene.pod(1).lineage = noted("master log b a");
-    scene.dukes_know(1, 1, 9);
-    for index in 0..3 {
-        let report = scene.report(index);
-        report.flags = vec!["o_down".to_owned()];
-        report.reason = "too few data nodes are left".to_owned();
-    }
-    assert_eq!(after_patience(&mut scene, Some(1)), Ok(()));
-    scene.seen.status.had_data = Some(true);
-    scene.data(0, blank());
-    let steps = scene.plan().steps;
-    assert!(!steps.is_empty());
-    let is_told = steps.iter().any(|step| step.why.contains(IS_LOST));
-    assert!(
-        !is_told,
-        "nothing is lost with the one before it: {steps:?}"
-    );
-}
-
-/// Whether this pod is chosen, or a human is asked because too few confirmed writes; else what happens.
-fn after_patience(scene: &mut Scene, chosen: Option<u16>) -> Result<(), String> {
-    outcome(scene);
-    scene.wait(PATIENCE);
-    let told = outcome(scene);
-    let (expected, is_there) = chosen.map_or_else(
-        || ("too few data ".to_owned(), true),
-        |ordinal| (format!("pipeline-tea-{ordinal}"), false),
-    );
-    let is_so = told.contains(&expected) && told.starts_with("asks: ") == is_there;
-    if is_so { Ok(()) } else { Err(told) }
 }
 
 #[test]

@@ -179,7 +179,7 @@ pub(super) fn noted(note: &str) -> Answer<Lineage> {
 }
 
 /// What a server says that has read a snapshot back.
-fn snapshot(stream: &str, offset: u64) -> NodeReport {
+pub(super) fn snapshot(stream: &str, offset: u64) -> NodeReport {
     NodeReport {
         history: History {
             id: stream.to_owned(),

@@ -109,10 +109,8 @@ impl Schedule {
         // The first of the servers cannot confirm that a write is on disks.
         let (_, image) = draw.pick(&IMAGES[usize::from(is_durable)..]);
         let has_volumes = draw.0.random_bool(0.6) || is_durable;
-        // With `Acked` a person decides when all have lost what they confirmed in memory.
-        let may_all_stop = has_volumes && durability != Durability::Acked;
         let mut round = |_| {
-            if draw.0.random_bool(0.4) && may_all_stop {
+            if draw.0.random_bool(0.4) && has_volumes {
                 draw.together(is_durable)
             } else {
                 draw.round()
@@ -179,8 +177,6 @@ impl Draw {
                 Blow::KillOfContainer,
                 Blow::ForcedDeletion,
             ]))],
-            // A person decides unless the Dukes remember whose log has all confirmed writes.
-            _ if is_durable => vec![Fault::AllData(Blow::Deletion)],
             0 => vec![
                 Fault::AllData(Blow::Deletion),
                 Fault::Dukes(3, Blow::Deletion),
