@@ -74,7 +74,7 @@ pub fn deployment(resolved: &Resolved) -> Deployment {
     }
     spec.volumes = Some(volumes);
     let metadata = metadata(resolved, Component::Duke, resolved.names.duke());
-    let annotations = pod::annotations(Component::Duke, resolved.restarted_at.as_deref());
+    let annotations = pod::annotations(Component::Duke, &spec, resolved.restarted_at.as_deref());
     Deployment {
         metadata: made_for(metadata, &resolved.template_hashes.duke),
         spec: DeploymentSpec {

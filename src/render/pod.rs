@@ -273,16 +273,33 @@ pub fn mount(volume: &str, path: &str, read_only: bool) -> VolumeMount {
     }
 }
 
-/// The annotations of a pod: which container `kubectl logs` and `kubectl exec` mean, and when the
-/// user asked for its restart.
+/// The annotations of a pod: which container `kubectl logs` and `kubectl exec` mean, when the user asked for its restart, and
+/// that its folders are no reason for the cluster autoscaler to keep its node: the disruption budgets say when it may go.
 #[must_use]
-pub fn annotations(component: Component, restarted_at: Option<&str>) -> BTreeMap<String, String> {
-    let key = "kubectl.kubernetes.io/default-container";
-    let restart = restarted_at.map(|at| (label::RESTARTED_AT.to_owned(), at.to_owned()));
-    [(key.to_owned(), component.as_str().to_owned())]
-        .into_iter()
-        .chain(restart)
-        .collect()
+pub fn annotations(
+    component: Component,
+    spec: &PodSpec,
+    restarted_at: Option<&str>,
+) -> BTreeMap<String, String> {
+    let folders = spec
+        .volumes
+        .iter()
+        .flatten()
+        .filter(|volume| volume.empty_dir.is_some());
+    let folders: Vec<&str> = folders.map(|volume| volume.name.as_str()).collect();
+    let all = [
+        (
+            "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes",
+            Some(&*folders.join(",")),
+        ),
+        (
+            "kubectl.kubernetes.io/default-container",
+            Some(component.as_str()),
+        ),
+        (label::RESTARTED_AT, restarted_at),
+    ]
+    .map(|(key, value)| Some((key.to_owned(), value?.to_owned())));
+    all.into_iter().flatten().collect()
 }
 
 /// A variable of a container.

@@ -106,7 +106,6 @@ fn claim_template(claim: &Claim) -> PersistentVolumeClaim {
 
 fn template(resolved: &Resolved) -> PodTemplateSpec {
     let data = &resolved.data;
-    let annotations = pod::annotations(Component::Data, resolved.restarted_at.as_deref());
     let mut spec = pod::spec(&resolved.name, Component::Data, &data.placement, USER);
     spec.containers = vec![agent::installer::container(data), server(resolved)];
     if let Some(wanted) = &data.exporter {
@@ -115,6 +114,7 @@ fn template(resolved: &Resolved) -> PodTemplateSpec {
     }
     spec.termination_grace_period_seconds = Some(data.grace_period);
     spec.volumes = Some(volumes(resolved));
+    let annotations = pod::annotations(Component::Data, &spec, resolved.restarted_at.as_deref());
     PodTemplateSpec {
         metadata: Some(ObjectMeta {
             annotations: Some(annotations),
