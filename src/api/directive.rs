@@ -8,6 +8,8 @@
 pub mod line;
 pub mod value;
 
+use std::collections::BTreeMap;
+
 pub use line::{Directive, LineError, parse};
 pub use value::{default_value, foreign_size, is_same};
 
@@ -90,6 +92,17 @@ pub fn refusal(directive: &str) -> Option<&'static str> {
             .find(|(prefix, _)| directive.starts_with(prefix))
     };
     exact.or_else(begins).map(|(_, remedy)| *remedy)
+}
+
+/// The directives by which a server takes a snapshot when it is told to stop, or does not.
+pub const OF_LAST_SNAPSHOT: [&str; 2] = ["save", "shutdown-on-sigterm"];
+
+/// Whether a server with these settings takes one. Unless they say otherwise it has our save points ([`value::OURS`]).
+#[must_use]
+pub fn takes_last_snapshot(settings: &BTreeMap<String, String>) -> bool {
+    let [points, flags] = OF_LAST_SNAPSHOT.map(|name| settings.get(name));
+    points.is_none_or(|points| !points.is_empty())
+        && flags.is_none_or(|flags| !flags.to_lowercase().contains("nosave"))
 }
 
 /// Directives that a server reads at its start only.

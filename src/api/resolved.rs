@@ -195,14 +195,10 @@ impl Data {
     pub fn persists(&self) -> bool {
         let has_volume = matches!(self.storage, Storage::Claim(_));
         let live = self.live();
-        let value = |name: &str| live.get(name).map(String::as_str);
-        // Unless the spec says otherwise we render save points (`directive::value::OURS`).
-        let snapshots = value("save").is_none_or(|points| !points.is_empty())
-            && value("shutdown-on-sigterm")
-                .is_none_or(|flags| !flags.to_lowercase().contains("nosave"));
-        has_volume
-            && (snapshots
-                || value("appendonly").is_some_and(|value| value.eq_ignore_ascii_case("yes")))
+        let logs = live
+            .get("appendonly")
+            .is_some_and(|value| value.eq_ignore_ascii_case("yes"));
+        has_volume && (logs || directive::takes_last_snapshot(&live))
     }
 
     fn custom_of(&self, at_start: bool) -> impl Iterator<Item = &Directive> {

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     api::label::ROLE_MASTER,
     metrics::{Metrics, Outcome},
-    redis_client::{Credentials, duke, node},
+    redis_client::{Credentials, Pool, duke, node},
     render::user::Identity,
     telemetry::traces::within,
 };
@@ -82,6 +82,8 @@ pub struct Executor<'a> {
     pub uid: &'a str,
     /// The operator's user at data nodes and Dukes.
     pub credentials: Option<&'a Credentials>,
+    /// Those that are kept to them.
+    pub connections: &'a Pool,
 }
 
 impl std::fmt::Debug for Executor<'_> {
@@ -265,7 +267,10 @@ impl Executor<'_> {
                 run_id: _,
                 directive,
                 value,
-            } => node::set_config(*node, user, directive, value, limit).await,
+            } => {
+                let set = |connection| node::set_config(connection, directive, value);
+                self.connections.ask(*node, user, limit, set).await
+            }
             Action::SetTls { node, directives } => {
                 let told = node::set_together(*node, user, directives, limit).await;
                 // The kubelet may take a minute to bring the files; it is asked again until they are there.

@@ -180,6 +180,7 @@ impl DesiredState {
                 .keys()
                 .cloned()
                 .chain([server_config::NAME_DIRECTIVE.to_owned()])
+                .chain(directive::OF_LAST_SNAPSHOT.map(str::to_owned))
                 .chain(self.wanted.encryption.iter().flat_map(Wish::directives))
                 .chain(
                     self.is_being_changed

@@ -334,6 +334,7 @@ impl Pass<'_> {
             name,
             uid: self.pipeline.metadata.uid.as_deref().unwrap_or_default(),
             credentials,
+            connections: &self.group.connections,
         }
     }
 

@@ -280,6 +280,7 @@ fn executor(context: &Context) -> Executor<'_> {
         name: "oolong",
         uid: "7a1e",
         credentials: None,
+        connections: Box::leak(Box::default()),
     }
 }
 

@@ -420,18 +420,11 @@ async fn read_report(connection: &Connection) -> Result<NodeReport, Error> {
     Ok(NodeReport::from_info(&Info::parse(&text), BTreeMap::new()))
 }
 
-/// Sets one configuration key on a living node.
+/// Sets one configuration key on a living node. It may have no room for another connection than the one that is kept.
 ///
 /// # Errors
 /// When the node cannot be reached or refuses the value; its words are in the error.
-pub async fn set_config(
-    address: SocketAddr,
-    credentials: &Credentials,
-    key: &str,
-    value: &str,
-    limit: Duration,
-) -> Result<(), Error> {
-    let connection = Connection::open(address, credentials, limit).await?;
+pub async fn set_config(connection: Connection, key: &str, value: &str) -> Result<(), Error> {
     connection
         .ask::<()>(cmd("CONFIG").arg("SET").arg(key).arg(value))
         .await

@@ -93,6 +93,7 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("replica-ignore-maxmemory", "yes"),
     ("replica-priority", "100"),
     ("replica-serve-stale-data", "yes"),
+    ("shutdown-on-sigterm", "default"),
     ("slowlog-log-slower-than", "10000"),
     ("slowlog-max-len", "128"),
     ("stop-writes-on-bgsave-error", "yes"),

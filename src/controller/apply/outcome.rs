@@ -89,7 +89,7 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
             directive,
             value,
         } => {
-            // A server that could not be reached, or has begun to load, is asked again; one that refused is not.
+            // A server that could not be reached, did not let us in, or has begun to load, is asked again; one that refused is not.
             let refusal = error.map(|error| words_of(error).filter(|words| !is_for_now(words)));
             if refusal != Some(None) {
                 let setting = Setting {
@@ -127,7 +127,14 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
 
 /// Whether a server would refuse anything at the moment.
 fn is_for_now(words: &str) -> bool {
-    words.starts_with("LOADING") || words.starts_with("BUSY")
+    let beginnings = [
+        "BUSY",
+        "ERR max number of clients",
+        "LOADING",
+        "NOAUTH",
+        "WRONGPASS",
+    ];
+    beginnings.iter().any(|begin| words.starts_with(begin))
 }
 
 /// What a server said that refused; nothing if it did not get to that.
@@ -195,6 +202,14 @@ mod tests {
         assert!(memory.attempts.contains_key(&setting));
         record_rights(&mut memory, setting.clone(), &user("+@raed"), None);
         assert!(!memory.attempts.contains_key(&setting));
+    }
+
+    #[test]
+    fn a_server_that_is_full_has_refused_no_setting() {
+        assert!(is_for_now("ERR max number of clients reached"));
+        assert!(!is_for_now(
+            "ERR CONFIG SET failed (possibly related to argument 'save')"
+        ));
     }
 
     #[test]

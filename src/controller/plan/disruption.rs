@@ -11,6 +11,7 @@
 
 use super::{config_file, situation::Situation, step::Removal};
 use crate::{
+    api::directive,
     controller::observe::{DataPod, MainContainer},
     redis_client::node::{LastSave, NodeReport, WriteLog},
 };
@@ -39,7 +40,8 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     if rests_on_its_volume(pod) && !is_volume_leaving(now, pod) {
         return Ok(());
     }
-    let has_no_copy = !pod.facts.ready && is_newcomer(now, pod) && !now.is_in_sync(pod);
+    let gets_none = is_newcomer(now, pod) || (is_empty(pod) && now.why_unreadable(pod).is_some());
+    let has_no_copy = !pod.facts.ready && gets_none && !now.is_in_sync(pod);
     let is_no_copy = is_down(pod) || has_no_copy;
     if is_no_copy && !is_master(now, pod) && now.wanted.data > 1 {
         // Once it is back it takes over what the master has, as its successor does.
@@ -125,10 +127,10 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
         let counts = pod.facts.ready && !pod.facts.terminating;
         counts && !is_master(now, pod) && !now.is_in_sync(pod)
     };
-    let writes_log = |pod: &DataPod| log_in_the_making(now, pod).is_some();
+    let is_unprepared = |pod: &DataPod| !saves(pod) || log_in_the_making(now, pod).is_some();
     if the_dukes_hold(now).is_err()
         || now.seen.data.iter().any(is_unsynced)
-        || (is_only_one && now.seen.data.iter().any(writes_log))
+        || (is_only_one && now.seen.data.iter().any(is_unprepared))
     {
         return Err(INCOMPLETE);
     }
@@ -151,6 +153,19 @@ fn rests_on_its_volume(pod: &DataPod) -> bool {
 /// Whether nobody else has a pod's data. There may be one pod still where more are wanted.
 fn is_alone(now: &Situation<'_>) -> bool {
     now.wanted.data == 1 || now.live_data() == Some(1)
+}
+
+/// Whether a pod's server saves its data when it is stopped, for all that it says: it may not have what the spec asks for.
+fn saves(pod: &DataPod) -> bool {
+    let saves = |report: &NodeReport| {
+        report.last_save == LastSave::Logged || directive::takes_last_snapshot(&report.config)
+    };
+    pod.answer.given().is_none_or(saves)
+}
+
+fn is_empty(pod: &DataPod) -> bool {
+    let report = pod.answer.given();
+    report.is_some_and(|report| report.keys == 0 && !report.loading)
 }
 
 fn has_keys(pod: &DataPod) -> bool {
@@ -210,10 +225,6 @@ fn has_nothing(now: &Situation<'_>, pod: &DataPod) -> bool {
 
 /// The only pod of a group goes with all that it does not keep on its volume.
 fn the_only_one_may_go(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
-    let is_empty = |pod: &DataPod| {
-        let report = pod.answer.given();
-        report.is_some_and(|report| report.keys == 0 && !report.loading)
-    };
     if !is_empty(pod) && is_volume_leaving(now, pod) {
         return Err(format!(
             "the volume of {} was deleted and goes with the pod, which has the only copy of the data; set \
@@ -237,7 +248,10 @@ fn the_only_one_may_go(now: &Situation<'_>, pod: &DataPod) -> Result<(), String>
         ));
     }
     if now.wanted.persists {
-        return Ok(());
+        let name = &pod.facts.name;
+        return saves(pod).then_some(()).ok_or_else(|| {
+            format!("{name} has the only copy of the data, and has not taken the settings yet by which it saves that")
+        });
     }
     Err(format!(
         "{} has the only copy of the data and keeps nothing of it when it goes; set \

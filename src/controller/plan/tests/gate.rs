@@ -212,6 +212,18 @@ fn the_only_pod_is_replaced_if_its_data_stays_or_there_is_none() {
 }
 
 #[test]
+fn the_only_pod_stays_while_its_server_does_not_save_whatever_the_spec_says() {
+    for (name, value) in [("save", ""), ("shutdown-on-sigterm", "nosave")] {
+        let (mut scene, mut report) = (stale(1), master(100));
+        scene.wanted.persists = true;
+        report.config.insert(name.to_owned(), value.to_owned());
+        scene.data(0, report);
+        assert!(refusal(&scene, 0).contains("has not taken the settings"));
+        assert!(is_closed(&scene));
+    }
+}
+
+#[test]
 fn the_last_one_is_not_replaced_before_the_others_have_been_scaled_away() {
     let mut scene = stale(3);
     scene.wanted.data = 1;
@@ -465,4 +477,18 @@ fn a_server_that_cannot_read_the_masters_data_is_told_of() {
     assert!(!reads((Valkey, "8.1.1"), (Redis, "8.0.2")));
     assert!(reads((Redis, "8.0.2"), (Valkey, "8.1.1")));
     assert!(!reads((Redis, "8.0.2"), (Valkey, "9.0.0")));
+}
+
+/// The master was lost in the midst of an upgrade, and one that was upgraded has taken its place.
+#[test]
+fn replicas_that_cannot_read_the_masters_data_do_not_hold_each_other_up() {
+    let mut scene = stale(3);
+    for (ordinal, mut report) in (0..).zip([master(100), syncing(0), syncing(0)]) {
+        report.version = if ordinal == 0 { "8.0.2" } else { "7.0.15" }.to_owned();
+        // A server throws its data away before it finds that it cannot read the copy.
+        report.keys *= u64::from(ordinal == 0);
+        scene.data(ordinal, report);
+        scene.pod(ordinal).facts.ready = ordinal == 0;
+    }
+    assert_eq!(scene.deleted(), ["pipeline-tea-2"]);
 }
