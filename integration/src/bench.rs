@@ -3,7 +3,7 @@
 //! Measures three things: a new Pipeline until it is Ready; the time without writes after the master's
 //! process is killed, with stock Sentinel in pods of the same images on the same nodes, turn by turn;
 //! and how long after Duke's `+switch-master` the new master stands in labels, slices and status. Besides, what agents take at rest.
-//! Prints a table, to be kept in `docs/measurements.md`.
+//! Prints tables, which `cargo verify --record` keeps in `docs/measurements.md`.
 
 mod footprint;
 mod group;
@@ -12,11 +12,14 @@ mod secured;
 mod stock;
 mod table;
 
-use std::time::{Duration, Instant};
+use std::{
+    num::NonZeroUsize,
+    time::{Duration, Instant},
+};
 
 use anyhow::Result;
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
 
 pub use self::table::percentile;
 use self::{group::Group, record::Recorder, table::Sample};
@@ -53,8 +56,8 @@ pub struct Plan {
     #[arg(long, value_name = "COMMIT")]
     before: Option<String>,
     /// How often the former commit and this tree take turns, each time with all rounds and kills: a machine's speed wanders.
-    #[arg(long, default_value_t = 1, requires = "before")]
-    turns: usize,
+    #[arg(long, default_value_t = NonZeroUsize::MIN, requires = "before")]
+    turns: NonZeroUsize,
 }
 
 /// Brings the cluster `name` up, measures, and prints a table.
@@ -83,7 +86,7 @@ async fn compare(cluster: &Cluster, plan: &Plan, commit: &str) -> Result<()> {
     let former_image = [image::ensure_former(&source, None, image::Build::Optimised).await?];
     let own_image = [image::ensure_optimised().await?];
     let (mut former, mut own) = (Findings::new(plan), Findings::new(plan));
-    for turn in 1..=plan.turns {
+    for turn in 1..=plan.turns.get() {
         // What this tree installed may know nothing of how the former one did things.
         operator::remove(cluster, place::workspace()).await?;
         progress::say(&format!("turn {turn} of commit {}", source.commit));
@@ -105,16 +108,27 @@ async fn compare(cluster: &Cluster, plan: &Plan, commit: &str) -> Result<()> {
 
 /// Measures the operator that is installed.
 async fn measure(cluster: &Cluster, plan: &Plan, found: &mut Findings) -> Result<()> {
-    creation(cluster, plan.rounds, &mut found.created).await?;
+    let volumes = json!({ "pipeline": { "storage": { "persistentVolumeClaim": { "spec": {
+        "accessModes": ["ReadWriteOnce"],
+        "resources": { "requests": { "storage": "512Mi" } },
+    } } } } });
+    for (spec, sample) in [json!({}), volumes].iter().zip(&mut found.created) {
+        creation(cluster, spec, plan.rounds, sample).await?;
+    }
     kills(cluster, plan, found).await
 }
 
 /// From the creation of a Pipeline until it is Ready.
-async fn creation(cluster: &Cluster, rounds: usize, sample: &mut Sample) -> Result<()> {
+async fn creation(
+    cluster: &Cluster,
+    spec: &Value,
+    rounds: usize,
+    sample: &mut Sample,
+) -> Result<()> {
     for round in 1..=rounds {
         let scene = Scene::open(cluster.client().await?, "bench-create").await?;
         let begun = Instant::now();
-        scene.pipeline("demo", json!({})).await?;
+        scene.pipeline("demo", spec.clone()).await?;
         scene.ready("demo", PATIENCE).await?;
         sample.add(begun.elapsed())?;
         progress::say(&format!(
@@ -128,11 +142,12 @@ async fn creation(cluster: &Cluster, rounds: usize, sample: &mut Sample) -> Resu
 
 /// What was measured of one operator.
 struct Findings {
-    created: Sample,
+    /// Without volumes, and with them.
+    created: [Sample; 2],
     duke: Outages,
     stock: Outages,
     record: Recorded,
-    /// What agents took before the last series of kills, in sentences.
+    /// What agents took before the last series of kills, as lines of a table.
     agents: Vec<String>,
 }
 
@@ -172,11 +187,10 @@ impl Outages {
         Ok(())
     }
 
-    /// What the table has no column for.
+    /// Prints its line of the table of losses.
     fn print(&self, name: &str) {
         progress::print(&format!(
-            "\n{name}: {} of {} kills moved the master; {} of {} acknowledged writes were lost; {} times the \
-             group did not become whole again by itself.",
+            "| {name} | {} of {} | {} of {} | {} |",
             self.failovers,
             self.gaps.count(),
             self.lost,
@@ -190,7 +204,7 @@ impl Findings {
     fn new(plan: &Plan) -> Self {
         let strike = if plan.freeze { "SIGSTOP" } else { "kill −9" };
         Self {
-            created: Sample::new("created → Ready"),
+            created: ["created → Ready", "the same with volumes"].map(Sample::new),
             duke: Outages::new(&format!("{strike} of the master → next write, Duke")),
             stock: Outages::new("the same, stock Sentinel at down-after 1 s"),
             record: Recorded {
@@ -204,14 +218,18 @@ impl Findings {
 
     fn print(&self) {
         progress::print(&table::head());
-        self.created.print();
+        self.created.iter().for_each(Sample::print);
         for sample in [&self.record.label, &self.record.slice, &self.record.status] {
             sample.print();
         }
         self.duke.gaps.print();
         self.stock.gaps.print();
+        progress::print(
+            "\n| | blows that moved the master | acknowledged writes lost | groups that needed help |\n|---|---|---|---|",
+        );
         self.duke.print("Duke");
-        self.stock.print("Stock");
+        self.stock.print("stock");
+        progress::print(footprint::HEAD);
         for agent in &self.agents {
             progress::print(agent);
         }

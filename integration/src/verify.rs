@@ -1,7 +1,8 @@
 //! `cargo verify`: runs every suite of the project, one after the other, within its time budget.
 //!
 //! Decides the order (cheap first), the budgets and what counts as a test; the suites themselves
-//! are ordinary commands that anybody can run alone. Touches nothing but its child processes.
+//! are ordinary commands that anybody can run alone. Touches nothing but its child processes, and
+//! the book's measurements when told to record.
 
 use std::{
     process::{ExitStatus, Stdio},
@@ -22,11 +23,15 @@ pub mod mixed;
 pub mod nemesis;
 mod operator;
 pub mod policy;
+mod record;
 mod suite;
 pub mod switchovers;
 pub mod upstream;
 
-use self::suite::{SUITES, Suite, WHOLE};
+use self::{
+    record::Tables,
+    suite::{SUITES, Suite, WHOLE},
+};
 use crate::{
     cluster::{Cluster, ClusterName},
     process, progress,
@@ -47,6 +52,44 @@ pub struct Choice {
     /// Leave the cluster of the tests standing, to look around or to run some of them again.
     #[arg(long)]
     pub keep: bool,
+    /// Those that measure instead, and their tables are written into docs/measurements.md. Together they take hours.
+    #[arg(long, conflicts_with = "long")]
+    pub record: bool,
+}
+
+impl Choice {
+    /// The suites that are meant, in the order in which they run.
+    fn suites(&self) -> Result<Vec<&'static Suite>> {
+        let mut known: Vec<&Suite> = SUITES.iter().collect();
+        if self.record {
+            let recorded = record::suites()?;
+            known.retain(|suite| recorded.iter().any(|name| name == suite.name));
+        }
+        let names: Vec<&str> = known.iter().map(|suite| suite.name).collect();
+        if let Some(name) = self
+            .only
+            .iter()
+            .find(|name| !names.contains(&name.as_str()))
+        {
+            let which = if self.record { " that is recorded" } else { "" };
+            anyhow::bail!(
+                "no suite{which} is called {name:?}: there are {}",
+                names.join(", ")
+            );
+        }
+        known.retain(|suite| {
+            let is_named = self.only.iter().any(|name| name == suite.name);
+            is_named || (self.only.is_empty() && (self.long || self.record || !suite.long))
+        });
+        Ok(known)
+    }
+}
+
+/// What was read in a suite's output.
+#[derive(Debug, Default)]
+struct Output {
+    tally: Tally,
+    tables: Tables,
 }
 
 /// What a suite came to.
@@ -164,45 +207,40 @@ enum End {
 /// # Errors
 /// When a suite's command cannot be started at all, `only` names no suite, or somebody interrupts.
 pub async fn run(choice: &Choice) -> Result<bool> {
-    for name in &choice.only {
-        anyhow::ensure!(
-            SUITES.iter().any(|suite| suite.name == name),
-            "no suite is called {name:?}: there are {}",
-            SUITES
-                .iter()
-                .map(|suite| suite.name)
-                .collect::<Vec<_>>()
-                .join(", ")
-        );
-    }
-    let chosen = SUITES.iter().filter(|suite| {
-        let named = choice.only.iter().any(|name| name == suite.name);
-        named || (choice.only.is_empty() && (choice.long || !suite.long))
-    });
     let mut total = Tally::default();
     let mut complaints = Complaints::default();
     let mut outcome = Ok(());
     let mut times = Vec::new();
     let mut left = WHOLE;
     let mut has_cluster = false;
-    for suite in chosen {
+    for suite in choice.suites()? {
         has_cluster |= suite.needs_cluster();
         let limit = Duration::from_mins(suite.longest_minutes);
         let allowed = if suite.long { limit } else { limit.min(left) };
         let started = Instant::now();
-        let tally = run_suite(suite, allowed, &mut complaints).await;
+        let output = run_suite(suite, allowed, &mut complaints).await;
         let took = started.elapsed();
         times.push(format!("{} {}", suite.name, took.as_secs()));
         if !suite.long {
             left = left.saturating_sub(took);
         }
-        match tally {
-            Ok(tally) => total.add(tally),
+        let Output { tally, tables } = match output {
+            Ok(output) => output,
             Err(error) => {
                 outcome = Err(error);
                 break;
             }
+        };
+        total.add(tally);
+        if choice.record
+            && let Err(error) = record::write(suite.name, &tables, took, tally.failed == 0)
+        {
+            complaints.lines.push(format!("{error:#}"));
+            total.add(Tally::FAILED);
         }
+    }
+    if choice.record {
+        outcome = outcome.and(progress::step("drawing the pictures", record::redraw()).await);
     }
     let removed = if choice.keep || !has_cluster {
         Ok(())
@@ -216,7 +254,11 @@ pub async fn run(choice: &Choice) -> Result<bool> {
     Ok(total.failed == 0)
 }
 
-async fn run_suite(suite: &Suite, allowed: Duration, complaints: &mut Complaints) -> Result<Tally> {
+async fn run_suite(
+    suite: &Suite,
+    allowed: Duration,
+    complaints: &mut Complaints,
+) -> Result<Output> {
     complaints.next_suite();
     let words: Vec<&str> = suite.words().collect();
     progress::say(&format!("== {}: cargo {}", suite.name, words.join(" ")));
@@ -232,9 +274,9 @@ async fn run_suite(suite: &Suite, allowed: Duration, complaints: &mut Complaints
         .process_group(0)
         .spawn()
         .with_context(|| format!("starting cargo for suite {}", suite.name))?;
-    let mut counted = Tally::default();
-    let end = follow((suite, allowed), &mut child, &mut counted, complaints).await?;
-    let tally = judge(suite, end, counted);
+    let mut output = Output::default();
+    let end = follow((suite, allowed), &mut child, &mut output, complaints).await?;
+    let tally = judge(suite, end, output.tally);
     let word = if tally.failed == 0 {
         "passed"
     } else {
@@ -257,7 +299,7 @@ async fn run_suite(suite: &Suite, allowed: Duration, complaints: &mut Complaints
     if tally.failed > 0 {
         complaints.lines.push(end);
     }
-    Ok(tally)
+    Ok(Output { tally, ..output })
 }
 
 /// What a suite's end and the lines of its test runners come to.
@@ -281,16 +323,17 @@ fn judge(suite: &Suite, end: End, counted: Tally) -> Tally {
 async fn follow(
     (suite, allowed): (&Suite, Duration),
     child: &mut Child,
-    tally: &mut Tally,
+    output: &mut Output,
     complaints: &mut Complaints,
 ) -> Result<End> {
-    let output = child.stdout.take().context("the child's output is piped")?;
-    let mut lines = BufReader::new(output).lines();
+    let printed = child.stdout.take().context("the child's output is piped")?;
+    let mut lines = BufReader::new(printed).lines();
     let read = async {
         while let Ok(Some(line)) = lines.next_line().await {
             if let Some(found) = Tally::read(&line) {
-                tally.add(found);
+                output.tally.add(found);
             }
+            output.tables.read(&line);
             complaints.read(suite, &line);
             progress::say(&line);
         }

@@ -13,6 +13,9 @@ use crate::{cluster::Cluster, process::Identity, scene::Scene};
 /// For how long processor time is counted.
 const WINDOW: Duration = Duration::from_secs(20);
 
+/// The first lines of the table.
+pub(super) const HEAD: &str = "\n| at rest, the agent of | millicores | KiB of its own | with its program |\n|---|---|---|---|";
+
 /// A line for each agent of a group that is whole; none if its servers are their containers' first processes.
 pub(super) async fn of_agents(
     cluster: &Cluster,
@@ -38,9 +41,7 @@ pub(super) async fn of_agents(
         } else {
             "a replica"
         };
-        Ok(format!(
-            "The agent of {role} at rest: {millicores:.2} millicores; {own} KiB of its own, {resident} KiB with its program."
-        ))
+        Ok(format!("| {role} | {millicores:.2} | {own} | {resident} |"))
     };
     agents.into_iter().map(line).collect()
 }

@@ -37,7 +37,7 @@ impl Suite {
 
     /// Whether it brings the cluster of the tests up.
     pub(super) fn needs_cluster(&self) -> bool {
-        self.runner == CLUSTER_TESTS
+        [CLUSTER_TESTS, CLUSTER_BENCH].contains(&self.runner)
     }
 
     /// What cargo is told, word by word.
@@ -85,6 +85,27 @@ const fn cluster(name: &'static str, longest_minutes: u64, arguments: &'static s
     Suite {
         runner: CLUSTER_TESTS,
         ..tests(name, longest_minutes, arguments)
+    }
+}
+
+/// What measures on that cluster.
+const CLUSTER_BENCH: &str = "testbed --cluster verify bench";
+/// What has stories told in their long form.
+const STORIES_LONG: &[(&str, &str)] = &[("STORIES_LONG", "1")];
+
+/// A measurement on a real cluster.
+const fn cluster_bench(name: &'static str, longest_minutes: u64, arguments: &'static str) -> Suite {
+    Suite {
+        runner: CLUSTER_BENCH,
+        ..check(name, longest_minutes, arguments).long()
+    }
+}
+
+/// A measurement on loopback.
+const fn bench(name: &'static str, longest_minutes: u64, arguments: &'static str) -> Suite {
+    Suite {
+        runner: "run --release --package duke-bench --locked --",
+        ..check(name, longest_minutes, arguments).long()
     }
 }
 
@@ -177,9 +198,25 @@ pub(super) const SUITES: &[Suite] = &[
     )
     .long(),
     check("switchovers", 40, "testbed switchovers").long(),
+    bench("stages", 60, "failover"),
     check("release", 90, "testbed release --twice").long(),
     cluster("cluster", 37, "--test-threads=2"),
-    cluster("stories-long", 240, "--test-threads=2 --include-ignored")
+    cluster(
+        "stories-long",
+        240,
+        "--test-threads=2 --include-ignored --skip strikes::",
+    )
+    .long()
+    .with(STORIES_LONG),
+    cluster(
+        "strikes",
+        90,
+        "--test-threads=1 --include-ignored strikes:: --skip nemesis::",
+    )
+    .long()
+    .with(STORIES_LONG),
+    cluster("nemesis-pods", 90, "--include-ignored strikes::nemesis::")
         .long()
-        .with(&[("STORIES_LONG", "1")]),
+        .with(&[("NEMESIS_SEED", "200"), ("NEMESIS_RUNS", "28")]),
+    cluster_bench("bench", 30, "--rounds 8 --kills 20"),
 ];

@@ -71,7 +71,11 @@ pub(crate) async fn run(programs: &Programs, wanted: &Switchover) -> Result<()> 
          is the longest time a client was without an acknowledged write in one move, in milliseconds."
     );
     let head = [
-        "group",
+        if wanted.trouble {
+            "group, with trouble"
+        } else {
+            "group"
+        },
         "server",
         "moves",
         "acknowledged writes",

@@ -9,7 +9,8 @@ use integration::{
     image, process,
     scene::{PodView, Scene, patiently},
 };
-use serde_json::Value;
+use kube::api::{Patch, PatchParams};
+use serde_json::{Value, json};
 
 use crate::bed::{Bed, SETTLE};
 
@@ -285,6 +286,23 @@ impl<'a> Group<'a> {
         self.scene.pipeline("demo", spec.clone()).await
     }
 
+    /// Changes a part of its spec.
+    pub(super) async fn patch(&self, spec: &Value) -> Result<()> {
+        let patch = Patch::Merge(json!({ "spec": spec }));
+        let pipelines = self.scene.pipelines().await?;
+        pipelines
+            .patch("demo", &PatchParams::default(), &patch)
+            .await?;
+        Ok(())
+    }
+
+    /// Has all pods of a part, `pipeline` or `duke`, replaced by asking for so much of a processor.
+    pub(super) async fn roll(&self, part: &str, millicores: u32) -> Result<()> {
+        let resources = json!({ "requests": { "cpu": format!("{millicores}m") } });
+        self.patch(&json!({ (part): { "resources": resources } }))
+            .await
+    }
+
     /// Deletes the Pipeline, and waits until its data pods are gone.
     pub(super) async fn delete(&self) -> Result<()> {
         self.scene.delete_pipeline("demo").await?;
@@ -334,11 +352,16 @@ impl<'a> Group<'a> {
         Ok(())
     }
 
-    /// Tells one of the Dukes to move the master, by a client in this data pod.
-    pub(super) async fn order_move(&self, pod: &str) -> Result<()> {
-        let order = ["-h", "duke-demo", "-p", "26379", "DUKE", "SWITCHOVER"];
-        let given = self.bed.as_operator(&self.scene, pod, &order);
-        given.await.map(drop)
+    /// Tells one of the Dukes to move the master, by a client on a node: the end of one in a pod would keep the machine busy
+    /// during the move.
+    pub(super) async fn order_move(&self) -> Result<()> {
+        let dukes = format!("redis://{}", self.host("duke", 26379));
+        let mut command = self.bed.program_on(CLIENTS, "redis-cli")?;
+        command.args(["-e", "-u", &dukes]);
+        command.args(self.bed.operator_login(&self.scene).await?);
+        process::run(command.args(["DUKE", "SWITCHOVER"]))
+            .await
+            .map(drop)
     }
 
     /// Moves the master by order until it is on a node: nobody else may be promoted meanwhile.

@@ -149,7 +149,7 @@ impl<'a> Audit<'a> {
         .await?;
         self.group.change(&spec("allkeys-lru", &json!([]))).await?;
         self.until(("operator", "acl|deluser"), nothing).await?;
-        let order = async || self.group.order_move(&self.pods[0].name).await;
+        let order = async || self.group.order_move().await;
         self.until(("agent", "client|kill"), order).await?;
         bed.operator_stopped(async || self.renew_file().await)
             .await?;

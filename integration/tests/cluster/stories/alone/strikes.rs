@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use integration::{
     bench::percentile,
     client::{listen::now_us, probe::Report},
+    progress,
 };
 use serde_json::json;
 
@@ -26,6 +27,9 @@ const PAUSE: u64 = 1_000;
 const UNRELAYED: u64 = 1_400;
 /// From so many values on 95 of 100 can be told from the greatest.
 const MANY: usize = 20;
+/// The first lines of the table.
+const HEAD: &str = "| of the master | so many | client of | acknowledged writes | lost | gap min, ms | p50 | p95 | p99 | max |\n\
+                    |---|---|---|---|---|---|---|---|---|---|";
 
 /// What happens again and again, and the longest that 95 of 100 times may keep a client from writing, in milliseconds.
 struct Strike {
@@ -79,6 +83,18 @@ async fn a_master_whose_node_is_drained_hands_over_without_losing_a_write() -> R
     let strike = Strike {
         name: "drained-masters",
         blow: Blow::Drain,
+        sentinel_p95: 100,
+        service_p95: 200,
+    };
+    strike.again_and_again().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
+async fn a_rolling_update_hands_over_without_losing_a_write() -> Result<()> {
+    let strike = Strike {
+        name: "rolling-updates",
+        blow: Blow::Roll,
         sentinel_p95: 100,
         service_p95: 200,
     };
@@ -163,7 +179,7 @@ impl Strike {
             times.push((from, now_us()));
         }
         let clients = [
-            ("Sentinel", sentinel.stop().await?, self.sentinel_p95),
+            ("the Dukes", sentinel.stop().await?, self.sentinel_p95),
             ("the Service", service.stop().await?, self.service_p95),
             (
                 "the Service, anew for each write",
@@ -172,26 +188,7 @@ impl Strike {
             ),
         ];
         for (by, report, _) in &clients {
-            let outages = outages(report, &times);
-            let shares = [0, 50, 95, 99, 100].map(|share| percentile(&outages, share));
-            let what = format!(
-                "{}: outages by {by}, ms (min, p50, p95, p99, max)",
-                self.name
-            );
-            figure(
-                &what,
-                format!("{:?}", shares.map(Option::unwrap_or_default)),
-            );
-            let most = report.gaps.iter().filter(|gap| gap.is_outage);
-            if let Some(worst) = most.max_by_key(|gap| gap.ms) {
-                figure(
-                    &format!("{}: the longest outage by {by}", self.name),
-                    format!("{worst:?}"),
-                );
-            }
-            let what = format!("{}: longest pause at one master by {by}, ms", self.name);
-            figure(&what, longest_pause(report));
-            figure(&format!("{}: lost by {by}", self.name), report.lost);
+            self.print(by, report, &outages(report, &times));
         }
         group.has_kept(SOME).await?;
         for (by, report, most) in &clients {
@@ -212,6 +209,23 @@ impl Strike {
             ensure!(found <= *most, "clients by {by}: {found} ms");
         }
         group.end().await
+    }
+
+    /// Prints what one client went through as a table of one line, and tells of its longest outage.
+    fn print(&self, by: &str, report: &Report, outages: &[u64]) {
+        let all = report.gaps.iter().filter(|gap| gap.is_outage);
+        if let Some(worst) = all.max_by_key(|gap| gap.ms) {
+            let what = format!("{}: the longest outage by {by}", self.name);
+            figure(&what, format!("{worst:?}"));
+        }
+        let gaps = [0, 50, 95, 99, 100].map(|share| percentile(outages, share).unwrap_or_default());
+        let cells = [report.acknowledged, report.lost].into_iter().chain(gaps);
+        let cells: Vec<String> = cells.map(|cell| cell.to_string()).collect();
+        let (name, often) = (self.name.replace('-', " "), outages.len());
+        progress::print(&format!(
+            "\n{HEAD}\n| {name} | {often} | {by} | {} |\n",
+            cells.join(" | ")
+        ));
     }
 }
 

@@ -19,6 +19,8 @@ pub(super) enum Blow {
     Eviction,
     /// Its node is drained.
     Drain,
+    /// All data pods are replaced, since the spec asks for something else.
+    Roll,
     /// Its pod is deleted by force: Kubernetes forgets it at once, and its kubelet kills what is left.
     ForcedDeletion,
     /// Its server is killed.
@@ -34,14 +36,21 @@ pub(super) enum Blow {
 impl Blow {
     /// Whether the master is told before: then no write may be lost.
     pub(super) fn is_planned(self) -> bool {
-        [Self::Order, Self::Deletion, Self::Eviction, Self::Drain].contains(&self)
+        [
+            Self::Order,
+            Self::Deletion,
+            Self::Eviction,
+            Self::Drain,
+            Self::Roll,
+        ]
+        .contains(&self)
     }
 
     pub(super) async fn strike(self, group: &Group<'_>, pod: &str) -> Result<()> {
         let Group { bed, scene, .. } = group;
         match self {
             Self::Order => {
-                let order = async || group.order_move(pod).await;
+                let order = async || group.order_move().await;
                 patiently("a Duke takes the order", SETTLE, order).await
             }
             Self::Eviction => {
@@ -52,6 +61,10 @@ impl Blow {
                     .map(drop)
             }
             Self::Drain => bed.drain(&scene.pod(pod).await?.node).await,
+            Self::Roll => {
+                let millicores = scene.view("demo").await?.generation;
+                group.roll("pipeline", u32::try_from(millicores)?).await
+            }
             Self::Deletion => scene.delete_pod(pod, false).await,
             Self::ForcedDeletion => scene.delete_pod(pod, true).await,
             Self::Kill => bed.kill_server(scene, pod).await,

@@ -64,7 +64,7 @@ async fn groups_keep_their_promises_under_faults_that_overlap() -> Result<()> {
             bed.cluster().ready().await?;
         }
     }
-    progress::say(&table.text()?);
+    progress::print(&format!("\n{}", table.text()?));
     ensure!(broken.is_empty(), "NEMESIS_SEED is one of {broken:?}");
     let (hits, missed) = table.hits_and_misses();
     ensure!(hits > missed, "{missed} faults missed, and {hits} hit");

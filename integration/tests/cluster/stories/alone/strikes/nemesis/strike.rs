@@ -8,9 +8,8 @@ use integration::{
     process::Identity,
     scene::{PodView, patiently},
 };
-use kube::api::{Patch, PatchParams};
 use rustix::process::Signal;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::sleep;
 
 use super::{
@@ -87,12 +86,12 @@ impl<'a> Target<'a> {
                 cluster.delay_packets(&self.pod(who)?.node, millis).await?;
                 heal(who).await
             }
-            Fault::Roll(part, millis) => {
-                let resources = json!({ "requests": { "cpu": format!("{millis}m") } });
-                self.change(json!({ (part): { "resources": resources } }))
+            Fault::Roll(part, millis) => self.group.roll(part, millis).await,
+            Fault::Resize(part, pods) => {
+                self.group
+                    .patch(&json!({ (part): { "replicas": pods } }))
                     .await
             }
-            Fault::Resize(part, pods) => self.change(json!({ (part): { "replicas": pods } })).await,
             Fault::KillOperators => bed.kill_operators().await,
         }
     }
@@ -134,15 +133,6 @@ impl<'a> Target<'a> {
             Member::Master => Ok(&self.master),
             Member::Replica(at) => self.replicas.get(at).context("there is no such replica"),
         }
-    }
-
-    async fn change(&self, spec: Value) -> Result<()> {
-        let pipelines = self.group.scene.pipelines().await?;
-        let patch = Patch::Merge(json!({ "spec": spec }));
-        pipelines
-            .patch("demo", &PatchParams::default(), &patch)
-            .await?;
-        Ok(())
     }
 }
 
