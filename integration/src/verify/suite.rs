@@ -200,6 +200,11 @@ pub(super) const SUITES: &[Suite] = &[
     check("switchovers", 40, "testbed switchovers").long(),
     bench("stages", 60, "failover"),
     check("release", 90, "testbed release --twice").long(),
+    check(
+        "cluster-build",
+        10,
+        "test --package integration --features cluster --locked --test cluster --no-run",
+    ),
     cluster("cluster", 37, "--test-threads=2"),
     cluster(
         "stories-long",
