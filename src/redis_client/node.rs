@@ -75,7 +75,7 @@ pub struct NodeReport {
     pub offset: u64,
     /// The names of its stream of writes.
     pub history: History,
-    /// For a replica: whether it was ever in touch with the master that it follows now.
+    /// For a replica: whether it was in touch with some master since its start, or since it last was one.
     pub was_in_touch: bool,
     /// For a replica whose link is up: whether it has heard nothing for three seconds, in each of which a master pings it.
     pub is_link_silent: bool,

@@ -3,8 +3,8 @@
 //! Four cases. Either no majority of Dukes remembers the group, and none may exist behind a cut
 //! cable: they are given memory. Or the Dukes remember, but every data node was started anew at a
 //! new address, so that none of them is the node they know: they are told which one it is now. Or they
-//! miss nodes that confirmed writes, and the last master is back with a log of all of these. Or a
-//! human has chosen. In all other cases the Dukes decide and nothing here happens.
+//! miss nodes that confirmed writes, and disks that have all of these are back. Or a human has chosen.
+//! In all other cases the Dukes decide and nothing here happens. What was begun is brought to its end.
 //!
 //! `choice` says who becomes master and what is waited for; `absence` who may still be master out of
 //! sight; `evidence` whose data is newer; `record` what the status keeps for all that.
@@ -63,8 +63,8 @@ pub enum Seeding {
 /// Decides whether the group needs a master from us, and takes the steps.
 #[must_use]
 pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seeding {
-    memory.leaderless_since =
-        is_needed(now).then(|| memory.leaderless_since.unwrap_or(now.seen.at));
+    let has_to_choose = has_to_choose(now);
+    memory.leaderless_since = has_to_choose.then(|| memory.leaderless_since.unwrap_or(now.seen.at));
     absence::note(now, memory);
     let ordered = match order {
         Order::Seed(pod) => Some(*pod),
@@ -72,8 +72,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
     };
     let refusal = refusal(now);
     memory.unfit_since = refusal.map(|_| memory.unfit_since.unwrap_or(now.seen.at));
-    let log_decides = refusal.is_some() && choice::needs_log(now);
-    if ordered.is_none() && !is_needed(now) && !log_decides {
+    if ordered.is_none() && !has_to_choose {
         let has_lasted = Memory::lasted(memory.unfit_since, now.seen.at);
         return match refusal.filter(|_| has_lasted >= PATIENCE) {
             Some(why) => Seeding::Undecided(with_order(choice::offer(now, why), order)),
@@ -93,7 +92,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
         return Seeding::Waiting("too few Dukes have an address".to_owned());
     };
     // Where the evidence is enough a human need not choose, and is told so when the group has its master.
-    let choice = if is_needed(now) || log_decides {
+    let choice = if has_to_choose {
         choice::choose(now, memory)
     } else {
         Choice::Wait(String::new())
@@ -135,7 +134,7 @@ fn with_order(why: String, order: &Order<'_>) -> String {
 #[must_use]
 pub fn nodes_to_ask(wanted: &super::Requirements, seen: &Observation) -> Vec<String> {
     let now = Situation::of(wanted, seen);
-    if is_needed(&now) {
+    if has_to_choose(&now) {
         absence::silent_nodes(&now)
     } else {
         Vec::new()
@@ -146,9 +145,26 @@ pub fn nodes_to_ask(wanted: &super::Requirements, seen: &Observation) -> Vec<Str
 #[must_use]
 pub fn is_needed(now: &Situation<'_>) -> bool {
     if now.has_majority() {
-        return is_orphaned(now);
+        return is_orphaned(now) || is_half_seeded(now);
     }
     !now.may_have_majority()
+}
+
+/// Whether the Dukes cannot make a master, or miss witnesses of which only disks can tell.
+fn has_to_choose(now: &Situation<'_>) -> bool {
+    is_needed(now) || (refusal(now).is_some() && choice::rests_on_disks(now))
+}
+
+/// Whether a seeding has made its master, and has reached no Duke: they would never take that one.
+fn is_half_seeded(now: &Situation<'_>) -> bool {
+    let status = &now.seen.status;
+    let last = status.last_master.as_ref();
+    let address = last.and_then(|last| last.address.parse::<SocketAddr>().ok());
+    let chosen = address.and_then(|at| now.seen.data_at(at.ip())?.answer.given());
+    let mut reports = now.answering();
+    reports.all(|(_, report)| report.generation < positive(status.seed_generation))
+        && chosen.is_some_and(|report| report.role == Role::Master)
+        && !now.master_answers()
 }
 
 /// Why a majority of Dukes that holds the master for lost makes nobody master, in their words: whoever
@@ -165,7 +181,9 @@ fn refusal<'s>(now: &Situation<'s>) -> Option<&'s str> {
 /// Where the master they know is at its old address they promote it again by themselves, as they
 /// do with any replica that still has a role.
 fn is_orphaned(now: &Situation<'_>) -> bool {
-    let blank = |pod: &DataPod| pod.answer.given().is_none_or(has_nothing);
+    let is_refused = refusal(now).is_some();
+    let is_unfit = |report: &NodeReport| has_nothing(report, is_refused);
+    let blank = |pod: &DataPod| pod.answer.given().is_none_or(is_unfit);
     let answers = |node: &&KnownNode| {
         let pod = now.seen.data_at(node.address.ip());
         pod.is_some_and(|pod| pod.answer.given().is_some())
@@ -186,10 +204,18 @@ fn is_orphaned(now: &Situation<'_>) -> bool {
         && !anyone_lives
 }
 
-/// Whether a server follows nobody, or somebody from whom it never got anything.
-fn has_nothing(report: &NodeReport) -> bool {
-    let was_served = report.was_in_touch || report.offset > 1 || evidence::is_syncing(report);
-    report.is_blank() || (report.role != Role::Master && !was_served)
+/// Whether a server has nothing that Dukes go by: it follows nobody, or somebody from whom it never got anything.
+///
+/// Where they say that nobody is fit (`is_refused`) it is enough that it has no place in a stream, as after a copy that was broken off, or
+/// has never been in touch, like one that has read its disk and was pointed at a master in its last seconds.
+fn has_nothing(report: &NodeReport, is_refused: bool) -> bool {
+    let is_served = match (report.was_in_touch, report.offset > 1) {
+        (true, true) => true,
+        (false, false) => false,
+        (true, false) | (false, true) => !is_refused,
+    };
+    let may_lead = report.role == Role::Master || is_served || evidence::is_syncing(report);
+    report.is_blank() || !may_lead
 }
 
 /// Who was chosen, and how.

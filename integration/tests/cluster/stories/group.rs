@@ -77,7 +77,10 @@ impl<'a> Group<'a> {
         let found = self.scene.pipelines().await?.get("demo").await?;
         let wanted = found.data["spec"]["pipeline"]["replicas"].as_u64();
         let wanted = usize::try_from(wanted.unwrap_or(3))?;
-        self.scene.settled("demo", wanted, 2 * SETTLE).await
+        match self.scene.settled("demo", wanted, 2 * SETTLE).await {
+            Ok(master) => Ok(master),
+            Err(error) => Err(error.context(self.said().await?)),
+        }
     }
 
     /// The data pods.

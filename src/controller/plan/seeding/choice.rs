@@ -117,12 +117,15 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
     }
 }
 
-/// Whether too few pods are left to be sure of confirmed writes, and the last master is back with a log of all of them.
-pub(super) fn needs_log(now: &Situation<'_>) -> bool {
+/// Whether too few servers have run on to be sure of confirmed writes, and disks make up for it: those of pods that were stopped in
+/// good order, or the last master's with a log of all of them.
+pub(super) fn rests_on_disks(now: &Situation<'_>) -> bool {
     let candidates = candidates(now);
     let best = best(now, &candidates).unwrap_or_default();
-    let is_doubted = confirmed::doubt(now, &candidates, best).is_some();
-    is_doubted && confirmed::complete_log(now, &candidates).is_some()
+    if confirmed::doubt(now, &candidates, best).is_some() {
+        return confirmed::complete_log(now, &candidates).is_some();
+    }
+    best.is_some_and(Candidate::has_data) && !confirmed::are_enough_in_touch(now, &candidates)
 }
 
 /// Why nobody is chosen, with the choices that a human has.

@@ -22,14 +22,24 @@ pub(in crate::controller::plan) fn witnesses(now: &Situation<'_>) -> Option<usiz
     is_known.then(|| durability.witnesses(pods))
 }
 
+/// The same, by the pods that are wanted where it is not known.
+fn needed(now: &Situation<'_>) -> usize {
+    let all = usize::from(now.wanted.data);
+    witnesses(now).unwrap_or_else(|| now.wanted.durability.witnesses(all))
+}
+
+/// Whether there are as many as are needed of those that Dukes count, too.
+pub(super) fn are_enough_in_touch(now: &Situation<'_>, candidates: &[Candidate<'_>]) -> bool {
+    candidates.iter().filter(|one| is_in_touch(one)).count() >= needed(now)
+}
+
 /// Why the `best` of the candidates may not take the lost master's place yet.
 pub(super) fn doubt(
     now: &Situation<'_>,
     candidates: &[Candidate<'_>],
     best: Option<&Candidate<'_>>,
 ) -> Option<String> {
-    let all = usize::from(now.wanted.data);
-    let needed = witnesses(now).unwrap_or_else(|| now.wanted.durability.witnesses(all));
+    let needed = needed(now);
     // The log of a master that crashed passes for the newest, and may lack what the others have saved.
     let is_best_whole = best.is_none_or(|best| is_whole(now, best));
     let counts = |one: &&Candidate<'_>| is_in_touch(one) || (is_best_whole && is_whole(now, one));

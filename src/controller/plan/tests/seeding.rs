@@ -60,6 +60,15 @@ fn recorded_seed(plan: &Plan) -> Option<&PipelineStatus> {
     })
 }
 
+/// The Dukes find the master lost, and say that nobody may take its place.
+fn dukes_refuse(scene: &mut Scene, why: &str) {
+    for index in 0..3 {
+        let report = scene.report(index);
+        report.flags = vec!["o_down".to_owned()];
+        why.clone_into(&mut report.reason);
+    }
+}
+
 /// A server that was just started and has read its append-only file: it begins a history of its own.
 fn appended(ordinal: u16, keys: u64) -> NodeReport {
     restarted(&format!("begun-by-{ordinal}"), 1, keys)
@@ -165,6 +174,13 @@ fn dukes_that_remember_a_vanished_master_are_told_where_it_is_now() {
     let steps = scene.steps();
     assert_eq!(steps[0], "RecordSeed pipeline-tea-0 generation 2 epoch 6");
     assert_eq!(steps[1], "Promote 10.0.0.11");
+    // The operator ends before it has told them.
+    scene.seen.status = recorded_seed(&scene.plan()).unwrap().clone();
+    scene.data(0, master(0));
+    dukes_refuse(&mut scene, "nobody may become master");
+    let steps = scene.steps();
+    let told = "SeedDuke 10.0.1.1 10.0.0.11 generation 2 epoch 6";
+    assert!(steps.iter().any(|step| step == told), "{steps:?}");
 }
 
 #[test]
@@ -213,11 +229,16 @@ fn a_copy_that_never_began_keeps_no_master_out_that_has_moved() {
     scene.dukes_know(0, 1, 5);
     scene.pod(0).facts.ip = Some(node(20).ip());
     assert_eq!(outcome(&mut scene), "pipeline-tea-0");
-    // Who has a place in the stream is for the Dukes to promote.
+    // Who has a place in the stream is for the Dukes to promote, unless they say that they will not.
     waiting.offset = 90;
-    scene.data(1, waiting);
+    scene.data(1, waiting.clone());
     let steps = scene.steps();
     assert!(steps.iter().all(|step| !step.starts_with("RecordSeed")));
+    // Its second copy was broken off.
+    (waiting.offset, waiting.was_in_touch) = (1, true);
+    scene.data(1, waiting);
+    dukes_refuse(&mut scene, "nobody may become master");
+    assert_eq!(outcome(&mut scene), "pipeline-tea-0");
 }
 
 #[test]

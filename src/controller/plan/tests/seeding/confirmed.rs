@@ -1,14 +1,15 @@
 //! Who may go on with a group whose clients had writes confirmed.
 
 use super::{
-    super::scene::{Scene, blank, orphan, restarted},
-    evidence::forgotten,
+    super::scene::{Scene, blank, node, orphan, restarted},
+    dukes_refuse,
+    evidence::{claim, forgotten},
     outcome,
     volumes::{noted, snapshot},
 };
 use crate::{
     api::Durability,
-    controller::plan::seeding::{IS_LOST, PATIENCE},
+    controller::plan::seeding::{IS_LOST, PATIENCE, nodes_to_ask},
 };
 
 #[test]
@@ -50,11 +51,7 @@ fn back_with_its_log(durability: Durability, appendfsync: &str) -> Scene {
         scene.data(ordinal, report);
     }
     scene.pod(0).lineage = noted("master log a");
-    for index in 0..3 {
-        let report = scene.report(index);
-        report.flags = vec!["o_down".to_owned()];
-        report.reason = "too few data nodes are left".to_owned();
-    }
+    dukes_refuse(&mut scene, "too few data nodes are left");
     scene
 }
 
@@ -94,11 +91,7 @@ fn the_log_is_that_of_whom_the_dukes_remember_though_the_status_has_not_heard_of
     scene.data(1, restarted("newer", 0, 9));
     scene.pod(1).lineage = noted("master log b a");
     scene.dukes_know(1, 1, 9);
-    for index in 0..3 {
-        let report = scene.report(index);
-        report.flags = vec!["o_down".to_owned()];
-        report.reason = "too few data nodes are left".to_owned();
-    }
+    dukes_refuse(&mut scene, "too few data nodes are left");
     assert_eq!(after_patience(&mut scene, Some(1)), Ok(()));
     scene.seen.status.had_data = Some(true);
     scene.data(0, blank());
@@ -162,4 +155,30 @@ fn the_log_of_a_master_that_crashed_does_not_go_on_by_what_its_replicas_have_sav
     scene.pod(1).lineage = noted("replica log a=150 intact");
     scene.pod(2).lineage = noted("replica log a=150 intact");
     assert_eq!(after_patience(&mut scene, None), Ok(()));
+}
+
+#[test]
+fn pods_that_were_stopped_in_good_order_count_although_the_dukes_remember_and_do_not_count_them() {
+    for (note, chosen) in [("a=95 intact", Some(0)), ("a=95", None)] {
+        let mut scene = back_with_its_log(Durability::Acked, "everysec");
+        scene.data(0, snapshot("a", 95));
+        scene.data(1, snapshot("a", 90));
+        scene.pod(0).lineage = noted(&format!("master snapshots {note}"));
+        scene.pod(1).lineage = noted("replica snapshots a=90 intact");
+        assert_eq!(after_patience(&mut scene, chosen), Ok(()), "{note}");
+    }
+}
+
+#[test]
+fn where_a_log_would_decide_the_kubelet_of_the_lost_master_is_asked_and_then_a_person() {
+    let mut scene = back_with_its_log(Durability::AckedDurable, "always");
+    claim(&mut scene, 0, "kept", false);
+    scene.seen.status.data_nodes[0].claim = Some("kept".to_owned());
+    let facts = &mut scene.pod(0).facts;
+    "another".clone_into(&mut facts.uid);
+    (facts.ip, facts.node) = (Some(node(20).ip()), Some("elsewhere".to_owned()));
+    assert_eq!(nodes_to_ask(&scene.wanted, &scene.seen).len(), 1);
+    assert!(outcome(&mut scene).starts_with("waits: "));
+    scene.wait(PATIENCE);
+    assert!(outcome(&mut scene).starts_with("asks: "));
 }

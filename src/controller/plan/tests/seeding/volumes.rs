@@ -2,7 +2,7 @@
 
 use super::{
     super::scene::{Scene, blank, last_master, node, orphan, recorded, restarted},
-    appended,
+    appended, dukes_refuse,
     evidence::{claim, forgotten, replace},
     outcome,
 };
@@ -188,6 +188,22 @@ pub(super) fn snapshot(stream: &str, offset: u64) -> NodeReport {
         offset,
         ..appended(0, 9)
     }
+}
+
+#[test]
+fn a_snapshot_counts_whose_server_was_pointed_at_the_master_just_before_its_end() {
+    let mut scene = Scene::settled(3, 3);
+    let pointed = NodeReport {
+        role: orphan(0, 0).role,
+        ..snapshot("a", 95)
+    };
+    for (ordinal, report) in (0..).zip([snapshot("a", 50), pointed, snapshot("a", 90)]) {
+        scene.data(ordinal, report);
+    }
+    scene.dukes_know(0, 1, 5);
+    scene.pod(0).facts.ip = Some(node(20).ip());
+    dukes_refuse(&mut scene, "nobody may become master");
+    assert_eq!(outcome(&mut scene), "pipeline-tea-1");
 }
 
 /// Who becomes master of a group that is made anew over volumes with this data and these notes.
