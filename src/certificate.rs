@@ -41,17 +41,23 @@ impl Certificate {
     /// When it stops being valid; none if that cannot be read.
     #[must_use]
     pub fn expiry(&self) -> Option<Timestamp> {
-        let read = CertificateDer::from_pem_slice(self.chain.as_bytes()).ok()?;
-        let read = EndEntityCert::try_from(&read).ok()?;
-        // The library tells when a certificate ended, and at the end of time every one has.
-        let (end, usage) = (Duration::from_secs(u64::MAX), KeyUsage::server_auth());
-        let end = UnixTime::since_unix_epoch(end);
-        let tried = read.verify_for_usage(&[], &[], &[], end, usage, None, None);
-        let Err(webpki::Error::CertExpired { not_after, .. }) = tried else {
-            return None;
-        };
-        Timestamp::from_second(i64::try_from(not_after.as_secs()).ok()?).ok()
+        expiry(&self.chain)
     }
+}
+
+/// When the first certificate in a text stops being valid; none if that cannot be read.
+#[must_use]
+pub fn expiry(text: &str) -> Option<Timestamp> {
+    let read = CertificateDer::from_pem_slice(text.as_bytes()).ok()?;
+    let read = EndEntityCert::try_from(&read).ok()?;
+    // The library tells when a certificate ended, and at the end of time every one has.
+    let (end, usage) = (Duration::from_secs(u64::MAX), KeyUsage::server_auth());
+    let end = UnixTime::since_unix_epoch(end);
+    let tried = read.verify_for_usage(&[], &[], &[], end, usage, None, None);
+    let Err(webpki::Error::CertExpired { not_after, .. }) = tried else {
+        return None;
+    };
+    Timestamp::from_second(i64::try_from(not_after.as_secs()).ok()?).ok()
 }
 
 /// What a certificate has to be good for.
@@ -236,7 +242,7 @@ fn holds_one_of(certificate: &ParsedCertificate<'_>, names: &[String]) -> Result
 }
 
 /// Tries a chain as servers do, whose library ends it at a self-signed certificate only, and looks for those below in
-/// `ca.crt`, too. Clients may be content with any authority there.
+/// `ca.crt`, too; unlike ours it minds when that one expires. Clients may be content with any authority there.
 fn verify_up_to_root(
     own: &ParsedCertificate<'_>,
     between: &[CertificateDer<'static>],
@@ -248,13 +254,24 @@ fn verify_up_to_root(
         .iter()
         .cloned()
         .partition(|one| is_vouched_for(one));
-    let roots = trust(&roots).map_err(|_| Fault::NoRoot)?;
     let others = others.concat();
     let others = CertificateDer::pem_slice_iter(others.as_bytes()).filter_map(Result::ok);
     let between: Vec<_> = between.iter().cloned().chain(others).collect();
     let algorithms = provider.signature_verification_algorithms.all;
-    verify_server_cert_signed_by_trust_anchor(own, &roots, &between, at, algorithms)
-        .map_err(|_| Fault::NoRoot)
+    let leads_to = |roots: &[String]| {
+        trust(roots).is_ok_and(|roots| {
+            verify_server_cert_signed_by_trust_anchor(own, &roots, &between, at, algorithms).is_ok()
+        })
+    };
+    let is_valid = |root: &&String| expiry(root).is_none_or(|end| moment(end) >= at);
+    let valid: Vec<String> = roots.iter().filter(is_valid).cloned().collect();
+    if leads_to(&valid) {
+        Ok(())
+    } else if leads_to(&roots) {
+        Err(Fault::Expired)
+    } else {
+        Err(Fault::NoRoot)
+    }
 }
 
 /// Whether an authority's certificate is of another authority. One of the oldest kind, which cannot be read here, never

@@ -106,6 +106,26 @@ fn servers_need_the_upper_end_of_a_chain() {
 }
 
 #[test]
+fn a_certificate_ends_with_its_authority() {
+    let mut params = CertificateParams::new(Vec::new()).unwrap();
+    params.distinguished_name.push(DnType::CommonName, "root");
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.not_after = rcgen::date_time_ymd(2026, 12, 29);
+    let [top, key] = [(), ()].map(|()| KeyPair::generate().unwrap());
+    let root = [params.self_signed(&top).unwrap().pem()];
+    let own = CertificateParams::new(vec![HOST.to_owned()]).unwrap();
+    let own = Certificate {
+        chain: own
+            .signed_by(&key, &Issuer::new(params, top))
+            .unwrap()
+            .pem(),
+        key: key.serialize_pem(),
+    };
+    assert_eq!(tried(&own, &root, HOST, days(9)), Ok(()));
+    assert_eq!(tried(&own, &root, HOST, days(10)), Err(Fault::Expired));
+}
+
+#[test]
 fn half_written_texts_are_told_apart() {
     let ours = authority();
     let [one, other] = [(), ()].map(|()| ours.issue("pipeline-oolong", &hosts(), now()).unwrap());

@@ -8,12 +8,13 @@
 use std::collections::BTreeMap;
 
 use duke_core::settings::Encryption;
+use jiff::Timestamp;
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 
 use super::{hash, metadata};
 use crate::{
     api::{ClientAuth, REDIS_PORT, REDIS_TLS_PORT, label::Component, resolved::Resolved},
-    certificate::{Authority, Certificate, split},
+    certificate::{Authority, Certificate, expiry, split},
 };
 
 pub mod certificate;
@@ -62,6 +63,15 @@ pub struct Bundle {
 }
 
 impl Bundle {
+    /// When its certificate runs out, or the last of its authorities if that is sooner.
+    #[must_use]
+    pub fn expiry(&self) -> Option<Timestamp> {
+        let own = self.certificate.expiry()?;
+        let authorities = self.authorities.iter();
+        let last = authorities.map(|one| expiry(one).unwrap_or(own)).max();
+        Some(last.map_or(own, |last| last.min(own)))
+    }
+
     /// What its files are called, but for their endings.
     #[must_use]
     pub fn id(&self) -> String {

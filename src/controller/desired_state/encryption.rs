@@ -191,7 +191,7 @@ fn warning(facts: &Facts<'_>, spec: &TlsSpec, name: &str, offer: &Offer) -> Opti
         None => "renew it".to_owned(),
     };
     Some(format!(
-        "tls.crt of Secret/{name} expires within a week; {remedy}"
+        "tls.crt of Secret/{name}, or its authority, expires within a week; {remedy}"
     ))
 }
 
@@ -241,9 +241,9 @@ impl Wish {
             let is_there = self.present.is_some() || self.offer.is_ok();
             return is_there || !self.speaking.is_empty() || !has_served;
         }
-        // Nobody can say that none relies on what is lost.
+        // Nobody can say that none relies on what is lost; a group that never served may never have had it.
         let present = self.present.as_ref();
-        present.is_none_or(|bundle| bundle.encryption > Encryption::Offered)
+        present.map_or(has_served, |bundle| bundle.encryption > Encryption::Offered)
     }
 
     /// The same for a group whose spec is not followed: it goes on as it is, and gets no certificate but the next one of the

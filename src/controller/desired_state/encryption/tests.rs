@@ -282,6 +282,8 @@ fn pods_that_speak_tls_keep_it_when_its_secret_is_lost() {
         let decision = decide(&facts, &mut Known::default());
         let wish = decision.wish.unwrap();
         assert!(wish.belongs_in_pods(true), "{spec:?}");
+        // A group that has waited for it from its beginning can do without.
+        assert_eq!(wish.belongs_in_pods(false), spec.is_some());
         let nobody = Tls::without_certificate(BTreeSet::new());
         assert_eq!(decision.client, Some(nobody), "it is not asked in clear");
     }

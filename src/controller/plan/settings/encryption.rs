@@ -14,8 +14,9 @@
 //! is dropped. Clients are asked for certificates when replicas and Dukes, which are clients as well, have
 //! one that they may show.
 //!
-//! Once a certificate has expired those who answer nobody are not waited for: where certificates are asked of
-//! clients, servers and Dukes refuse the operator until it has a new one.
+//! In a certificate's last week those who neither answer nor are ready are not waited for, and once it has expired
+//! nobody who does not answer: where certificates are asked of clients,
+//! servers and Dukes refuse the operator until it has a new one.
 
 use duke_core::settings::Encryption;
 
@@ -28,7 +29,7 @@ use crate::{
     controller::{
         desired_state::encryption::Wish,
         memory::Memory,
-        observe::{DataPod, DukePod, MainContainer, PodFacts},
+        observe::{DataPod, DukePod, MainContainer, Phase, PodFacts},
         plan::{
             situation::Situation,
             step::{Action, Step},
@@ -134,7 +135,12 @@ fn rotate(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> (Certificate, V
         .filter(|one| !authorities.contains(one))
         .cloned()
         .collect();
-    let is_trusted = if new.is_empty() {
+    // The next one need not be fit to be shown to those who still ask for one.
+    let is_asked =
+        present.client_auth != ClientAuth::None || !unaware(now, wish, present).is_empty();
+    let is_trusted = if wish.client_auth == ClientAuth::None && is_asked && !wish.has_expired {
+        false
+    } else if new.is_empty() {
         // A lone authority is that of the certificate in force.
         authorities.len() == 1 || have_read(now, wish, present)
     } else {
@@ -193,11 +199,28 @@ fn behind<'a>(now: &Situation<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a str
     let servers = servers(now, wish).filter(|(_, report)| report.is_none());
     let dukes = dukes(now, wish).filter(|(_, report)| report.is_none());
     let silent = servers
-        .map(|(pod, _)| pod.facts.name.as_str())
-        .chain(dukes.map(|(pod, _)| pod.facts.name.as_str()));
+        .map(|(pod, _)| &pod.facts)
+        .chain(dukes.map(|(pod, _)| &pod.facts))
+        .chain(starting(now, wish, present));
+    // One that is ready may only have missed a look.
+    let is_awaited = |facts: &&PodFacts| !wish.has_expired && (facts.ready || !wish.is_urgent);
     let mut behind = with_another_certificate(now, wish, present);
-    behind.extend(silent.filter(|_| !wish.is_urgent));
+    behind.extend(silent.filter(is_awaited).map(|facts| facts.name.as_str()));
     behind
+}
+
+/// While the certificate is being changed, the data pods that have a node and do not run yet: their servers start with the files
+/// that they were given before their image was there.
+fn starting<'a>(now: &Situation<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a PodFacts> {
+    let is_changed = wish.offer.as_ref().is_ok_and(|offer| {
+        offer.certificate != present.certificate || offer.authorities != present.authorities
+    });
+    let is_starting = |facts: &&PodFacts| {
+        let has_files = facts.node.is_some() && wish.speaking.contains(&facts.uid);
+        is_changed && has_files && facts.phase == Phase::Pending && !facts.terminating
+    };
+    let all = now.seen.data.iter().map(|pod| &pod.facts);
+    all.filter(is_starting).collect()
 }
 
 /// The pods that answer, and have read another certificate or other authorities.

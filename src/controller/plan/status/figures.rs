@@ -2,7 +2,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 
-use crate::controller::plan::situation::Situation;
+use crate::{controller::plan::situation::Situation, render::tls::Bundle};
 
 /// Numbers of one group at one moment.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -13,7 +13,7 @@ pub struct Figures {
     pub replicas_in_sync: u32,
     /// How many Dukes there are to be.
     pub dukes_wanted: u32,
-    /// When the certificate that the pods have runs out, if they have one.
+    /// When the certificate that the pods have, or its authority, runs out, if they have one.
     pub certificate_expiry: Option<Timestamp>,
 }
 
@@ -27,7 +27,7 @@ impl Figures {
             replicas_wanted: u32::from(now.wanted.data.saturating_sub(1)),
             replicas_in_sync: u32::try_from(replicas_in_sync(now)).unwrap_or(u32::MAX),
             dukes_wanted: now.wanted.dukes,
-            certificate_expiry: present.and_then(|bundle| bundle.certificate.expiry()),
+            certificate_expiry: present.and_then(Bundle::expiry),
         }
     }
 }

@@ -20,6 +20,8 @@ use crate::{
     render::tls::Bundle,
 };
 
+mod stragglers;
+
 fn offer(name: &str, authorities: &[&str]) -> Offer {
     Offer {
         certificate: Certificate {
