@@ -28,6 +28,8 @@ use crate::{
 const MANAGER: &str = "pipeline-plugin";
 /// The operator answers sooner, if there is one.
 const ANSWER_PATIENCE: Duration = Duration::from_mins(1);
+/// Whoever writes the Pipeline's status at the same moment makes an attempt fail.
+const TAKE_BACK_ATTEMPTS: u32 = 5;
 
 /// Has all pods replaced, as `kubectl rollout restart` does with a Deployment's.
 pub(super) async fn restart(pipelines: &Api<Pipeline>, name: &str) -> anyhow::Result<()> {
@@ -151,34 +153,49 @@ async fn order(
         found.is_none_or(|it| !it.annotations().contains_key(annotation))
     };
     let answered = await_condition(pipelines.clone(), &name, is_answered);
-    let Ok(answered) = tokio::time::timeout(ANSWER_PATIENCE, answered).await else {
-        // An operator that comes back must not follow it when nobody thinks of it any more.
-        take_back(pipelines, &name, order).await?;
-        bail!(
-            "it was not done within a minute, and the order was taken back; kubectl pipeline explain {name} may say what it \
-             waited for. Does an operator run?"
-        );
+    let why = tokio::select! {
+        answered = answered => match answered {
+            Ok(answered) => return Ok(answered),
+            Err(error) => format!("pipeline/{name} could not be watched ({error})"),
+        },
+        () = tokio::time::sleep(ANSWER_PATIENCE) => "it was not done within a minute".to_owned(),
+        Ok(()) = tokio::signal::ctrl_c() => "it was interrupted".to_owned(),
     };
-    answered.with_context(|| format!("watching pipeline/{name}"))
+    // An operator must not follow it when nobody thinks of it any more.
+    let mut taken = take_back(pipelines, &name, order).await;
+    for _ in 1..TAKE_BACK_ATTEMPTS {
+        if taken.is_err() {
+            taken = take_back(pipelines, &name, order).await;
+        }
+    }
+    let remedy = format!("kubectl annotate pipeline {name} {annotation}-");
+    if !taken.with_context(|| format!("{why}, and the order may still stand: {remedy}"))? {
+        bail!(
+            "{why}, but the order was answered or replaced meanwhile; see kubectl pipeline status {name}"
+        );
+    }
+    bail!(
+        "{why}, and the order was taken back; kubectl pipeline explain {name} may say what it waited for. Does an operator run?"
+    )
 }
 
-/// Takes an order off the Pipeline, if it is still this one.
+/// Takes an order off the Pipeline, if it is still this one; says whether it was.
 async fn take_back(
     pipelines: &Api<Pipeline>,
     name: &str,
     (annotation, value): (&str, &str),
-) -> anyhow::Result<()> {
+) -> anyhow::Result<bool> {
     let seen = pipelines.get(name).await;
     let seen = seen.with_context(|| format!("reading pipeline/{name}"))?;
     let present = seen.annotations().get(annotation);
     if present.is_none_or(|present| present != value) {
-        return Ok(());
+        return Ok(false);
     }
     let patch = json!({ "metadata": {
         "resourceVersion": seen.resource_version(),
         "annotations": { (annotation): null },
     } });
-    annotate(pipelines, name, &patch).await
+    annotate(pipelines, name, &patch).await.map(|()| true)
 }
 
 async fn annotate(
@@ -199,6 +216,9 @@ async fn annotate(
 
 #[cfg(test)]
 mod tests {
+    use hyper::{Request, Response};
+    use kube::client::Body;
+
     use super::*;
 
     fn tea(conditions: &serde_json::Value) -> Pipeline {
@@ -249,6 +269,34 @@ mod tests {
         assert_eq!(successor("tea", &all).unwrap(), "pipeline-tea-3");
         let refusal = successor("tea", &all[..3]).unwrap_err().to_string();
         assert!(refusal.contains("kubectl pipeline status tea"), "{refusal}");
+    }
+
+    #[tokio::test]
+    async fn an_order_that_cannot_be_watched_is_taken_back_although_the_status_is_being_written() {
+        let mut ordered = tea(&json!([]));
+        let order = (
+            label::ACCEPT_DATA_LOSS.to_owned(),
+            "pipeline-tea-1".to_owned(),
+        );
+        ordered.annotations_mut().extend([order]);
+        let found = serde_json::to_value(&ordered).unwrap();
+        let refusal = |code: u16| (code, json!({ "status": "Failure", "code": code }));
+        let fine = || (200, found.clone());
+        // The order, the list, and twice a look and a write.
+        let answers = [fine(), refusal(403), fine(), refusal(409), fine(), fine()];
+        let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
+        let server = tokio::spawn(async move {
+            for (code, body) in answers {
+                let (_, answer) = handle.next_request().await.unwrap();
+                let body = Body::from(body.to_string().into_bytes());
+                answer.send_response(Response::builder().status(code).body(body).unwrap());
+            }
+        });
+        let pipelines = Api::default_namespaced(kube::Client::new(service, "tea"));
+        let given = accept_data_loss(&pipelines, &ordered, "pipeline-tea-1").await;
+        let said = given.unwrap_err().to_string();
+        assert!(said.contains("the order was taken back"), "{said}");
+        server.await.unwrap();
     }
 
     #[test]
