@@ -79,7 +79,12 @@ impl Oracle {
                 leads && (is_its_own || held.is_some_and(|held| held >= other.place.offset))
             })
         };
-        let is_copy = |witness: &Witness| witness.follows.is_some() && !witness.unsynced;
+        // An empty copy of somebody who was started anew is no reason to give up what the chosen one has.
+        let is_spent = |witness: &Witness| {
+            let is_foreign = master.is_none_or(|it| it.place.branch != witness.place.branch);
+            is_foreign && history.has_writes(own.place)
+        };
+        let is_copy = |it: &Witness| it.follows.is_some() && !it.unsynced && !is_spent(it);
         let asked = watch.witnesses.iter();
         let rivals = asked
             .filter(|(asked, witness)| witness.node != chosen && now - asked < self.trust)
