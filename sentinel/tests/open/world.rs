@@ -243,10 +243,13 @@ impl World {
     }
 
     /// Has the stock sentinels look and speak more often than they would, so that nobody waits for them.
+    ///
+    /// Stock demotes a master that nobody has announced within four publish periods, and a stock leader takes up to a second,
+    /// whatever is set here, to see that its promotion took: four periods have to be well above that.
     pub(crate) fn hurry_stock(&self) {
         for sentinel in self.sentinels.iter().filter(|it| it.kind == Kind::Stock) {
             let hurry =
-                "SENTINEL DEBUG info-period 300 ping-period 300 ask-period 100 publish-period 200";
+                "SENTINEL DEBUG info-period 300 ping-period 300 ask-period 100 publish-period 500";
             let words: Vec<&str> = hurry.split(' ').collect();
             wait_for("a stock sentinel to hurry", || sentinel.ask(&words).is_ok());
         }
