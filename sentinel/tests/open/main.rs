@@ -41,6 +41,17 @@ fn dukes_alone_replace_a_killed_master() {
 }
 
 #[test]
+fn a_master_that_hung_with_its_memory_full_is_demoted() {
+    let mut world = World::new("full", &[Duke]);
+    let old = world.settled();
+    world::ask(old, &["CONFIG", "SET", "maxmemory", "1"]).unwrap();
+    world.server(old).process.signal("STOP");
+    let new = world.next_master(old);
+    world.server(old).process.signal("CONT");
+    world.follows(new);
+}
+
+#[test]
 fn a_restarted_duke_remembers_its_group() {
     let mut world = World::new("remembers", &[Duke, Duke, Duke]);
     let old = world.settled();

@@ -82,6 +82,11 @@ impl Vetoes {
         self.host_answers
     }
 
+    /// Whether anything has spoken for it.
+    pub(crate) fn is_any(&self) -> bool {
+        self.host_answers || self.worked.is_some()
+    }
+
     /// Its host took a connection for it; or, if not `counts`, that tells nothing any more.
     pub(crate) fn note_host(&mut self, counts: bool) {
         self.host_answers = counts;

@@ -61,6 +61,22 @@ fn who_was_seen_as_master_is_replaced_when_it_is_none_any_more() {
 }
 
 #[test]
+fn a_replica_that_never_gets_in_touch_keeps_no_other_one_astray() {
+    let lines = "sentinel known-replica pond 10.0.0.3 6380\nsentinel known-replica pond 10.0.0.4 6381\n\
+                 sentinel failover-timeout pond 10000\n";
+    let mut stage = Stage::new(&format!("{HEAD}{lines}"));
+    stage.written();
+    let stuck = "run_id:s\r\nrole:slave\r\nmaster_host:10.0.0.2\r\nmaster_port:6379\r\nmaster_link_status:down\r\n";
+    let said = [
+        (6379, master("m")),
+        (6380, Frame::bulk(stuck)),
+        (6381, replica("a")),
+    ];
+    let all = said.map(|(port, says)| (stage.command_link(port, &says), says));
+    assert!(passes(&mut stage, 40_000, &all));
+}
+
+#[test]
 fn two_addresses_of_one_process_are_one_server_that_never_follows_itself() {
     let known =
         "sentinel known-replica pond 10.0.0.3 6380\nsentinel known-replica pond 10.0.9.9 6381\n";

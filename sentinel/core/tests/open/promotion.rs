@@ -318,6 +318,25 @@ fn who_refuses_the_role_itself_is_not_asked_for_ever() {
 }
 
 #[test]
+fn a_refusal_for_now_is_not_taken_for_a_missing_right() {
+    let (mut stage, link) = ordered();
+    stage.reply(link, "CONFIG", &Frame::error("BUSY Redis is busy"));
+    stage.reply(link, "SLAVEOF", &Frame::ok());
+    stage.reply(link, "EXEC", &Frame::error("EXECABORT"));
+    assert!(!order(&stage, link), "not again without the file");
+}
+
+#[test]
+fn who_stays_too_full_for_its_role_is_not_asked_for_ever() {
+    let (mut stage, link) = ordered();
+    for is_asked_again in [true, false] {
+        stage.reply(link, "SLAVEOF", &Frame::error("OOM command not allowed"));
+        stage.reply(link, "EXEC", &Frame::error("EXECABORT"));
+        assert_eq!(order(&stage, link), is_asked_again);
+    }
+}
+
+#[test]
 fn a_server_stuck_in_its_own_failover_is_freed() {
     let mut stage = Stage::new(POND);
     stage.written();

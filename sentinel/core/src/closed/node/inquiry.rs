@@ -63,7 +63,7 @@ impl Node {
             .is_some_and(|text| text.starts_with(b"BUSY"));
         let waited = now.since(self.link.silent_since().unwrap_or(now));
         if self.link.ponged(now, reply) {
-            if self.vetoes.has_host_answered() {
+            if self.vetoes.is_any() {
                 // It stood still, and the other answers are right behind this one: without the veto they would be overdue.
                 self.link.redate_pings(now);
             }

@@ -2,7 +2,7 @@
 //! be master all the same.
 //!
 //! One command that is refused costs the whole transaction. It is given again without whatever was refused, and the
-//! log names the missing right, once for each server.
+//! log names the missing right, once for each server. A master that is too full for it is given it again while it holds writes.
 
 use duke_resp::{Bytes, Frame};
 
@@ -35,12 +35,14 @@ impl Open {
         purpose: &Purpose,
         reply: &Frame,
     ) -> bool {
-        let refusal = reply.as_error();
-        if !refusal.is_some_and(|text| text.starts_with(b"EXECABORT")) {
+        let (Some(refusal), Some(server)) = (reply.as_error(), master.server_of_mut(id)) else {
             return false;
+        };
+        if refusal.starts_with(b"OOM") {
+            server.order_log.found_full();
         }
-        let server = master.server_of_mut(id);
-        let Some(given) = server.and_then(|server| server.order_log.take_retry()) else {
+        let is_aborted = refusal.starts_with(b"EXECABORT");
+        let Some(given) = is_aborted.then(|| server.order_log.take_retry()).flatten() else {
             return false;
         };
         if !is_meant(master, id, purpose, &given) {

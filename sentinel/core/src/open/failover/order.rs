@@ -28,6 +28,16 @@ impl Open {
         all.push(vec!["EXEC"]);
         let last = all.len().saturating_sub(1);
         self.end_own_failover(send_order, master, id);
+        let may_be_full = |server: &Server| server.order_log.was_full() && !server.reports_slave;
+        if master.server_of(id).is_some_and(may_be_full) {
+            self.ask_by(
+                send_order,
+                master,
+                id,
+                Purpose::Order,
+                &transaction::PRELUDE,
+            );
+        }
         if let Some(server) = master.server_of_mut(id) {
             server.order_log.record(Given {
                 send_order,

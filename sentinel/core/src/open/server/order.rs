@@ -19,10 +19,12 @@ pub(crate) struct Given {
 #[derive(Debug, Default)]
 pub(crate) struct OrderLog {
     last: Option<Given>,
-    /// One of the optional commands of the last order was refused.
+    /// The last order was refused for something that the next one will avoid.
     was_refused: bool,
     /// The optional commands that it ever refused.
     refused: BTreeSet<Courtesy>,
+    /// It has refused an order for want of memory.
+    was_full: bool,
 }
 
 impl OrderLog {
@@ -38,6 +40,17 @@ impl OrderLog {
             self.was_refused = true;
         }
         self.refused.insert(what)
+    }
+
+    /// The server refused a part of an order for want of memory. Only the first time is a reason to give it again at once.
+    pub(crate) fn found_full(&mut self) {
+        self.was_refused |= !self.was_full;
+        self.was_full = true;
+    }
+
+    /// Whether the server ever was too full for an order.
+    pub(crate) fn was_full(&self) -> bool {
+        self.was_full
     }
 
     /// The last order was aborted. Returns it without what was refused, if that was the reason.
