@@ -20,11 +20,12 @@ mod admission;
 mod boundary;
 mod clients;
 mod directory;
+mod holdings;
 mod links;
+mod publication;
 mod send_buffer;
 #[cfg(test)]
 mod tests;
-mod unfinished;
 
 pub use self::{
     boundary::{Action, Event},
@@ -32,13 +33,14 @@ pub use self::{
     send_buffer::{Wake, Work},
 };
 
-use std::{collections::VecDeque, net::SocketAddr, time::Duration, vec};
+use std::{collections::VecDeque, net::SocketAddr, time::Duration};
 
 use duke_resp::{Bytes, BytesMut, Frame, Protocol, RequestError, encode};
 
 use self::{
     clients::{Clients, FULL, Refused},
     links::Links,
+    publication::Publication,
     send_buffer::{End, Overflow},
 };
 use crate::{
@@ -100,14 +102,6 @@ pub struct Driver {
     /// The newest one behind it.
     unsaved: Option<(u64, String)>,
     broken: Broken<DriverMutant>,
-}
-
-/// An event on its way to its subscribers, in both dialects.
-#[derive(Debug)]
-struct Publication {
-    clients: vec::IntoIter<ClientId>,
-    resp2: BytesMut,
-    resp3: BytesMut,
 }
 
 impl Driver {
@@ -384,11 +378,9 @@ impl Driver {
     /// Takes a client's requests off the front of `buffer`. Those that need no engine are answered.
     pub fn receive(&mut self, now: Time, client: ClientId, buffer: &mut BytesMut) -> Received {
         let received = self.clients.receive(now, client, buffer);
-        if received == Received::Nothing
-            && let Some(greediest) = self.clients.wait_for_more(client, buffer)
-        {
-            tracing::debug!(client = ?greediest, "dropped a client that ends no request");
-            self.close(greediest, End::Cut);
+        if received == Received::Nothing {
+            self.clients.wait_for_more(client, buffer);
+            self.shed();
         }
         received
     }
@@ -409,6 +401,8 @@ impl Driver {
 
     /// What whoever serves a client's connection is to do now; what it was given last counts as written.
     pub fn work(&mut self, client: ClientId) -> Work {
+        // What it is given now is not held against it: its socket may take that at once.
+        self.shed();
         self.clients.work(client)
     }
 
@@ -436,17 +430,15 @@ impl Driver {
 
     /// Says an event to its subscribers. Of many the first ones need not wait until the others were thought of.
     fn publish(&mut self, mut publication: Publication, most: usize) {
-        for client in publication.clients.by_ref().take(most) {
-            let (resp2, resp3) = (&publication.resp2, &publication.resp3);
-            let told = self
-                .clients
-                .append(client, |protocol, buffer| match protocol {
-                    Protocol::Resp2 => buffer.extend_from_slice(resp2),
-                    Protocol::Resp3 => buffer.extend_from_slice(resp3),
-                });
+        for _ in 0..most {
+            let Some(client) = publication.next_client() else {
+                break;
+            };
+            let print = |protocol, buffer: &mut BytesMut| publication.print(protocol, buffer);
+            let told = self.clients.append(client, print);
             self.check(client, told);
         }
-        if publication.clients.len() > 0 {
+        if !publication.is_over() {
             self.publication = Some(publication);
             self.act(Action::Flush);
         }
@@ -455,6 +447,14 @@ impl Driver {
     fn check(&mut self, client: ClientId, told: Result<(), Overflow>) {
         if told.is_err() {
             tracing::debug!(?client, "dropped a client that does not read");
+            self.close(client, End::Cut);
+        }
+        self.shed();
+    }
+
+    fn shed(&mut self) {
+        if let Some(client) = self.clients.greediest() {
+            tracing::debug!(?client, "dropped the client that holds most");
             self.close(client, End::Cut);
         }
     }
@@ -470,20 +470,5 @@ impl Driver {
     #[must_use]
     pub fn engine(&self) -> &Engine {
         &self.engine
-    }
-}
-
-impl Publication {
-    fn new(clients: Vec<ClientId>, message: &Frame) -> Self {
-        let [resp2, resp3] = [Protocol::Resp2, Protocol::Resp3].map(|protocol| {
-            let mut buffer = BytesMut::new();
-            encode(message, protocol, &mut buffer);
-            buffer
-        });
-        Self {
-            clients: clients.into_iter(),
-            resp2,
-            resp3,
-        }
     }
 }

@@ -13,13 +13,13 @@ use duke_core::ErrandInput;
 use duke_core::driver::{Driver, Event, Received, Work};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
-use tokio::task::coop::consume_budget;
+use tokio::task::{coop::consume_budget, yield_now};
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
-use crate::connection::listener::Listener;
+use crate::connection::listener::{Incoming, Listener};
 use crate::connection::shared::{Place, Shared, Socket};
-use crate::connection::tls::Stream;
+use crate::connection::tls::{READ_BYTES, Stream};
 
 /// Silence after which the kernel asks whether a client's host is still there.
 const KEEPALIVE: Duration = Duration::from_mins(5);
@@ -46,20 +46,35 @@ pub(crate) async fn accept(listener: Listener, shared: Arc<Shared>) {
             incoming.refuse(&Driver::refusal());
             continue;
         };
-        tokio::spawn(async move {
-            // Whoever only pretends to shake hands has a place, and nothing else.
-            let from = incoming.address();
-            match incoming.handshake().await {
-                Ok((stream, users)) => Connection::serve(place, stream, users).await,
-                Err(error) if error.is_nothing() => debug!(%from, %error, "a client left at once"),
-                Err(error) => {
-                    let error = error.to_string();
-                    let failed = ErrandInput::HandshakeFailed { from, error };
-                    // Nobody hears it if the driver's task is gone.
-                    drop(place.shared.events.send(Event::Errand(failed)).await);
-                }
-            }
-        });
+        let may_shake_hands = matches!(incoming, Incoming::Secured(..) | Incoming::Either(..));
+        tokio::spawn(welcome(incoming, place));
+        if may_shake_hands {
+            // A signature may take milliseconds, and thousands come back at once after a failover.
+            yield_now().await;
+        }
+    }
+}
+
+/// Shakes hands where that is to be done, and serves. Whoever only pretends to has a place until that is taken away, and nothing else.
+async fn welcome(incoming: Incoming, place: Place) {
+    let from = incoming.address();
+    let shaken = {
+        let socket = place.open(None);
+        tokio::select! {
+            biased;
+            () = socket.aborted.notified() => return,
+            shaken = incoming.handshake() => shaken,
+        }
+    };
+    match shaken {
+        Ok((stream, users)) => Connection::serve(place, stream, users).await,
+        Err(error) if error.is_nothing() => debug!(%from, %error, "a client left at once"),
+        Err(error) => {
+            let error = error.to_string();
+            let failed = ErrandInput::HandshakeFailed { from, error };
+            // Nobody hears it if the driver's task is gone.
+            drop(place.shared.events.send(Event::Errand(failed)).await);
+        }
     }
 }
 
@@ -145,6 +160,9 @@ impl Connection {
                     if !matches!(taken, Ok(1..)) {
                         reads = false;
                         self.tell(Event::Left { client }).await?;
+                    } else if matches!(taken, Ok(READ_BYTES..)) {
+                        // More is there, and reading it would not wait: also what is no request has to take turns.
+                        yield_now().await;
                     }
                 }
                 () = quiet_since(heard, self.place.shared.idle_max), if reads => {

@@ -7,14 +7,16 @@ use tracing::warn;
 const RESERVED_FILES: usize = 64;
 /// Files for each master: two links to it and to every replica, one to every other sentinel.
 const FILES_PER_MASTER: usize = 16;
+/// What is asked for at least, as far as it is allowed: masters may be added later, and probes need files, too. Linux: `fs.nr_open`.
+const FILES_WANTED: usize = 1024 * 1024;
 
 /// How many clients there may be, given how many files the system lets us open.
 ///
-/// Asks it for as many as `wanted` clients and the links of `masters` need. Clients get what is left
+/// Asks it for more than `wanted` clients and the links of `masters` need. Clients get what is left
 /// beside the links, so that they can never take these from Duke; one at least.
 pub(crate) fn places(wanted: usize, masters: usize) -> usize {
     let reserved = RESERVED_FILES.saturating_add(masters.saturating_mul(FILES_PER_MASTER));
-    let needed = wanted.saturating_add(reserved);
+    let needed = wanted.saturating_add(reserved).max(FILES_WANTED);
     let files = allow_files(u64::try_from(needed).unwrap_or(u64::MAX));
     let most = usize::try_from(files)
         .unwrap_or(usize::MAX)

@@ -31,7 +31,7 @@ use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use self::key::Phrase;
-pub(crate) use self::stream::Stream;
+pub(crate) use self::stream::{READ_BYTES, Stream};
 use self::user::UserField;
 pub(crate) use self::watch::{Source, Watch};
 

@@ -14,6 +14,7 @@ fn the_limit_of_files_is_raised_to_what_maxclients_needs() {
     let duke = Victim::duke_with_files("raised", "maxclients 300\n", "100:4096");
     // The first question's place may still be taken.
     assert!(take_all(&duke).len() >= 299);
+    assert_eq!(duke.files_max(), 4096, "and beyond: others need files, too");
     unharmed_again(&duke);
 }
 

@@ -115,6 +115,13 @@ impl Victim {
         word.unwrap().parse().unwrap()
     }
 
+    /// How many files it may have open.
+    pub(crate) fn files_max(&self) -> u64 {
+        let limits = fs::read_to_string(format!("/proc/{}/limits", self.child.id())).unwrap();
+        let (_, rest) = limits.split_once("Max open files").unwrap();
+        rest.split_whitespace().next().unwrap().parse().unwrap()
+    }
+
     pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }

@@ -114,6 +114,21 @@ impl Closed {
         names_master(words) && !self.is_durable(self.tenure.saved())
     }
 
+    fn change_subscriptions(
+        &mut self,
+        client: ClientId,
+        name: &str,
+        names: &[Bytes],
+    ) -> Vec<Frame> {
+        let all = self.sessions.values().map(|it| &it.info.subscriptions);
+        let own = self.sessions.get(&client);
+        let Some(room) = own.map(|own| own.info.subscriptions.room(name, names, all)) else {
+            return Vec::new();
+        };
+        let subscriptions = &mut self.session(client).info.subscriptions;
+        subscriptions.change(name, names, room)
+    }
+
     /// Everything there is to say to one command.
     fn answers(&mut self, client: ClientId, words: Words<'_>) -> Vec<Frame> {
         let refusal = self.refuse_plain(client, words);
@@ -130,7 +145,7 @@ impl Closed {
             if names.is_empty() && !name.contains("un") {
                 return vec![wrong_arity(&name)];
             }
-            return session.info.subscriptions.change(&name, names);
+            return self.change_subscriptions(client, &name, names);
         }
         if name == "quit" {
             self.outbox.quit(client);

@@ -17,8 +17,8 @@ use super::{
     admission::{Admission, Admitted},
     boundary::Event,
     directory::{Directory, question},
+    holdings::Holdings,
     send_buffer::{End, Overflow, SendBuffer, Wake, Work},
-    unfinished::Unfinished,
 };
 use crate::{
     id::ClientId,
@@ -53,7 +53,10 @@ pub(super) struct Clients {
     /// The number given last.
     last: u64,
     admission: Admission,
-    unfinished: Unfinished,
+    /// Requests that are not whole yet.
+    unfinished: Holdings,
+    /// Answers that sockets do not take.
+    unread: Holdings,
     directory: Directory,
     /// How often trust was taken from everybody.
     distrusted: u64,
@@ -103,7 +106,8 @@ impl Clients {
             known: BTreeMap::new(),
             last: 0,
             admission: Admission::new(clients_max, reserved),
-            unfinished: Unfinished::default(),
+            unfinished: Holdings::default(),
+            unread: Holdings::default(),
             directory: Directory::default(),
             distrusted: 0,
             served: Vec::new(),
@@ -164,6 +168,8 @@ impl Clients {
         if client.buffer.finish(end) {
             self.ready.push_back(id);
         }
+        self.unfinished.note(id, 0);
+        self.unread.note(id, client.buffer.stuck_bytes());
         client.leave(id)
     }
 
@@ -171,8 +177,8 @@ impl Clients {
     pub(super) fn remove(&mut self, id: ClientId) -> Option<Input> {
         let mut client = self.known.remove(&id)?;
         self.admission.leave(id, client.free);
-        // Nobody has to go because somebody went.
         self.unfinished.note(id, 0);
+        self.unread.note(id, 0);
         client.leave(id)
     }
 
@@ -239,19 +245,25 @@ impl Clients {
         Received::Event(Event::Requested { client, requests })
     }
 
-    /// A client's next request is not whole yet, and this came of it. Says who has to go for it, if anybody.
-    pub(super) fn wait_for_more(&mut self, id: ClientId, buffer: &BytesMut) -> Option<ClientId> {
-        let client = self
-            .known
-            .get(&id)
-            .filter(|client| client.buffer.is_open())?;
+    /// Who has to go because all clients together hold too much, if anybody.
+    pub(super) fn greediest(&self) -> Option<ClientId> {
+        self.unfinished
+            .greediest()
+            .or_else(|| self.unread.greediest())
+    }
+
+    /// A client's next request is not whole yet, and this came of it.
+    pub(super) fn wait_for_more(&mut self, id: ClientId, buffer: &BytesMut) {
+        let Some(client) = self.known.get(&id).filter(|it| it.buffer.is_open()) else {
+            return;
+        };
         let unread = if buffer.is_empty() {
             0
         } else {
             buffer.capacity()
         };
         let held = client.decoder.held_bytes().saturating_add(unread);
-        self.unfinished.note(id, held)
+        self.unfinished.note(id, held);
     }
 
     /// Answers the questions in front, if the directory may; false if none was.
@@ -342,6 +354,7 @@ impl Clients {
         if client.buffer.append(self.buffer_bytes_max, print)? {
             self.ready.push_back(id);
         }
+        self.unread.note(id, client.buffer.stuck_bytes());
         Ok(())
     }
 
@@ -371,9 +384,12 @@ impl Clients {
     }
 
     pub(super) fn work(&mut self, id: ClientId) -> Work {
-        self.known
-            .get_mut(&id)
-            .map_or(Work::Close, |client| client.buffer.work())
+        let Some(client) = self.known.get_mut(&id) else {
+            return Work::Close;
+        };
+        let work = client.buffer.work();
+        self.unread.note(id, client.buffer.stuck_bytes());
+        work
     }
 }
 

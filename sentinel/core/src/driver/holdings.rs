@@ -1,27 +1,27 @@
-//! What clients have sent of requests that are not whole yet, and who has to go when all of it together is too much.
+//! How much memory clients hold, and who has to go when all of it together is too much.
 //!
-//! Each request is bounded by itself, but ten thousand clients may begin one each and never end it.
+//! What one client holds is bounded by itself, but ten thousand may each begin a request and never end it, or never read an answer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::ClientId;
 
-/// The most that all unfinished requests may hold together, in bytes. Those of a group's own programs, and of any client
-/// library, are a few hundred.
+/// The most that all clients together may hold of one kind, in bytes. Requests of a group's own programs and of any client
+/// library are a few hundred, and sockets take most answers at once.
 const HELD_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The unfinished requests of all clients.
+/// What all clients hold of one kind.
 #[derive(Debug, Default)]
-pub(super) struct Unfinished {
+pub(super) struct Holdings {
     held: BTreeMap<ClientId, usize>,
     /// The same, the least first.
     ranks: BTreeSet<(usize, ClientId)>,
     total: usize,
 }
 
-impl Unfinished {
-    /// A client's request holds so many bytes now. Says who has to go for it, if that is too much: whoever holds most.
-    pub(super) fn note(&mut self, client: ClientId, bytes: usize) -> Option<ClientId> {
+impl Holdings {
+    /// A client holds so many bytes now.
+    pub(super) fn note(&mut self, client: ClientId, bytes: usize) {
         let before = if bytes == 0 {
             self.held.remove(&client)
         } else {
@@ -29,15 +29,19 @@ impl Unfinished {
         };
         let before = before.unwrap_or_default();
         if before == bytes {
-            return None;
+            return;
         }
         self.ranks.remove(&(before, client));
         if bytes > 0 {
             self.ranks.insert((bytes, client));
         }
         self.total = self.total.saturating_sub(before).saturating_add(bytes);
+    }
+
+    /// Who has to go, if all hold too much: whoever holds most. One alone may be given an answer of any size.
+    pub(super) fn greediest(&self) -> Option<ClientId> {
         let (_, greediest) = self.ranks.last()?;
-        (self.total > HELD_BYTES_MAX).then_some(*greediest)
+        (self.total > HELD_BYTES_MAX && self.held.len() > 1).then_some(*greediest)
     }
 }
 
@@ -47,21 +51,25 @@ mod tests {
 
     #[test]
     fn whoever_holds_most_goes_when_it_is_too_much() {
-        let mut unfinished = Unfinished::default();
+        let mut holdings = Holdings::default();
+        let mut note = |client, bytes| {
+            holdings.note(ClientId(client), bytes);
+            holdings.greediest()
+        };
         let kib = 1024;
         for client in 0..64 {
-            assert_eq!(unfinished.note(ClientId(client), 255 * kib), None);
+            assert_eq!(note(client, 255 * kib), None);
         }
-        assert_eq!(unfinished.note(ClientId(7), 256 * kib), None);
-        assert_eq!(unfinished.note(ClientId(100), 63 * kib), None);
-        assert_eq!(unfinished.note(ClientId(101), 2 * kib), Some(ClientId(7)));
-        assert_eq!(unfinished.note(ClientId(7), 0), None);
-        assert_eq!(unfinished.note(ClientId(101), 200 * kib), None);
+        assert_eq!(note(7, 256 * kib), None);
+        assert_eq!(note(100, 63 * kib), None);
+        assert_eq!(note(101, 2 * kib), Some(ClientId(7)));
+        assert_eq!(note(7, 0), None);
+        assert_eq!(note(101, 200 * kib), None);
         // Whoever is done holds nothing.
         for client in 0..=101 {
-            assert_eq!(unfinished.note(ClientId(client), 0), None);
+            assert_eq!(note(client, 0), None);
         }
-        assert_eq!(unfinished.total, 0);
-        assert!(unfinished.ranks.is_empty());
+        assert_eq!(holdings.total, 0);
+        assert!(holdings.ranks.is_empty());
     }
 }

@@ -90,6 +90,14 @@ impl SendBuffer {
         self.end.is_none()
     }
 
+    /// How much is held because the socket does not take it.
+    pub(super) fn stuck_bytes(&self) -> usize {
+        if self.writing == 0 || self.end == Some(End::Cut) {
+            return 0;
+        }
+        self.writing.saturating_add(self.pending.len())
+    }
+
     /// What may be written in a turn now.
     pub(super) fn front(&self) -> &[u8] {
         if self.writing == 0 && self.end.is_none() {

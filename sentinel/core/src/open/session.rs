@@ -175,11 +175,14 @@ impl Sessions {
         name: &str,
         words: Words<'_>,
     ) -> Vec<Frame> {
-        let Some(session) = self.all.get_mut(&client) else {
+        let names = words.0.get(1..).unwrap_or_default();
+        let all = self.all.values().map(|it| &it.info.subscriptions);
+        let own = self.all.get(&client);
+        let room = own.map(|own| own.info.subscriptions.room(name, names, all));
+        let Some((session, room)) = self.all.get_mut(&client).zip(room) else {
             return Vec::new();
         };
-        let names = words.0.get(1..).unwrap_or_default();
-        let replies = session.info.subscriptions.change(name, names);
+        let replies = session.info.subscriptions.change(name, names, room);
         if session.info.subscriptions.count() > 0 {
             self.subscribers.insert(client);
         } else {

@@ -10,6 +10,16 @@ use crate::{id::ClientId, output::Output, pattern::matches};
 const SUBSCRIPTIONS_MAX: usize = 1024;
 /// All names a client subscribed to, in bytes together. Events have names of a dozen bytes.
 const NAMES_BYTES_MAX: usize = 64 * 1024;
+/// The [`weight`] of subscriptions that each client may have, whatever others do: a dozen channels, or three patterns.
+const OWN_WEIGHT: usize = 1024;
+/// What all clients together may have beyond that.
+const SHARED_WEIGHT: usize = 2 * 1024 * 1024;
+
+/// What a subscription costs: the bytes that it takes, and more for a pattern, which is matched against every event.
+fn weight(name: &Bytes, is_pattern: bool) -> usize {
+    let bytes = name.len().saturating_add(64);
+    bytes.saturating_mul(if is_pattern { 4 } else { 1 })
+}
 
 /// Whether a command changes subscriptions.
 pub(crate) fn is_command(name: &str) -> bool {
@@ -24,7 +34,12 @@ pub(crate) fn is_command(name: &str) -> bool {
 pub(crate) struct Subscriptions {
     pub(crate) channels: BTreeSet<Bytes>,
     pub(crate) patterns: BTreeSet<Bytes>,
+    weight: usize,
 }
+
+/// How much the subscriptions of a client may weigh after its next command.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room(usize);
 
 impl Subscriptions {
     /// How many there are, as replies count them.
@@ -32,9 +47,25 @@ impl Subscriptions {
         self.channels.len().saturating_add(self.patterns.len())
     }
 
+    /// The room for a command of this client's, which is one of `all`. These are looked at only if it wants much.
+    pub(crate) fn room<'a>(
+        &'a self,
+        command: &str,
+        names: &[Bytes],
+        all: impl Iterator<Item = &'a Self>,
+    ) -> Room {
+        let more = names.iter().map(|it| weight(it, command == "psubscribe"));
+        if more.fold(self.weight, usize::saturating_add) <= OWN_WEIGHT {
+            return Room(OWN_WEIGHT);
+        }
+        let shared: usize = all.map(|one| one.weight.saturating_sub(OWN_WEIGHT)).sum();
+        let left = SHARED_WEIGHT.saturating_sub(shared);
+        Room(self.weight.max(OWN_WEIGHT).saturating_add(left))
+    }
+
     /// `SUBSCRIBE`, `PSUBSCRIBE`, `UNSUBSCRIBE` or `PUNSUBSCRIBE`; the last two without names mean all. Answers
     /// with a push for every name.
-    pub(crate) fn change(&mut self, command: &str, names: &[Bytes]) -> Vec<Frame> {
+    pub(crate) fn change(&mut self, command: &str, names: &[Bytes], room: Room) -> Vec<Frame> {
         let (kind, adds, by_pattern) = match command {
             "subscribe" => ("subscribe", true, false),
             "psubscribe" => ("psubscribe", true, true),
@@ -50,14 +81,16 @@ impl Subscriptions {
         }
         let mut replies = Vec::new();
         for name in names {
-            if adds && !self.has_room(&name) {
+            let weight = weight(&name, by_pattern);
+            if adds && (!self.has_room(&name) || self.weight.saturating_add(weight) > room.0) {
                 replies.push(Frame::error("ERR too many subscriptions on one connection"));
                 break;
             }
-            if adds {
-                self.of(by_pattern).insert(name.clone());
-            } else {
-                self.of(by_pattern).remove(&name);
+            // A copy: the name as it came would keep all that was read with it.
+            if adds && self.of(by_pattern).insert(Bytes::copy_from_slice(&name)) {
+                self.weight = self.weight.saturating_add(weight);
+            } else if !adds && self.of(by_pattern).remove(&name) {
+                self.weight = self.weight.saturating_sub(weight);
             }
             replies.push(changed(kind, Frame::Bulk(name), self.count()));
         }
@@ -133,12 +166,14 @@ fn changed(kind: &'static str, name: Frame, count: usize) -> Frame {
 mod tests {
     use super::*;
 
+    const PLENTY: Room = Room(usize::MAX);
+
     #[test]
     fn each_message_is_made_once_and_a_client_hears_its_channel_first() {
         let subscribed = |channel: &'static [u8], pattern: &'static [u8]| {
             let mut subscriptions = Subscriptions::default();
-            subscriptions.change("subscribe", &[Bytes::from_static(channel)]);
-            subscriptions.change("psubscribe", &[Bytes::from_static(pattern)]);
+            subscriptions.change("subscribe", &[Bytes::from_static(channel)], PLENTY);
+            subscriptions.change("psubscribe", &[Bytes::from_static(pattern)], PLENTY);
             subscriptions
         };
         let all = [
@@ -161,7 +196,7 @@ mod tests {
 
     fn subscribe(subscriptions: &mut Subscriptions, names: &[String]) -> bool {
         let names: Vec<Bytes> = names.iter().cloned().map(Bytes::from).collect();
-        let replies = subscriptions.change("subscribe", &names);
+        let replies = subscriptions.change("subscribe", &names, PLENTY);
         replies
             .iter()
             .all(|reply| !matches!(reply, Frame::Error(_)))
@@ -177,7 +212,8 @@ mod tests {
         let names = ["a", "b"].map(|name| name.repeat(NAMES_BYTES_MAX / 2));
         assert!(subscribe(&mut long, &names));
         assert!(!subscribe(&mut long, &["+sdown".to_owned()]));
-        long.change("unsubscribe", &[]);
+        long.change("unsubscribe", &[], PLENTY);
+        assert_eq!(long.weight, 0);
         assert!(subscribe(&mut long, &["+sdown".to_owned()]));
     }
 }

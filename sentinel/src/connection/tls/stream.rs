@@ -19,7 +19,7 @@ use tokio_rustls::TlsStream;
 use tracing::debug;
 
 /// Bytes read at once.
-const READ_BYTES: usize = 16 * 1024;
+pub(crate) const READ_BYTES: usize = 16 * 1024;
 /// How long the farewell of TLS may take.
 const FAREWELL_PATIENCE: Duration = Duration::from_secs(1);
 

@@ -1,0 +1,46 @@
+//! An event on its way to its subscribers: printed once in each dialect, however many hear it.
+
+use std::vec;
+
+use duke_resp::{BytesMut, Frame, Protocol, encode};
+
+use crate::id::ClientId;
+
+/// An event, and who has yet to hear it.
+#[derive(Debug)]
+pub(super) struct Publication {
+    clients: vec::IntoIter<ClientId>,
+    resp2: BytesMut,
+    resp3: BytesMut,
+}
+
+impl Publication {
+    pub(super) fn new(clients: Vec<ClientId>, message: &Frame) -> Self {
+        let [resp2, resp3] = [Protocol::Resp2, Protocol::Resp3].map(|protocol| {
+            let mut buffer = BytesMut::new();
+            encode(message, protocol, &mut buffer);
+            buffer
+        });
+        Self {
+            clients: clients.into_iter(),
+            resp2,
+            resp3,
+        }
+    }
+
+    pub(super) fn next_client(&mut self) -> Option<ClientId> {
+        self.clients.next()
+    }
+
+    /// Whether all have heard it.
+    pub(super) fn is_over(&self) -> bool {
+        self.clients.len() == 0
+    }
+
+    pub(super) fn print(&self, protocol: Protocol, buffer: &mut BytesMut) {
+        buffer.extend_from_slice(match protocol {
+            Protocol::Resp2 => &self.resp2,
+            Protocol::Resp3 => &self.resp3,
+        });
+    }
+}
