@@ -192,7 +192,8 @@ async fn run(
     let Some((program, arguments)) = words.split_first() else {
         return ScriptEnd::NotStarted;
     };
-    let mut command = Command::new(program);
+    // A bare name is that of a file in the present folder, as for stock, and not one to be sought.
+    let mut command = Command::new(Path::new(".").join(program));
     command.args(arguments).stdin(Stdio::null());
     for own in OWN_VARIABLES {
         command.env_remove(own);
@@ -269,6 +270,8 @@ mod tests {
             outcome(&["/nonexistent"], false).await,
             ScriptEnd::NotStarted
         );
+        let sought = outcome(&["true"], false).await;
+        assert_eq!(sought, ScriptEnd::NotStarted, "it is not in this folder");
     }
 
     #[tokio::test]

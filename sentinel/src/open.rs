@@ -2,7 +2,8 @@
 //! folder, open every listening socket; only then is anything written.
 
 use std::fs::{self, OpenOptions};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::io::{Write as _, stderr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -29,6 +30,8 @@ use crate::store::{Form, Store, recover};
 
 /// Where the process's number is written if it goes to the background and nobody said where. Redis: the same.
 const PIDFILE: &str = "/var/run/redis.pid";
+const NO_SYSLOG: &str =
+    "syslog-enabled is ignored: Duke logs to its logfile, or to standard output";
 
 /// A Duke whose sockets are open.
 pub(crate) struct Running<D> {
@@ -47,6 +50,10 @@ pub(crate) fn assemble(
     added: &[String],
 ) -> Result<Option<Running<impl Future<Output = Ended>>>, RunError> {
     let mut conf = Conf::read_including(text, added, &include).map_err(RunError::Conf)?;
+    if conf.server.wants_syslog {
+        // Not by the log, which may lead nowhere.
+        drop(writeln!(stderr(), "{NO_SYSLOG}"));
+    }
     let Some(place) = daemon::place(&conf.server) else {
         let begun = daemon::start().map_err(RunError::Background)?;
         return begun.then_some(None).ok_or(RunError::Told);
@@ -300,15 +307,23 @@ fn listen_on(server: &ServerConf, port: u16) -> Result<Vec<TcpListener>, RunErro
         let address = match word {
             "*" => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
             "::*" => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
-            word => word
-                .parse()
-                .map_err(|_| RunError::Unsupported(format!("bind {word}")))?,
+            word => {
+                host_address(word).ok_or_else(|| RunError::Unsupported(format!("bind {word}")))?
+            }
         };
         match listen(&[address], port) {
             Ok(opened) => listeners.extend(opened),
-            Err(_) if optional => {}
+            Err(error) if error.is_passed_over(optional) => {}
             Err(source) => return Err(wrong(source)),
         }
     }
     Ok(listeners)
+}
+
+/// An address, or that of a host's name: of IPv4, as stock takes it.
+fn host_address(word: &str) -> Option<IpAddr> {
+    let named = || (word, 0).to_socket_addrs().ok()?.find(SocketAddr::is_ipv4);
+    word.parse()
+        .ok()
+        .or_else(|| named().map(|found| found.ip()))
 }

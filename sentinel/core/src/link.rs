@@ -261,6 +261,13 @@ impl<P> Link<P> {
         stood
     }
 
+    /// If there is no connection the next attempt is due now: its peer has an address now, or another one.
+    pub(crate) fn retry(&mut self, now: Time) {
+        if let State::Idle(due) = &mut self.state {
+            *due = now.min(*due);
+        }
+    }
+
     /// How long it has stood.
     pub(crate) fn stood_for(&self, now: Time) -> Duration {
         now.since(self.stood)

@@ -10,7 +10,7 @@ mod rename;
 mod sentinel;
 mod tls;
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::{collections::BTreeMap, net::IpAddr, path::PathBuf};
 
 use duke_resp::split_words;
 use thiserror::Error;
@@ -229,7 +229,11 @@ fn gather(
         if depth >= INCLUDED_MAX {
             return Err(line.wrong("the files include each other in circles".to_owned()));
         }
-        let found = include(wanted).map_err(|reason| line.wrong(reason))?;
+        // Redis enters a folder at the line that names it.
+        let dirs = lines.iter().filter(|line| line.name(0) == "dir");
+        let folder: PathBuf = dirs.filter_map(|line| line.words.get(1)).collect();
+        let wanted = folder.join(wanted).display().to_string();
+        let found = include(&wanted).map_err(|reason| line.wrong(reason))?;
         for Included { path, text } in found {
             gather(lines, &text, Some(&path), include, depth.saturating_add(1))?;
         }

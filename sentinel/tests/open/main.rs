@@ -129,6 +129,16 @@ fn a_script_under_way_is_not_left_behind() {
 }
 
 #[test]
+fn the_name_of_a_host_may_be_bound() {
+    let mut world = World::new("bound", &[Duke]);
+    world.settled();
+    world.sentinels[0].restart_without("bind ", "bind localhost -192.0.2.1\n");
+    wait_for("Duke to answer", || {
+        world.sentinels[0].ask(&["PING"]).is_ok()
+    });
+}
+
+#[test]
 fn a_taken_port_ends_the_start_before_anything_is_written() {
     let world = World::new("taken", &[Duke]);
     let conf = world.folder().join("second.conf");

@@ -12,6 +12,8 @@ pub(crate) struct Selector {
     /// Kept for what they are.
     pub(crate) keys: Vec<String>,
     pub(crate) channels: Vec<String>,
+    /// Valkey 9.1's rule for a server's databases, unless all are allowed; kept for what it is.
+    databases: Option<String>,
     /// What was said of commands, the last word counts: `+@all`, `-client|kill`, …
     pub(crate) commands: Vec<String>,
 }
@@ -30,6 +32,7 @@ impl Selector {
         Self {
             keys: vec!["~*".to_owned()],
             channels: vec!["&*".to_owned()],
+            databases: None,
             commands: vec!["+@all".to_owned()],
         }
     }
@@ -50,6 +53,10 @@ impl Selector {
             "resetkeys" => self.keys.clear(),
             "allchannels" => self.channels = vec!["&*".to_owned()],
             "resetchannels" => self.channels.clear(),
+            "alldbs" => self.databases = None,
+            rule if rule == "resetdbs" || is_databases(rule) => {
+                self.databases = Some(rule.to_owned());
+            }
             "allcommands" | "+@all" => self.commands = vec!["+@all".to_owned()],
             "nocommands" | "-@all" => self.commands = vec!["-@all".to_owned()],
             _ => return self.apply_marked(rule),
@@ -119,7 +126,13 @@ impl Selector {
         } else {
             &self.channels
         };
-        [&self.keys[..], channels, &self.commands].concat()
+        [
+            &self.keys[..],
+            channels,
+            self.databases.as_slice(),
+            &self.commands,
+        ]
+        .concat()
     }
 }
 
@@ -159,6 +172,12 @@ fn key_pattern(rest: &str) -> Result<String, &'static str> {
     }
 }
 
+/// Whether a rule reads like `db=0,1`.
+fn is_databases(rule: &str) -> bool {
+    let numbers = rule.strip_prefix("db=");
+    numbers.is_some_and(|all| all.split(',').all(|one| one.parse::<u32>().is_ok()))
+}
+
 fn is_gap(byte: u8) -> bool {
     byte.is_ascii_whitespace() || byte == 0
 }
@@ -172,4 +191,17 @@ fn is_command(name: &str) -> bool {
         && name
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"|-_.".contains(&byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rules_about_databases_are_taken_and_kept() {
+        let kept = |rules: &str| Selector::read(rules).map(|read| read.rules().join(" "));
+        assert_eq!(kept("~* &* db=1 alldbs +@all").unwrap(), "~* &* +@all");
+        assert_eq!(kept("&* resetdbs db=0,3").unwrap(), "&* db=0,3 -@all");
+        assert_eq!(kept("db=one"), Err("Syntax error"));
+    }
 }

@@ -153,6 +153,12 @@ impl Open {
                 self.event(Some(master), &format!("{sign}role-change"), &payload);
             }
         }
+        if let Some(server) = master.server_of_mut(id)
+            && let Some(host) = server.followed_name().map(|(host, _)| host.to_owned())
+            && let Some(ip) = self.resolve(&host)
+        {
+            server.learn_name(&host, ip);
+        }
         if is_master && !slave {
             self.find_replicas(master);
         }

@@ -4,13 +4,17 @@
 pub(super) mod order;
 mod reconf;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use duke_resp::{Bytes, Frame};
 
 use self::order::OrderLog;
 pub(crate) use self::reconf::Reconf;
-use super::{address::Address, link::purpose::Purpose, timer::Periods};
+use super::{
+    address::{Address, is_host},
+    link::purpose::Purpose,
+    timer::Periods,
+};
 use crate::{
     group::{evidence::mark, standing::Standing},
     id::RequestId,
@@ -73,6 +77,8 @@ pub(crate) struct Server {
     /// A former master is one here only until it is told to follow, or seen following: stock goes by roles, not by data.
     pub(crate) standing: Standing,
     pub(crate) reconf: Reconf,
+    /// What the name means by which it calls its master, if it was told one.
+    followed: Option<Address>,
     /// Since when it follows the wrong master.
     stray: Option<Time>,
     /// It is not given orders again before then.
@@ -127,6 +133,7 @@ impl Server {
             script_kill_sent: false,
             standing: Standing::Unseen,
             reconf: Reconf::None,
+            followed: None,
             stray: None,
             next_order: now,
             order_log: OrderLog::default(),
@@ -141,8 +148,27 @@ impl Server {
     /// Whether it follows the server at `master`.
     pub(crate) fn follows(&self, master: &Address) -> bool {
         match &self.info.role {
-            Role::Replica { host, port, .. } => master.is(host, *port),
+            Role::Replica { host, port, .. } => {
+                let named = self.followed.as_ref().filter(|named| named.is(host, *port));
+                master.is(host, *port) || named.is_some_and(|named| named.same(master))
+            }
             Role::Master | Role::Unknown => false,
+        }
+    }
+
+    /// The host and port of its master, if it calls that by a name.
+    pub(crate) fn followed_name(&self) -> Option<(&str, u16)> {
+        let Role::Replica { host, port, .. } = &self.info.role else {
+            return None;
+        };
+        let is_name = crate::sentinel_conf::ip(host).is_none() && is_host(host, true);
+        is_name.then_some((host, *port))
+    }
+
+    /// `host` was found to mean `ip`, which may be the name by which it calls its master.
+    pub(crate) fn learn_name(&mut self, host: &str, ip: IpAddr) {
+        if let Some((_, port)) = self.followed_name().filter(|(own, _)| *own == host) {
+            self.followed = Some(Address::new(host, port, Some(ip)));
         }
     }
 

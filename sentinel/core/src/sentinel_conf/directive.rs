@@ -147,6 +147,8 @@ pub struct ServerConf {
     pub pidfile: Option<String>,
     /// It goes to the background, unless somebody looks after it.
     pub daemonize: bool,
+    /// `syslog-enabled`, which is not obeyed.
+    pub wants_syslog: bool,
     /// Who may look after it.
     pub supervised: Supervision,
     /// What its own commands are called.
@@ -180,6 +182,7 @@ impl Default for ServerConf {
             loglevel: LogLevel::Notice,
             pidfile: None,
             daemonize: false,
+            wants_syslog: false,
             supervised: Supervision::No,
             renames: Renames::default(),
             clients_max: 10_000,
@@ -247,6 +250,7 @@ pub(super) fn obey(server: &mut ServerConf, words: &[String]) -> Result<(), Stri
             server.pidfile = Some((*path).to_owned()).filter(|path| !path.is_empty());
         }
         ("daemonize", [word]) => server.daemonize = switch(word)?,
+        ("syslog-enabled", [word]) => server.wants_syslog = switch(word)?,
         ("supervised", [word]) => server.supervised = supervision(word)?,
         ("rename-command", [command, name]) => server.renames.rename(command, name)?,
         ("maxclients", [value]) => server.clients_max = number(value)?,

@@ -172,6 +172,15 @@ fn an_included_file_is_obeyed_where_it_is_named() {
 }
 
 #[test]
+fn a_file_is_included_from_the_folder_that_was_named_before() {
+    let asked = |name: &str| Err::<Vec<Included>, _>(name.to_owned());
+    let sought = |text| Conf::read_including(text, &[], &asked).unwrap_err().reason;
+    assert_eq!(sought("dir /etc/redis\ninclude a"), "/etc/redis/a");
+    assert_eq!(sought("dir /etc/redis\ninclude /a"), "/a");
+    assert_eq!(sought("include a\ndir /etc/redis"), "a");
+}
+
+#[test]
 fn what_cannot_be_included_is_named_with_its_file() {
     let wrong = |text: &str| Conf::read_including(text, &[], &include).unwrap_err();
     assert_eq!(wrong("\ninclude nothing").line, 2);

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use duke_core::{ClientId, ClientInput, ErrandInput, Input, Output, Time};
+use duke_core::{ClientId, ClientInput, Input, Output, Time};
 use duke_resp::{Bytes, Frame};
 
 use crate::{
@@ -85,9 +85,7 @@ fn a_master_is_listed_when_it_is_on_disk() {
 fn an_entry_reads_as_the_answer_does() {
     let named = LAKE.replace("10.0.0.1", "lake.example");
     let mut stage = Stage::new(&format!("sentinel resolve-hostnames yes\n{named}"));
-    let host = "lake.example".to_owned();
-    let address = Some(Ipv4Addr::new(10, 0, 0, 7).into());
-    stage.tell(Input::Errand(ErrandInput::Resolved { host, address }));
+    stage.resolved("lake.example", [10, 0, 0, 7]);
     stage.written();
     for set in ["yes", "no"] {
         stage.ask(&format!("SENTINEL CONFIG SET announce-hostnames {set}"));

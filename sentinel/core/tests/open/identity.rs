@@ -77,6 +77,30 @@ fn a_replica_that_never_gets_in_touch_keeps_no_other_one_astray() {
 }
 
 #[test]
+fn a_replica_that_calls_its_master_by_a_name_is_left_alone() {
+    let lines = "sentinel known-replica pond 10.0.0.3 6380\nsentinel resolve-hostnames yes\n";
+    let named = "run_id:a\r\nrole:slave\r\nmaster_host:pond\r\nmaster_port:6379\r\nmaster_link_status:up\r\n";
+    for (meant, is_pointed) in [([10, 0, 0, 2], false), ([10, 0, 0, 9], true)] {
+        let mut stage = Stage::new(&format!("{HEAD}{lines}"));
+        stage.written();
+        let said = [(6379, master("m")), (6380, Frame::bulk(named))];
+        let all = said.map(|(port, says)| (stage.command_link(port, &says), says));
+        stage.resolved("pond", meant);
+        assert_eq!(passes(&mut stage, 30_000, &all), is_pointed);
+    }
+}
+
+#[test]
+fn a_master_that_is_known_by_a_name_is_called_as_soon_as_that_was_looked_up() {
+    let named = HEAD.replace("10.0.0.2", "pond");
+    let mut stage = Stage::new(&format!("sentinel resolve-hostnames yes\n{named}"));
+    stage.written();
+    stage.pass(5);
+    stage.resolved("pond", [10, 0, 0, 2]);
+    assert!(!stage.connections(6379).is_empty());
+}
+
+#[test]
 fn two_addresses_of_one_process_are_one_server_that_never_follows_itself() {
     let known =
         "sentinel known-replica pond 10.0.0.3 6380\nsentinel known-replica pond 10.0.9.9 6381\n";

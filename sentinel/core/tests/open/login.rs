@@ -45,6 +45,22 @@ fn nothing_is_asked_before_the_login_was_accepted() {
 }
 
 #[test]
+fn a_password_that_is_in_force_nowhere_keeps_no_sentinels_apart() {
+    let none = "ERR AUTH <password> called without any password configured for the default user. \
+                Are you sure your configuration is correct?";
+    for (user, counts) in [("user default on nopass ~* &* +@all\n", true), ("", false)] {
+        let lines = format!("requirepass pa55\n{user}");
+        let mut stage = Stage::new(&POND.replace("sentinel sentinel-pass pa55\n", &lines));
+        stage.written();
+        let link = stage.connections(26380)[0];
+        stage.connect(link);
+        assert_eq!(stage.reply(link, "AUTH", &Frame::error(none)), 1);
+        stage.pass(1);
+        assert_eq!(asked(&stage, link).contains(&"PING".to_owned()), counts);
+    }
+}
+
+#[test]
 fn who_refuses_is_silent_and_its_reason_is_shown() {
     let mut stage = Stage::new(POND);
     stage.written();

@@ -3,8 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use duke_core::{
-    ClientId, ClientInput, DiskInput, Engine, Input, LinkId, LinkInput, Output, RequestId, Time,
-    sentinel_conf::Conf,
+    ClientId, ClientInput, DiskInput, Engine, ErrandInput, Input, LinkId, LinkInput, Output,
+    RequestId, Time, sentinel_conf::Conf,
 };
 use duke_resp::{Bytes, Frame};
 
@@ -88,6 +88,12 @@ impl Stage {
             _ => None,
         };
         answers.into_iter().filter_map(reply).collect()
+    }
+
+    /// A host's name was looked up.
+    pub(crate) fn resolved(&mut self, host: &str, ip: [u8; 4]) {
+        let (host, address) = (host.to_owned(), Some(ip.into()));
+        self.tell(Input::Errand(ErrandInput::Resolved { host, address }));
     }
 
     /// A connection that was wanted stands.

@@ -3,6 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use rustix::io::Errno;
 use socket2::{Domain, Protocol, Socket, Type};
 use thiserror::Error;
 use tokio::net::TcpListener;
@@ -17,6 +18,15 @@ const BACKLOG: i32 = 1024;
 pub struct ListenError {
     address: SocketAddr,
     source: io::Error,
+}
+
+impl ListenError {
+    /// Redis: a kind of addresses that this host does not have at all is no reason to end, nor an `optional` one that is not its own.
+    pub(crate) fn is_passed_over(&self, optional: bool) -> bool {
+        let errno = Errno::from_io_error(&self.source);
+        matches!(errno, Some(Errno::AFNOSUPPORT | Errno::PROTONOSUPPORT))
+            || (optional && errno == Some(Errno::ADDRNOTAVAIL))
+    }
 }
 
 /// Listens on `port` of every address in `addresses`, or of all there are if none is given.

@@ -58,7 +58,12 @@ impl Open {
         let known = self.lookup(host);
         for (name, master) in &mut self.masters {
             for server in master.servers_mut() {
+                if let Some(ip) = known {
+                    server.learn_name(host, ip);
+                }
                 if known.is_some_and(|ip| server.address.resolved(host, ip)) {
+                    server.command.retry(self.now);
+                    server.pubsub.retry(self.now);
                     stale.extend(server.command.id());
                     stale.extend(server.pubsub.id());
                     self.run_queue.wake_master(name);
@@ -67,6 +72,7 @@ impl Open {
         }
         for (number, peer) in self.peers.iter_mut() {
             if known.is_some_and(|ip| peer.address.resolved(host, ip)) {
+                peer.link.retry(self.now);
                 stale.extend(peer.link.id());
                 self.run_queue.wake_peer(*number);
             }

@@ -17,6 +17,7 @@ use crate::{
         peer::Peers,
     },
     output::Output,
+    session::NO_PASSWORD,
 };
 
 /// The connection of this owner.
@@ -104,7 +105,7 @@ impl Open {
 
     /// The login was answered.
     pub(super) fn logged_in(&mut self, owner: &Owner, id: LinkId, reply: &Frame) {
-        if *reply == Frame::ok() {
+        if *reply == Frame::ok() || (matches!(owner, Owner::Peer(_)) && self.is_as_open(reply)) {
             return self.let_in(owner, id);
         }
         let secret = self.login(owner).pop().unwrap_or_default();
@@ -127,6 +128,15 @@ impl Open {
                 self.turned_away(owner, id, refusal);
             }
         }
+    }
+
+    /// Whether another sentinel says that it has no password, and this one has none in force either: `requirepass` beside the line
+    /// `user default on nopass` of an earlier rewrite means nothing.
+    fn is_as_open(&self, reply: &Frame) -> bool {
+        let is_open = self.users.get("default").is_some_and(|user| user.nopass);
+        is_open
+            && self.settings.sentinel.sentinel_pass.is_empty()
+            && *reply == Frame::error(NO_PASSWORD)
     }
 
     /// A server that refused our login said which process it is.
