@@ -379,7 +379,10 @@ impl Scene {
         })
         .await?;
         patiently(&format!("group {name} is whole"), within, async || {
-            self.whole(name, replicas).await
+            // It may have been Ready by a status of before a blow.
+            let master = self.whole(name, replicas).await?;
+            self.is_ready(name).await?;
+            Ok(master)
         })
         .await
     }

@@ -96,6 +96,8 @@ async fn a_killed_master_process_is_replaced_and_comes_back_as_a_replica() -> Re
     let bed = Bed::get().await?;
     with_servers("valkey-8", async |name, image| {
         let (scene, master) = begin(&bed, &format!("kill-{name}"), image).await?;
+        // The agent reports what it knows: it looks at its server, and for the Dukes, once a second.
+        bed.quiet(&scene).await?;
         bed.kill_server(&scene, &master).await?;
         replaced(&scene, &master).await?;
         // By its agent's report or by refused connections, whichever came first.

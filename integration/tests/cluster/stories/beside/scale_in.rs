@@ -35,6 +35,10 @@ async fn a_group_made_smaller_keeps_its_only_good_copy() -> Result<()> {
         .find(|pod| pod.name != master.name && pod.name != "pipeline-demo-2")
         .context("a replica that stays")?;
     let writer = group.writes_by_sentinel(100).await?;
+    // A copy that is over between two looks would never be seen.
+    group
+        .set(&master.name, ("rdb-key-save-delay", "10"))
+        .await?;
     group.scene.delete_pod(&stays.name, true).await?;
     patiently("the replica that stays copies", SETTLE, async || {
         let pod = group.scene.pod(&stays.name).await?;
