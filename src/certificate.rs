@@ -104,6 +104,12 @@ pub enum Fault {
     /// It is for somebody else.
     #[error("tls.crt holds no name that is this group's alone; issue it for {0}, too")]
     OtherName(String),
+    /// It vouches for itself, and would be shown to servers.
+    #[error(
+        "tls.crt is signed by itself: servers that ask for certificates (spec.tls.clientAuth) could not trust the next \
+         one beside it; have an authority issue it"
+    )]
+    SelfSigned,
     /// It will be valid later.
     #[error("tls.crt is not valid yet; wait, or look at the clock that it was issued by")]
     TooEarly,
@@ -217,6 +223,10 @@ pub fn check(
     verify_up_to_root(&read, between, authorities, &provider, at)?;
     holds_one_of(&read, purpose.names)?;
     if purpose.is_shown {
+        // Of several self-signed certificates with one name OpenSSL believes the first alone.
+        if EndEntityCert::try_from(own).is_ok_and(|own| own.issuer() == own.subject()) {
+            return Err(Fault::SelfSigned);
+        }
         let clients = WebPkiClientVerifier::builder_with_provider(Arc::new(trusted), provider);
         let clients = clients.build().map_err(|_| Fault::NoAuthority)?;
         clients

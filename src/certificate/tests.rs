@@ -126,6 +126,17 @@ fn a_certificate_ends_with_its_authority() {
 }
 
 #[test]
+fn what_is_signed_by_itself_is_not_shown_to_servers() {
+    let made = rcgen::generate_simple_self_signed([HOST.to_owned()]).unwrap();
+    let own = Certificate {
+        chain: made.cert.pem(),
+        key: made.signing_key.serialize_pem(),
+    };
+    let trusted = [own.chain.clone()];
+    assert_eq!(tried(&own, &trusted, HOST, now()), Err(Fault::SelfSigned));
+}
+
+#[test]
 fn half_written_texts_are_told_apart() {
     let ours = authority();
     let [one, other] = [(), ()].map(|()| ours.issue("pipeline-oolong", &hosts(), now()).unwrap());
