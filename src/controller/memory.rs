@@ -180,6 +180,17 @@ impl Inquiry {
     }
 }
 
+/// Pods that were scaled away, and how far the master had written when they were found gone: they have confirmed no more.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Departure {
+    /// The pods' uids.
+    pub pods: Vec<String>,
+    /// The master's stream of writes.
+    pub history: String,
+    /// Its offset.
+    pub offset: u64,
+}
+
 /// The memory of one Pipeline.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
@@ -187,6 +198,8 @@ pub struct Memory {
     pub leaderless_since: Option<Instant>,
     /// Since when a majority of Dukes holds the master for lost and makes nobody master in its place.
     pub unfit_since: Option<Instant>,
+    /// Who has left and is of record still, where writes are confirmed.
+    pub departure: Option<Departure>,
     /// What was tried against one node's holding a majority of the Dukes.
     pub crowding: Option<Crowding>,
     /// The last status that was not kept as it was written.

@@ -179,6 +179,13 @@ impl Plan {
             .iter()
             .any(|step| step.action.name() == "RecordSeed")
     }
+
+    /// Whether it takes back an object that has lost its owner.
+    #[must_use]
+    pub fn adopts(&self) -> bool {
+        let mut actions = self.steps.iter().map(|step| &step.action);
+        actions.any(|action| matches!(action, step::Action::Adopt { .. }))
+    }
 }
 
 /// Makes the whole plan.
@@ -256,7 +263,7 @@ pub fn plan(
     status.waiting_for = report;
     let answers = [order.answer(), answer, rotation.answer()];
     Plan {
-        requeue: pause(&now, &steps, &status),
+        requeue: pause(&now, &steps, &status, memory),
         steps,
         status,
         figures: Some(Figures::of(&now)),
@@ -265,9 +272,14 @@ pub fn plan(
 }
 
 /// How long until the next look.
-fn pause(now: &Situation<'_>, steps: &[Step], status: &PipelineStatus) -> Duration {
-    let is_ordered = now.seen.switchover.is_some();
-    if steps.is_empty() && !is_ordered && phase::is_at_rest(status) {
+fn pause(
+    now: &Situation<'_>,
+    steps: &[Step],
+    status: &PipelineStatus,
+    memory: &Memory,
+) -> Duration {
+    let is_waiting = now.seen.switchover.is_some() || memory.departure.is_some();
+    if steps.is_empty() && !is_waiting && phase::is_at_rest(status) {
         LATER
     } else {
         SOON

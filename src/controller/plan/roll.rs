@@ -183,7 +183,12 @@ fn hand_over_if_allowed(now: &Situation<'_>, master: &DataPod, memory: &Memory, 
 }
 
 fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
-    match hand_over::hand_over(now, master, None, memory, why) {
+    // The Dukes do not know which of those on their lists are to leave.
+    let may_pick_leaver =
+        now.wanted.durability.is_confirmed() && scale::of_record(now) > now.wanted.data;
+    let mut staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
+    let heir = staying.find(|pod| may_pick_leaver && now.is_in_sync(pod));
+    match hand_over::hand_over(now, master, heir.and_then(DataPod::address), memory, why) {
         Ok(step) => Roll::Step(step),
         Err(why) => Roll::Waiting(why),
     }

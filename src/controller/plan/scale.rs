@@ -4,6 +4,8 @@
 //! data: from then on none of them is promoted. Then the StatefulSet shrinks by one ordinal at a
 //! time, each through the gate of [`super::disruption`]. The master is moved away before, by
 //! [`super::roll`].
+//!
+//! Where writes are confirmed they leave the lists one at a time, too: Dukes need as many witnesses as go with the pods of record.
 
 use super::{
     disruption::{may_leave, those_who_stay_hold},
@@ -17,6 +19,10 @@ pub fn of_record(now: &Situation<'_>) -> u16 {
     match now.live_data() {
         // As long as somebody who stays lacks data, one who is to leave may have the only copy.
         Some(live) if live > wanted && those_who_stay_hold(now).is_err() => live,
+        Some(live) if live > wanted && now.wanted.durability.is_confirmed() => {
+            let is_last_one_missed = now.seen.status.data_nodes.len() > usize::from(live);
+            live.saturating_sub(u16::from(!is_last_one_missed))
+        }
         Some(_) | None => wanted,
     }
 }

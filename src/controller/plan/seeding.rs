@@ -66,6 +66,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
     let has_to_choose = has_to_choose(now);
     memory.leaderless_since = has_to_choose.then(|| memory.leaderless_since.unwrap_or(now.seen.at));
     absence::note(now, memory);
+    record::note_departure(now, memory);
     let ordered = match order {
         Order::Seed(pod) => Some(*pod),
         Order::None | Order::Waiting(_) | Order::Answered(_) => None,

@@ -78,7 +78,7 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     let seen = now.seen;
     let mut status = follow(now, memory);
     show_master(&mut status, roles::present_master(now));
-    record::keep(&mut status, now);
+    record::keep(&mut status, now, memory);
     nodes::show(&mut status, now);
     nodes::count(&mut status, now);
     status.was_spread = spread::has_room(now).then_some(true);

@@ -8,6 +8,7 @@
 use crate::{
     api::{DataNode, PipelineStatus},
     controller::{
+        memory::{Departure, Memory},
         observe::DataPod,
         plan::{
             disruption::those_who_stay_hold, order::data_loss::began_empty, situation::Situation,
@@ -19,8 +20,46 @@ use crate::{
 /// How many histories are kept: older data than that is of no known age.
 const HISTORIES: usize = 8;
 
+/// Keeps in mind how far those who stay have to get before those who have left count no more.
+pub(super) fn note_departure(now: &Situation<'_>, memory: &mut Memory) {
+    let recorded = now.seen.status.data_nodes.iter();
+    let gone = recorded.filter(|node| now.wanted.durability.is_confirmed() && has_left(now, node));
+    let pods: Vec<String> = gone.map(|node| node.uid.clone()).collect();
+    let master = now.master.and_then(|pod| pod.answer.given());
+    let Some(master) = master.filter(|_| !pods.is_empty() && now.master_answers()) else {
+        memory.departure = None;
+        return;
+    };
+    let (history, offset) = (master.history.id.clone(), master.offset);
+    let known = memory.departure.take();
+    let known = known.filter(|known| known.pods == pods && known.history == history);
+    memory.departure = Some(known.unwrap_or(Departure {
+        pods,
+        history,
+        offset,
+    }));
+}
+
+fn has_left(now: &Situation<'_>, node: &DataNode) -> bool {
+    let ordinal = now.wanted.names.ordinal(&node.pod);
+    let is_there = now.seen.data.iter().any(|pod| pod.facts.uid == node.uid);
+    !is_there && ordinal.is_none_or(|ordinal| ordinal >= now.holders_end())
+}
+
+/// Whether one who stays has yet to get what those who have left may have confirmed: a link that is up may lag by seconds.
+fn is_anybody_behind(now: &Situation<'_>, departure: &Departure) -> bool {
+    let has_it =
+        |it: &NodeReport| it.history.id == departure.history && it.offset >= departure.offset;
+    let mut staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
+    staying.any(|pod| !pod.answer.given().is_some_and(has_it))
+}
+
 /// Brings the record up to date.
-pub(in crate::controller::plan) fn keep(status: &mut PipelineStatus, now: &Situation<'_>) {
+pub(in crate::controller::plan) fn keep(
+    status: &mut PipelineStatus,
+    now: &Situation<'_>,
+    memory: &Memory,
+) {
     let Some(master) = now
         .master
         .filter(|_| now.has_majority() && now.master_answers())
@@ -41,16 +80,13 @@ pub(in crate::controller::plan) fn keep(status: &mut PipelineStatus, now: &Situa
     if let Some(report) = master.answer.given() {
         note_silent(status, now, report);
     }
-    let is_there = |node: &DataNode| now.seen.data.iter().any(|pod| pod.facts.uid == node.uid);
-    let is_wanted = |node: &DataNode| {
-        let ordinal = now.wanted.names.ordinal(&node.pod);
-        ordinal.is_some_and(|ordinal| ordinal < now.holders_end())
-    };
     // Who has left counts until all who stay have what it had: clients may have been told that it has their writes.
-    let is_missed = those_who_stay_hold(now).is_err();
+    let departure = memory.departure.as_ref();
+    let is_missed =
+        those_who_stay_hold(now).is_err() || departure.is_some_and(|it| is_anybody_behind(now, it));
     status
         .data_nodes
-        .retain(|node| is_there(node) || is_wanted(node) || is_missed);
+        .retain(|node| !has_left(now, node) || is_missed);
     if let Some(report) = master.answer.given() {
         note_history(&mut status.histories, &report.history);
         if report.keys > 0 || began_empty(now).is_some() {

@@ -1,7 +1,10 @@
 //! Scaling in: the Dukes' lists first, then one ordinal at a time, and never a copy that is needed.
 
 use super::scene::{Scene, blank, data_pod, follower, master, node, orphan, syncing};
-use crate::controller::plan::{scale, situation::Situation};
+use crate::{
+    api::Durability,
+    controller::plan::{SOON, scale, situation::Situation, step::Action},
+};
 
 fn data_now(scene: &Scene) -> u16 {
     scale::data_now(&Situation::of(&scene.wanted, &scene.seen))
@@ -86,6 +89,58 @@ fn who_has_left_is_of_record_until_all_who_stay_have_what_it_had() {
     assert_eq!(scene.plan().status.data_nodes.len(), 3);
     scene.data(1, follower(0, 100));
     assert_eq!(scene.plan().status.data_nodes.len(), 2);
+}
+
+#[test]
+fn who_has_confirmed_writes_is_of_record_until_one_who_stays_and_lags_has_them_too() {
+    let mut scene = Scene::settled(3, 3);
+    (scene.wanted.data, scene.wanted.durability) = (2, Durability::Acked);
+    scene.live(2, "r1", 3);
+    scene.seen.data.remove(2);
+    for (written, copied, of_record) in [(100, 80, 3), (150, 99, 3), (200, 100, 2)] {
+        scene.data(0, master(written));
+        scene.data(1, follower(0, copied));
+        let plan = scene.plan();
+        assert_eq!(
+            (plan.status.data_nodes.len(), plan.requeue),
+            (of_record, SOON)
+        );
+    }
+}
+
+#[test]
+fn where_writes_are_confirmed_the_lists_keep_as_many_as_the_dukes_need_to_move_the_master() {
+    let mut scene = Scene::settled(7, 3);
+    (scene.wanted.data, scene.wanted.durability) = (2, Durability::Acked);
+    for live in (3..=7).rev() {
+        obey(&mut scene);
+        let witnesses = Durability::Acked.witnesses(usize::from(live));
+        assert!(scene.report(0).nodes.len() >= witnesses, "of {live}");
+        assert_eq!(data_now(&scene), live - 1);
+        scene.live(live - 1, "r1", 3);
+        scene.seen.data.pop();
+        obey(&mut scene);
+        assert_eq!(
+            data_now(&scene),
+            live - 1,
+            "the last one is of record still"
+        );
+        scene.seen.status = scene.plan().status;
+    }
+}
+
+#[test]
+fn a_master_is_moved_to_one_that_stays_while_others_that_are_to_leave_are_listed() {
+    let mut scene = Scene::settled(5, 3);
+    (scene.wanted.data, scene.wanted.durability) = (2, Durability::Acked);
+    for ordinal in 0..4 {
+        scene.data(ordinal, follower(4, 100));
+    }
+    scene.data(4, master(100));
+    scene.dukes_know(4, 1, 6);
+    let last = scene.plan().steps.pop().unwrap().action;
+    let is_aimed = matches!(last, Action::FailOver { to, .. } if to == Some(node(0)));
+    assert!(is_aimed, "{last:?}");
 }
 
 #[test]
