@@ -19,7 +19,7 @@ use kube::{
     },
 };
 use tokio::{
-    sync::{Notify, mpsc},
+    sync::{Notify, Semaphore, mpsc},
     task::JoinSet,
 };
 use tokio_stream::wrappers::UnboundedReceiverStream;
@@ -61,8 +61,8 @@ pub mod plan;
 pub mod report;
 pub mod resolve;
 
-/// How many Pipelines are worked on at once.
-const CONCURRENCY: u16 = 16;
+/// How many Pipelines have a whole pass at once.
+const CONCURRENCY: usize = 16;
 
 /// The longest pause after a failed pass: a failed pass may have left a server unasked.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
@@ -152,6 +152,9 @@ struct Context {
     groups: Arc<Groups>,
     listeners: Listeners<NamespacedName>,
     defaults: Defaults,
+    /// Whole passes have their turns in the order in which they came. With the limit of `kube` the same few would have all, if
+    /// they are slow and soon due again, as after the loss of a node.
+    turns: Semaphore,
 }
 
 /// What the controller needs from outside.
@@ -226,6 +229,7 @@ impl Controller {
             groups,
             defaults,
             caches,
+            turns: Semaphore::new(CONCURRENCY),
         });
         Self {
             context,
@@ -260,7 +264,7 @@ impl Controller {
             Arc::clone(context),
             context.caches.pipelines.store(),
             queue,
-            controller::Config::default().concurrency(CONCURRENCY),
+            controller::Config::default(),
         );
         passes
             .for_each(|ended| {

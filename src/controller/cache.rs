@@ -27,6 +27,9 @@ use tokio::sync::watch;
 /// Namespace and name.
 pub type NamespacedName = (String, String);
 
+/// After so long a watch is made anew, from where it was. That is how an API server is noticed whose machine has lost its power.
+const WATCH_SECONDS: u32 = 30;
+
 /// How long an object that we created may be missing from the watch before we believe that it is
 /// gone again.
 const UNSEEN_LIMIT: Duration = Duration::from_secs(5);
@@ -105,7 +108,7 @@ where
             refused: watch::Sender::default(),
         };
         let watched = cache.clone();
-        let stream = watcher(api, config)
+        let stream = watcher(api, config.timeout(WATCH_SECONDS))
             .default_backoff()
             .filter_map(move |event| {
                 watched
@@ -347,7 +350,14 @@ fn is_newer<K: Resource>(ours: &K, seen: &K) -> bool {
 #[cfg(test)]
 mod tests {
     use futures::FutureExt as _;
-    use hyper::{Request, Response};
+    use std::convert::Infallible;
+
+    use futures::stream::BoxStream;
+    use http_body_util::StreamBody;
+    use hyper::{
+        Request, Response,
+        body::{Bytes, Frame},
+    };
     use k8s_openapi::api::core::v1::ConfigMap;
     use kube::{Client, client::Body};
 
@@ -367,6 +377,25 @@ mod tests {
         assert!(cache.select(|_| true).is_empty());
         assert!(cache.ready().now_or_never().is_none());
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_watch_of_an_api_server_that_has_vanished_is_made_anew_within_a_minute() {
+        let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Silence>>();
+        let api = Api::<ConfigMap>::all(Client::new(service, "tea"));
+        let (_cache, stream) = Cache::watch(api, watcher::Config::default());
+        tokio::spawn(stream.for_each(|_| std::future::ready(())));
+        let list = r#"{ "metadata": { "resourceVersion": "1" }, "items": [] }"#;
+        let list = futures::stream::iter([Ok(Frame::data(list.into()))]);
+        for body in [list.boxed(), futures::stream::pending().boxed()] {
+            let (_, respond) = handle.next_request().await.unwrap();
+            respond.send_response(Response::new(StreamBody::new(body)));
+        }
+        let again = tokio::time::timeout(Duration::from_mins(1), handle.next_request());
+        assert!(again.await.unwrap().is_some());
+    }
+
+    /// A body that need not end.
+    type Silence = StreamBody<BoxStream<'static, Result<Frame<Bytes>, Infallible>>>;
 
     fn object(name: &str, version: &str, uid: &str) -> ConfigMap {
         let mut object = ConfigMap::default();

@@ -287,10 +287,13 @@ pub async fn observe(
     seen
 }
 
-/// Whether a server has data, and nobody gave it a role since it was started.
+/// Whether a server has data, and got none from a master since it was started: it may have been pointed at one that was ending.
 fn has_read_data(pod: &DataPod) -> bool {
     let report = pod.answer.given();
-    report.is_some_and(|report| report.is_blank() && report.keys > 0 && !report.loading)
+    report.is_some_and(|report| {
+        let is_unserved = report.is_blank() || report.was_never_served();
+        is_unserved && report.keys > 0 && !report.loading
+    })
 }
 
 async fn ask_duke(

@@ -1,11 +1,11 @@
 //! One pass over one Pipeline: looks, plans, and has the plan carried out and reported.
 //!
 //! A Duke's `+switch-master` interrupts a pass that is still asking: slices, labels and status follow
-//! the switch at once, and the pass begins anew.
+//! the switch at once, without waiting for a turn, and the pass begins anew.
 
 use std::{collections::BTreeSet, time::Instant};
 
-use kube::{Resource as _, runtime::controller::Action};
+use kube::{Api, Resource as _, api::ObjectMeta, runtime::controller::Action};
 use tracing::debug;
 
 use super::{
@@ -29,6 +29,16 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
     let group = group(&context.groups, key);
     loop {
         let switched = group.switched().take();
+        let _turn = if switched.is_some() {
+            None
+        } else {
+            tokio::select! {
+                biased;
+                () = group.wake.notified() => continue,
+                // Never closed.
+                turn = context.turns.acquire() => turn.ok(),
+            }
+        };
         let Some(pipeline) = newest(key, context)? else {
             return Ok(Action::await_change());
         };
@@ -54,12 +64,16 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
 const OF_GARBAGE_COLLECTION: [&str; 2] = ["foregroundDeletion", "orphan"];
 
 /// Whose finalizers keep a Pipeline that was deleted, and its group with it; nothing for all others.
-fn kept_by(pipeline: &Pipeline) -> Option<String> {
-    let finalizers = pipeline.metadata.finalizers.clone().unwrap_or_default();
+fn kept_by(pipeline: &ObjectMeta) -> Option<String> {
+    let finalizers = pipeline.finalizers.clone().unwrap_or_default();
     let goes = |one: &String| OF_GARBAGE_COLLECTION.contains(&one.as_str());
     let is_kept = !finalizers.is_empty() && !finalizers.iter().any(goes);
-    let is_deleted = pipeline.metadata.deletion_timestamp.is_some();
+    let is_deleted = pipeline.deletion_timestamp.is_some();
     (is_deleted && is_kept).then(|| finalizers.join(", "))
+}
+
+fn goes_on(pipeline: &ObjectMeta) -> bool {
+    pipeline.deletion_timestamp.is_none() || kept_by(pipeline).is_some()
 }
 
 /// The newest version of a Pipeline; none once its group goes with it.
@@ -71,10 +85,7 @@ fn newest(key: &NamespacedName, context: &Context) -> Result<Option<Pipeline>, E
     let pipeline = found.0.clone().map_err(|source| Error::Unreadable {
         source: Box::new(source),
     })?;
-    let goes_on = |pipeline: &Pipeline| {
-        pipeline.metadata.deletion_timestamp.is_none() || kept_by(pipeline).is_some()
-    };
-    Ok(Some(pipeline).filter(goes_on))
+    Ok(Some(pipeline).filter(|it| goes_on(&it.metadata)))
 }
 
 /// One Pipeline at one moment.
@@ -165,7 +176,7 @@ impl Pass<'_> {
             }
         };
         let questions = desired.questions();
-        if let Some(finalizers) = kept_by(self.pipeline) {
+        if let Some(finalizers) = kept_by(&self.pipeline.metadata) {
             let message = format!(
                 "the Pipeline was deleted and is kept by {finalizers}; its group goes on as it is until then"
             );
@@ -291,6 +302,9 @@ impl Pass<'_> {
 
     /// Applies a plan and reports it.
     async fn carry_out(&self, plan: &Plan, credentials: Option<&Credentials>) -> Result<(), Error> {
+        if plan.adopts() && !self.is_still_there().await? {
+            return Ok(());
+        }
         let executor = self.executor(credentials);
         // The memory is not locked while requests are under way.
         let mut memory = self.group.memory().clone();
@@ -308,6 +322,26 @@ impl Pass<'_> {
             }
         }
         complete(plan, errors)
+    }
+
+    /// Asks the API server. What `--cascade=orphan` has left may be seen before the Pipeline's deletion is: taken back by that
+    /// Pipeline it would be deleted after all.
+    async fn is_still_there(&self) -> Result<bool, Error> {
+        let (namespace, name) = self.key;
+        let pipelines = Api::<Pipeline>::namespaced(self.context.client.clone(), namespace);
+        let found = pipelines.get_metadata_opt(name).await.map_err(|source| {
+            let error = apply::Error::Api {
+                step: "Adopt",
+                target: format!("Pipeline/{name}"),
+                source: Box::new(source),
+            };
+            Error::Incomplete {
+                steps: 1,
+                errors: vec![error],
+            }
+        })?;
+        let is_same = |meta: &ObjectMeta| meta.uid == self.pipeline.metadata.uid;
+        Ok(found.is_some_and(|it| is_same(&it.metadata) && goes_on(&it.metadata)))
     }
 
     /// Answers a human's order when the status says what came of it, and takes it away. Whoever waits for that finds the

@@ -9,7 +9,7 @@ use kube::{
     runtime::events::{Recorder, Reporter},
 };
 use serde_json::{Value, json};
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 
 use self::api::{Api, EvictionRefusal, Fault};
 use super::{
@@ -35,6 +35,7 @@ mod ownership;
 mod rotation;
 mod tls;
 mod traces;
+mod turns;
 mod upgrade;
 
 const PIPELINE: &str = "/apis/kubernetes.lol/v1/namespaces/tea/pipeline/oolong";
@@ -62,6 +63,7 @@ fn operator(api: &Api) -> Context {
         groups: Arc::<Groups>::default(),
         listeners: Listeners::new(|_: &NamespacedName, _| {}),
         defaults: Defaults::default(),
+        turns: Semaphore::new(1),
     }
 }
 

@@ -204,6 +204,12 @@ impl NodeReport {
         }
     }
 
+    /// Whether the node is a replica that has got nothing from any master, and is getting nothing.
+    #[must_use]
+    pub fn was_never_served(&self) -> bool {
+        matches!(self.role, Role::Replica { syncing: false, .. }) && !self.was_in_touch
+    }
+
     /// Whether the node follows `master` with its link up and nothing left to synchronise.
     #[must_use]
     pub fn is_in_sync_with(&self, master: IpAddr) -> bool {

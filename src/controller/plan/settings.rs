@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use duke_core::settings::WITNESSES;
+use duke_core::settings::{Durability, WITNESSES};
 
 pub use self::outcome::Settings;
 use super::{
@@ -82,21 +82,36 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
     let mut wanted = now.wanted.duke_settings.clone();
     let witnesses = confirmed::witnesses(now);
     wanted.extend(witnesses.map(|count| (WITNESSES.to_owned(), count.to_string())));
+    settings.steps.extend(tell_dukes(now, &wanted));
+    settings
+}
+
+/// Under a spec that is not followed: has new Dukes bound what may be lost, too, if others do. That is not in their file.
+pub(super) fn keep_durability(now: &Situation<'_>) -> Vec<Step> {
+    let (option, bounded) = (Durability::OPTION, Durability::Bounded.as_str());
+    let is_bounded =
+        |report: &DukeReport| report.settings.get(option).is_some_and(|it| it == bounded);
+    if !now.remembering().any(|(_, report)| is_bounded(report)) {
+        return Vec::new();
+    }
+    tell_dukes(now, &[(option.to_owned(), bounded.to_owned())].into())
+}
+
+fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Step> {
+    let mut steps = Vec::new();
     for (pod, report) in now.remembering().filter(|(pod, _)| !pod.facts.terminating) {
         let Some(duke) = pod.address() else { continue };
-        for (option, value) in differing(&wanted, report) {
+        for (option, value) in differing(wanted, report) {
             let why = format!("{} has another {option} than wanted", pod.facts.name);
-            settings.steps.push(Step::new(
-                Action::SetDuke {
-                    duke,
-                    option,
-                    value,
-                },
-                why,
-            ));
+            let action = Action::SetDuke {
+                duke,
+                option,
+                value,
+            };
+            steps.push(Step::new(action, why));
         }
     }
-    settings
+    steps
 }
 
 /// The Sentinel settings that a Duke knows with another value.

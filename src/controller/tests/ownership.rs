@@ -131,6 +131,21 @@ async fn what_lost_its_owner_is_adopted_with_what_is_in_it() {
     assert!(written <= reference.len(), "{requests:#?}");
 }
 
+#[tokio::test]
+async fn what_a_deleted_pipeline_has_left_is_not_taken_back_while_its_deletion_is_not_seen_yet() {
+    let api = cluster(&json!({}));
+    settle(&operator(&api), &api).await;
+    api.edit(SECRET, |it| it["metadata"]["ownerReferences"] = json!([]));
+    let late = operator(&api);
+    api.edit(PIPELINE, |object| {
+        object["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+        object["metadata"]["finalizers"] = json!(["orphan"]);
+    });
+    pass(&key(), &late).await.unwrap();
+    let owners = &api.objects()[SECRET]["metadata"]["ownerReferences"];
+    assert_eq!(*owners, json!([]));
+}
+
 /// As after `kubectl replace --force`, when the garbage collector has taken the passwords first.
 #[tokio::test]
 async fn pods_of_an_earlier_pipeline_whose_passwords_are_gone_go_with_it() {
