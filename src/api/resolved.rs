@@ -139,6 +139,8 @@ pub struct Data {
     pub speaks_tls: bool,
     /// The image of the agent beside the server.
     pub agent_image: String,
+    /// Of the container that brings the agent's program, if the spec names any.
+    pub installer_resources: Option<ResourceRequirements>,
     /// The ConfigMap with the shutdown script.
     pub shutdown: Option<String>,
     /// How long a pod may take to stop, in seconds.

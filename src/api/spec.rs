@@ -227,6 +227,11 @@ pub struct DataSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
 
+    /// Requests and limits of the container `installer`, which brings the agent's program and then idles; next to nothing
+    /// unless given. For namespaces whose limit ranges or quotas ask for more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub installer_resources: Option<ResourceRequirements>,
+
     /// The metrics exporter beside every server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exporter: Option<ExporterSpec>,
@@ -272,6 +277,7 @@ impl Default for DataSpec {
             resources: None,
             custom_config: Vec::new(),
             command: Vec::new(),
+            installer_resources: None,
             exporter: None,
             shutdown_config_map: None,
             termination_grace_period_seconds: None,

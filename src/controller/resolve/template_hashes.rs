@@ -156,6 +156,11 @@ mod tests {
                 false,
                 true,
             ),
+            (
+                json!({ "pipeline": { "installerResources": {} } }),
+                true,
+                false,
+            ),
             (json!({ "duke": { "image": "duke:2" } }), false, true),
             (json!({ "hardAntiAffinity": true }), true, true),
             (json!({ "tls": {} }), true, true),

@@ -127,6 +127,7 @@ fn auth(mut auth: Fields, omitted: &mut Omissions) -> Option<AuthSpec> {
 
 fn data(redis: &mut Fields, omitted: &mut Omissions) -> DataSpec {
     DataSpec {
+        installer_resources: None,
         replicas: redis.take("replicas", omitted).unwrap_or(3),
         image: server_image(redis, omitted),
         image_pull_policy: redis.take("imagePullPolicy", omitted),

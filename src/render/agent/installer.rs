@@ -33,11 +33,12 @@ const MEMORY_MAX: &str = "32Mi";
 /// another image, or of one that is not there, is no reason to take a data pod away.
 #[must_use]
 pub fn container(data: &resolved::Data) -> Container {
+    let asked = data.installer_resources.clone();
     let program = resolved::Container {
         image: data.agent_image.clone(),
         pull_policy: PullPolicy::default(),
         command: [PROGRAM, "idle"].map(str::to_owned).to_vec(),
-        resources: resources(&data.container.resources),
+        resources: asked.unwrap_or_else(|| resources(&data.container.resources)),
     };
     let mut container = pod::container(NAME, &program);
     container.volume_mounts = Some(vec![pod::mount(SHARED, SHARED_FOLDER, false)]);

@@ -128,6 +128,14 @@ fn pods_of_a_kind_avoid_each_other_as_hard_as_told() {
 }
 
 #[test]
+fn the_installer_asks_for_as_much_as_a_namespace_may_demand() {
+    let asked = json!({ "requests": { "cpu": "100m" }, "limits": { "cpu": "1" } });
+    let objects = render(json!({ "pipeline": { "installerResources": asked } }));
+    let [data, _] = pods(&objects);
+    assert_eq!(json!(data.containers[0].resources), asked);
+}
+
+#[test]
 fn another_image_of_the_dukes_touches_no_data_pod() {
     let plain = render(json!({}));
     let other = render(json!({ "duke": { "image": "mirror/duke:2" } }));
