@@ -47,7 +47,7 @@ pub fn parse(line: &str) -> Result<Option<Directive>, LineError> {
         return Ok(None);
     }
     let (name, rest) = line.split_once(is_blank).unwrap_or((line, ""));
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if !name.starts_with(|c: char| c.is_ascii_alphabetic()) || !name.chars().all(is_plain) {
         return Err(LineError::Nameless);
     }
@@ -70,6 +70,9 @@ fn is_blank(character: char) -> bool {
 
 /// The name that replaced an old one.
 fn present_name(name: &str) -> String {
+    if name == "lua-time-limit" {
+        return "busy-reply-threshold".to_owned();
+    }
     match name.strip_prefix("min-slaves-") {
         Some(rest) => format!("min-replicas-{rest}"),
         None => name
@@ -160,6 +163,8 @@ mod tests {
             ("save 900\u{a0}1", "save", "900\u{a0}1"),
             ("min-slaves-to-write 1", "min-replicas-to-write", "1"),
             ("slave-priority 5", "replica-priority", "5"),
+            ("lua-time-limit 9", "busy-reply-threshold", "9"),
+            ("search.reader-threads 4", "search.reader-threads", "4"),
             (
                 r#"proc-title-template "{title} \"x\"\n""#,
                 "proc-title-template",

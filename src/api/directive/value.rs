@@ -75,7 +75,6 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("lfu-decay-time", "1"),
     ("lfu-log-factor", "10"),
     ("loglevel", "notice"),
-    ("lua-time-limit", "5000"),
     ("maxclients", "10000"),
     ("maxmemory", "0"),
     ("maxmemory-clients", "0"),
