@@ -28,7 +28,7 @@ use crate::{
     client::{probe::Report, run::Writer},
     cluster::{Cluster, Settings, operator},
     image, place, progress,
-    scene::Scene,
+    scene::{self, Scene},
 };
 
 /// How long a group may take to become Ready, or whole again.
@@ -108,10 +108,7 @@ async fn compare(cluster: &Cluster, plan: &Plan, commit: &str) -> Result<()> {
 
 /// Measures the operator that is installed.
 async fn measure(cluster: &Cluster, plan: &Plan, found: &mut Findings) -> Result<()> {
-    let volumes = json!({ "pipeline": { "storage": { "persistentVolumeClaim": { "spec": {
-        "accessModes": ["ReadWriteOnce"],
-        "resources": { "requests": { "storage": "512Mi" } },
-    } } } } });
+    let volumes = json!({ "pipeline": { "storage": scene::volumes("512Mi") } });
     for (spec, sample) in [json!({}), volumes].iter().zip(&mut found.created) {
         creation(cluster, spec, plan.rounds, sample).await?;
     }

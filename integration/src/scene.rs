@@ -116,6 +116,15 @@ impl PodView {
     }
 }
 
+/// The `storage` of a group whose data is on volumes of this size, as `64Mi`.
+#[must_use]
+pub fn volumes(size: &str) -> Value {
+    json!({ "persistentVolumeClaim": { "spec": {
+        "accessModes": ["ReadWriteOnce"],
+        "resources": { "requests": { "storage": size } },
+    } } })
+}
+
 /// Waits until `look` finds what it looks for, looking so often that the time can be measured.
 ///
 /// # Errors

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use integration::scene::{PodView, Scene, eventually};
+use integration::scene::{self, PodView, Scene, eventually};
 use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
@@ -17,10 +17,7 @@ fn durable(image: &str) -> Value {
     json!({ "pipeline": {
         "image": image,
         "customConfig": ["appendonly yes", "appendfsync everysec"],
-        "storage": { "persistentVolumeClaim": { "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "resources": { "requests": { "storage": "64Mi" } },
-        } } },
+        "storage": scene::volumes("64Mi"),
     } })
 }
 

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::try_join_all;
-use integration::scene::patiently;
+use integration::scene::{self, patiently};
 use kube::api::{Patch, PatchParams};
 use pipeline_operator::api::label::ACCEPT_DATA_LOSS;
 use serde_json::{Value, json};
@@ -26,6 +26,23 @@ async fn no_confirmed_write_is_lost_with_its_master() -> Result<()> {
     let report = writer.stop().await?;
     figure("confirmed writes: no write for, ms", report.gap_ms);
     ensure!(report.lost == 0, "{report:?}");
+    group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_whose_writes_are_confirmed_shrinks_although_its_master_is_to_leave() -> Result<()>
+{
+    let bed = Bed::get().await?;
+    let spec = |pods: u8| json!({ "durability": "Acked", "pipeline": { "replicas": pods } });
+    let group = Group::whole(&bed, "confirmed-less", &spec(5)).await?;
+    let last = "pipeline-demo-4";
+    if group.settled().await?.name != last {
+        group.plugin(&["switchover", "demo", "--to", last]).await?;
+    }
+    let writer = group.writes_confirmed(1, 100).await?;
+    group.change(&spec(2)).await?;
+    group.settled().await?;
+    nothing_lost("a client of a group that shrinks", &writer.stop().await?)?;
     group.end().await
 }
 
@@ -121,10 +138,7 @@ async fn confirmed_writes_outlive_all_pods_and_dukes_that_stop_in_good_order() -
 fn on_volumes(durability: &str) -> Value {
     json!({
         "durability": durability,
-        "pipeline": { "storage": { "persistentVolumeClaim": { "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "resources": { "requests": { "storage": "512Mi" } },
-        } } } },
+        "pipeline": { "storage": scene::volumes("512Mi") },
     })
 }
 

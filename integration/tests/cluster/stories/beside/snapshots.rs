@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
-use integration::scene::{PodView, patiently};
+use integration::scene::{self, PodView, patiently};
 use serde_json::{Value, json};
 
 use crate::stories::terminal::Terminal;
@@ -21,10 +21,7 @@ fn spec(replicas: u8, pause: u16) -> Value {
     json!({ "pipeline": {
         "replicas": replicas,
         "customConfig": [format!("save {pause} 1")],
-        "storage": { "persistentVolumeClaim": { "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "resources": { "requests": { "storage": "64Mi" } },
-        } } },
+        "storage": scene::volumes("64Mi"),
     } })
 }
 

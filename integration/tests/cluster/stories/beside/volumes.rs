@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use integration::scene::patiently;
+use integration::scene::{self, patiently};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use kube::{
     Api,
@@ -30,10 +30,7 @@ fn spec() -> Value {
 fn with_volumes(config: &[&str]) -> Value {
     json!({ "pipeline": {
         "customConfig": config,
-        "storage": { "persistentVolumeClaim": { "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "resources": { "requests": { "storage": "512Mi" } },
-        } } },
+        "storage": scene::volumes("512Mi"),
     } })
 }
 

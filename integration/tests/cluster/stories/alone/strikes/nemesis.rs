@@ -119,10 +119,7 @@ fn spec(schedule: &Schedule) -> Value {
         "pipeline": { "image": schedule.image },
     });
     if schedule.has_volumes {
-        spec["pipeline"]["storage"] = json!({ "persistentVolumeClaim": { "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "resources": { "requests": { "storage": "512Mi" } },
-        } } });
+        spec["pipeline"]["storage"] = integration::scene::volumes("512Mi");
     }
     spec
 }
