@@ -90,17 +90,18 @@ impl Keeper {
 
     /// Finds the snapshot that is there before the server is stopped.
     pub(crate) async fn before_stop(&self) -> Option<EarlierSnapshot> {
-        let snapshot = self.folder.join(SNAPSHOT);
-        let found = spawn_blocking(move || modified(&snapshot)).await;
-        found.ok().map(EarlierSnapshot)
+        let found = self.on_disk(|folder| Ok(modified(&folder.join(SNAPSHOT))));
+        found.await.ok().map(EarlierSnapshot)
     }
 
     /// Notes where the data ends, if the server saved a snapshot as it stopped in good order. Its log does not say so.
     pub(crate) async fn after_stop(&self, EarlierSnapshot(earlier): EarlierSnapshot) {
         let _turn = self.turn.lock().await;
-        let snapshot = self.folder.join(SNAPSHOT);
-        let read = move || position(&snapshot).filter(|_| modified(&snapshot) != earlier);
-        let last = spawn_blocking(read).await.ok().flatten();
+        let read = self.on_disk(move |folder| {
+            let snapshot = folder.join(SNAPSHOT);
+            Ok(position(&snapshot).filter(|_| modified(&snapshot) != earlier))
+        });
+        let last = read.await.ok().flatten();
         let ended = last.and_then(|last| self.known().as_ref()?.ended_at(last));
         if let Some(ended) = ended {
             self.note(ended).await;
