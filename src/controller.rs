@@ -162,7 +162,7 @@ struct Context {
 pub struct Setup {
     /// For requests: with a time-out, without retries of its own.
     pub requests: Client,
-    /// For watches: without a time-out.
+    /// For watches: with a time-out for silence alone.
     pub watches: Client,
     /// The only namespace to work in, all if there is none.
     pub namespace: Option<String>,
@@ -239,7 +239,7 @@ impl Controller {
         }
     }
 
-    /// Works until `stop` is cancelled; running passes are finished then. Work that is dropped may be begun again.
+    /// Works until `stop` is cancelled; running passes are finished then, and no others begun. Work that is dropped may be begun again.
     pub async fn work(&mut self, stop: CancellationToken) {
         let Self {
             context,
@@ -255,8 +255,12 @@ impl Controller {
         for pipeline in context.caches.pipelines.references() {
             caches::tell(wake, pipeline);
         }
+        let stopped = async {
+            stop.cancelled().await;
+            context.turns.close();
+        };
         let queue = woken
-            .take_until(stop.cancelled_owned())
+            .take_until(stopped)
             .map(Ok::<ObjectRef<Guarded>, std::convert::Infallible>);
         let passes = controller::applier(
             |pipeline, context| Box::pin(reconcile(pipeline, context)),

@@ -25,6 +25,8 @@ use crate::{metrics::Metrics, telemetry::traces::within};
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 /// How long a connection is kept without a request. One to an API server that has vanished costs a whole request's time.
 const IDLE_LIMIT: Duration = Duration::from_secs(10);
+/// How long a watch may be silent, also before it has begun. An API server sends a bookmark about every minute.
+const SILENCE_LIMIT: Duration = Duration::from_secs(100);
 
 /// A client for requests: bounded, and without retries of its own. Retrying is the controller's business, and a refused
 /// eviction must not be taken for a server that is busy.
@@ -57,19 +59,24 @@ pub(crate) fn for_requests(config: Config, metrics: &Arc<Metrics>) -> kube::Resu
 
 /// The same by the connections of `kube`, which know how to pass a proxy.
 fn through_proxy(mut config: Config, metrics: &Arc<Metrics>) -> kube::Result<Client> {
-    config.read_timeout = Some(REQUEST_LIMIT);
     config.write_timeout = Some(REQUEST_LIMIT);
-    // Else the time for which a connection was idle would count against its next request.
-    config.reset_reader_on_write = true;
     config.default_retry = false;
-    for_watches(config, metrics)
+    of_kube(config, REQUEST_LIMIT, metrics)
 }
 
-/// A client for watches, which last as long as they like.
+/// A client for watches, which last as long as anything comes.
 ///
 /// # Errors
 /// As [`for_requests`].
 pub(crate) fn for_watches(config: Config, metrics: &Arc<Metrics>) -> kube::Result<Client> {
+    of_kube(config, SILENCE_LIMIT, metrics)
+}
+
+/// A client of `kube`'s making that gives a connection up after so much `silence`.
+fn of_kube(mut config: Config, silence: Duration, metrics: &Arc<Metrics>) -> kube::Result<Client> {
+    config.read_timeout = Some(silence);
+    // Else the time for which a connection was idle would count against its next request.
+    config.reset_reader_on_write = true;
     let builder = ClientBuilder::try_from(config)?;
     Ok(builder.with_layer(&count(metrics)).build())
 }

@@ -35,8 +35,11 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
             tokio::select! {
                 biased;
                 () = group.wake.notified() => continue,
-                // Never closed.
-                turn = context.turns.acquire() => turn.ok(),
+                turn = context.turns.acquire() => match turn {
+                    Ok(turn) => Some(turn),
+                    // The operator ends.
+                    Err(_) => return Ok(Action::await_change()),
+                },
             }
         };
         let Some(pipeline) = newest(key, context)? else {

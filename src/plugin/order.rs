@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use jiff::{Timestamp, Unit};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
@@ -30,6 +30,7 @@ const MANAGER: &str = "pipeline-plugin";
 const ANSWER_PATIENCE: Duration = Duration::from_mins(1);
 /// Whoever writes the Pipeline's status at the same moment makes an attempt fail.
 const TAKE_BACK_ATTEMPTS: u32 = 5;
+const TAKE_BACK_PATIENCE: Duration = Duration::from_secs(10);
 
 /// Has all pods replaced, as `kubectl rollout restart` does with a Deployment's.
 pub(super) async fn restart(pipelines: &Api<Pipeline>, name: &str) -> anyhow::Result<()> {
@@ -162,12 +163,20 @@ async fn order(
         Ok(()) = tokio::signal::ctrl_c() => "it was interrupted".to_owned(),
     };
     // An operator must not follow it when nobody thinks of it any more.
-    let mut taken = take_back(pipelines, &name, order).await;
-    for _ in 1..TAKE_BACK_ATTEMPTS {
-        if taken.is_err() {
-            taken = take_back(pipelines, &name, order).await;
+    let attempts = async {
+        let mut taken = take_back(pipelines, &name, order).await;
+        for _ in 1..TAKE_BACK_ATTEMPTS {
+            if taken.is_err() {
+                taken = take_back(pipelines, &name, order).await;
+            }
         }
-    }
+        taken
+    };
+    let taken = tokio::select! {
+        taken = attempts => taken,
+        () = tokio::time::sleep(TAKE_BACK_PATIENCE) => Err(anyhow!("the API server does not answer")),
+        Ok(()) = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
+    };
     let remedy = format!("kubectl annotate pipeline {name} {annotation}-");
     if !taken.with_context(|| format!("{why}, and the order may still stand: {remedy}"))? {
         bail!(

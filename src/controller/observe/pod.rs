@@ -3,11 +3,14 @@
 use std::{net::IpAddr, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
 use kube::ResourceExt as _;
 
 use super::trouble;
-use crate::{api::label, render::pod::HTTPS};
+use crate::{
+    api::{label, names::DATA_VOLUME},
+    render::{pod::HTTPS, server_config::DATA_FOLDER},
+};
 
 /// Where a pod is in its life.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -117,7 +120,7 @@ impl PodFacts {
             revision: label("controller-revision-hash").unwrap_or_default(),
             role: label(label::ROLE),
             trouble: trouble::of(pod),
-            image: main_image(pod),
+            image: main_spec(pod).and_then(|main| main.image.clone()),
             main: main_container(main_status(pod)),
             claim: claim(pod),
             files_requested: requested.and_then(|time| time.parse().ok()),
@@ -182,10 +185,10 @@ fn main_status(pod: &Pod) -> Option<&ContainerStatus> {
     all.find(|status| status.name == *component)
 }
 
-fn main_image(pod: &Pod) -> Option<String> {
+fn main_spec(pod: &Pod) -> Option<&Container> {
     let component = pod.labels().get(label::COMPONENT)?;
     let mut all = pod.spec.as_ref()?.containers.iter();
-    all.find(|it| it.name == *component)?.image.clone()
+    all.find(|it| it.name == *component)
 }
 
 fn is_running(status: &ContainerStatus) -> bool {
@@ -205,9 +208,16 @@ fn ran_before(status: &ContainerStatus) -> bool {
         || is_terminated(status)
 }
 
+/// The claim that the data lies in. A webhook may have added others.
 fn claim(pod: &Pod) -> Option<String> {
-    let mut volumes = pod.spec.as_ref()?.volumes.iter().flatten();
-    volumes.find_map(|volume| Some(volume.persistent_volume_claim.as_ref()?.claim_name.clone()))
+    let spec = pod.spec.as_ref()?;
+    let mut mounts = main_spec(pod)
+        .into_iter()
+        .flat_map(|main| main.volume_mounts.iter().flatten());
+    let data = mounts.find(|mount| mount.mount_path == DATA_FOLDER);
+    let name = data.map_or(DATA_VOLUME, |mount| &mount.name);
+    let volume = spec.volumes.iter().flatten().find(|it| it.name == name)?;
+    Some(volume.persistent_volume_claim.as_ref()?.claim_name.clone())
 }
 
 /// Whether the kubelet saw the main container's process end for good before the pod was removed. A pod
@@ -270,5 +280,7 @@ mod tests {
         assert!(facts(&json!({}), &directory).claim.is_none());
         let claim = json!([{ "name": "data", "persistentVolumeClaim": { "claimName": "c" } }]);
         assert!(facts(&json!({}), &claim).claim.is_some());
+        let added = json!([directory[0], { "name": "logs", "persistentVolumeClaim": { "claimName": "l" } }]);
+        assert!(facts(&json!({}), &added).claim.is_none());
     }
 }

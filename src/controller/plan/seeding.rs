@@ -157,7 +157,7 @@ fn has_to_choose(now: &Situation<'_>) -> bool {
 }
 
 /// Whether a seeding has made its master, and has reached no Duke: they would never take that one.
-fn is_half_seeded(now: &Situation<'_>) -> bool {
+pub(super) fn is_half_seeded(now: &Situation<'_>) -> bool {
     let status = &now.seen.status;
     let last = status.last_master.as_ref();
     let address = last.and_then(|last| last.address.parse::<SocketAddr>().ok());
@@ -165,7 +165,7 @@ fn is_half_seeded(now: &Situation<'_>) -> bool {
     let mut reports = now.answering();
     reports.all(|(_, report)| report.generation < positive(status.seed_generation))
         && chosen.is_some_and(|report| report.role == Role::Master)
-        && !now.master_answers()
+        && (!now.master_answers() || now.master_is_down())
 }
 
 /// Why a majority of Dukes that holds the master for lost makes nobody master, in their words: whoever

@@ -140,6 +140,10 @@ pub fn follow(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
     let (Some(agreed), Some(master)) = (now.agreed, now.master) else {
         return status;
     };
+    // The Dukes have yet to hear of that one, and nothing else tells of it.
+    if seeding::is_half_seeded(now) {
+        return status;
+    }
     let address = agreed.address.to_string();
     let name = &master.facts.name;
     let epoch = i64::try_from(agreed.epoch).unwrap_or(i64::MAX);

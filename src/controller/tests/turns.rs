@@ -27,3 +27,12 @@ async fn a_switch_is_followed_without_a_turn_and_the_whole_pass_waits_for_one() 
     waiting.await.unwrap();
     assert!(api.objects().contains_key(SECRET));
 }
+
+#[tokio::test]
+async fn an_operator_that_ends_begins_no_pass_that_it_would_have_to_break_off() {
+    let api = cluster(&json!({}));
+    let context = operator(&api);
+    context.turns.close();
+    pass(&key(), &context).await.unwrap();
+    assert_eq!(api.requests(), [""; 0]);
+}

@@ -1,10 +1,10 @@
 //! Who may go on with a group whose clients had writes confirmed.
 
 use super::{
-    super::scene::{Scene, blank, node, orphan, restarted},
+    super::scene::{Scene, blank, master, node, orphan, restarted},
     dukes_refuse,
     evidence::{claim, forgotten},
-    outcome,
+    outcome, recorded_seed,
     volumes::{noted, snapshot},
 };
 use crate::{
@@ -181,4 +181,26 @@ fn where_a_log_would_decide_the_kubelet_of_the_lost_master_is_asked_and_then_a_p
     assert!(outcome(&mut scene).starts_with("waits: "));
     scene.wait(PATIENCE);
     assert!(outcome(&mut scene).starts_with("asks: "));
+}
+
+#[test]
+fn a_seeding_by_disks_that_reaches_no_duke_is_gone_on_with_however_often_that_fails() {
+    for (offsets, chosen) in [([95, 90], 0), ([90, 95], 1)] {
+        let mut scene = back_with_its_log(Durability::Acked, "everysec");
+        for (ordinal, offset) in (0..).zip(offsets) {
+            scene.data(ordinal, snapshot("a", offset));
+            scene.pod(ordinal).lineage = noted(&format!("replica snapshots a={offset} intact"));
+        }
+        scene.seen.status = recorded_seed(&scene.plan()).unwrap().clone();
+        let mut promoted = master(95);
+        promoted.history = snapshot("a", 95).history;
+        scene.data(chosen, promoted);
+        for _ in 0..3 {
+            let told = format!("SeedDuke 10.0.1.1 {}", node(chosen).ip());
+            let steps = scene.steps();
+            assert!(steps.iter().any(|it| it.starts_with(&told)), "{steps:?}");
+            let plan = scene.plan();
+            scene.seen.status = recorded_seed(&plan).unwrap_or(&plan.status).clone();
+        }
+    }
 }
