@@ -157,8 +157,12 @@ impl Closed {
         let loads = |other: &Node| {
             other.info.loads_copy_of(master) && other.info.priority > 0 && other.down.is_none()
         };
-        if better.clone().any(Node::owes_info) {
-            Some("has less than a replica that has yet to answer")
+        // Whoever is back from behind a cut may have gone on with the master since it last told.
+        let is_back = |it: &Node| it.address != master && it.link.up().is_some() && it.owes_info();
+        if better.clone().any(Node::owes_info)
+            || (lacks_too_much && self.nodes.values().any(is_back))
+        {
+            Some("may have less than a replica that has yet to answer")
         } else if self.is_data_back(master) {
             None
         } else if lacks_too_much && better.any(is_hindered) {
