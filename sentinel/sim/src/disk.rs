@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 
-use duke_core::{Durable, sentinel_conf::Conf};
+use duke_core::{Durable, Version, sentinel_conf::Conf};
 
 use crate::options::Group;
 
@@ -31,6 +31,8 @@ pub(crate) struct Kept {
     pub(crate) master: Option<SocketAddr>,
     /// How many Dukes it knows, itself included.
     pub(crate) dukes: usize,
+    /// Which list of Dukes that is, in a closed group.
+    pub(crate) list: Version,
 }
 
 impl Kept {
@@ -55,6 +57,7 @@ impl Kept {
             leader: Some(durable.leader.clone()),
             master: durable.master,
             dukes: durable.roster.members().len(),
+            list: durable.roster.version(),
         }
     }
 
@@ -70,6 +73,7 @@ impl Kept {
             leader: None,
             master: ip.map(|ip| SocketAddr::new(ip, master.place.port)),
             dukes: master.sentinels.len() + 1,
+            list: Version::default(),
         }
     }
 

@@ -166,7 +166,7 @@ impl World {
 }
 
 /// Whether two different lists have one number.
-fn are_rivals(one: Version, other: Version) -> bool {
+pub(super) fn are_rivals(one: Version, other: Version) -> bool {
     one != other && (one.generation, one.number) == (other.generation, other.number)
 }
 

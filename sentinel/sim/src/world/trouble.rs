@@ -4,7 +4,7 @@ use duke_core::LinkError;
 use duke_resp::Frame;
 use rand::RngExt as _;
 
-use super::{Event, World};
+use super::{Event, World, roster::are_rivals};
 use crate::{
     fault::{Fault, Kind, Undo},
     network::{ConnectionId, Host},
@@ -393,7 +393,13 @@ impl World {
         };
         let needed = self.options.majority().max(self.options.quorum);
         let spare = (0..dukes).filter(remembers).count().saturating_sub(needed);
-        for _ in 0..spare {
+        // Of two lists with one number neither may get its majority, and nobody seeds while the one that is missing may live.
+        let kept = self.dukes.iter().filter_map(|duke| duke.disk.kept());
+        let lists: Vec<_> = kept.map(|kept| kept.list).collect();
+        let is_split = lists
+            .iter()
+            .any(|one| lists.iter().any(|other| are_rivals(*one, *other)));
+        for _ in (0..spare).filter(|_| !is_split) {
             let duke = self.rng.random_range(0..dukes);
             self.lose(duke);
         }
