@@ -81,9 +81,11 @@ pub enum RunError {
     /// A state file that cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// A directive that means something and that this Duke cannot do.
-    #[error("'{0}' is not supported; remove the line")]
-    Unsupported(String),
+    /// A word behind `bind` that is no address, and no name of one.
+    #[error(
+        "cannot bind '{0}': it is no IP address, and no IPv4 address of that name was found; correct the line 'bind'"
+    )]
+    UnknownHost(String),
     /// TLS that cannot be set up as configured.
     #[error("Failed to configure TLS")]
     Tls(#[source] TlsError),

@@ -307,9 +307,7 @@ fn listen_on(server: &ServerConf, port: u16) -> Result<Vec<TcpListener>, RunErro
         let address = match word {
             "*" => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
             "::*" => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
-            word => {
-                host_address(word).ok_or_else(|| RunError::Unsupported(format!("bind {word}")))?
-            }
+            word => host_address(word).ok_or_else(|| RunError::UnknownHost(word.to_owned()))?,
         };
         match listen(&[address], port) {
             Ok(opened) => listeners.extend(opened),

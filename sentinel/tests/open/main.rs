@@ -139,6 +139,19 @@ fn the_name_of_a_host_may_be_bound() {
 }
 
 #[test]
+fn a_name_to_bind_that_leads_nowhere_is_told() {
+    let world = World::new("unbound", &[Duke]);
+    let (conf, log) = (world.folder().join("b.conf"), world.folder().join("b.log"));
+    // No resolver is asked for a name with an empty label.
+    std::fs::write(&conf, "bind no..where\n").unwrap();
+    let words = [conf.to_str().unwrap()];
+    let mut duke = process::Process::start(env!("CARGO_BIN_EXE_duke"), &words, &log);
+    assert_eq!(duke.wait().code(), Some(1));
+    let said = std::fs::read_to_string(&log).unwrap();
+    assert!(said.contains("cannot bind 'no..where'"), "{said}");
+}
+
+#[test]
 fn a_taken_port_ends_the_start_before_anything_is_written() {
     let world = World::new("taken", &[Duke]);
     let conf = world.folder().join("second.conf");
