@@ -183,7 +183,7 @@ fn refusal<'s>(now: &Situation<'s>) -> Option<&'s str> {
 /// do with any replica that still has a role.
 fn is_orphaned(now: &Situation<'_>) -> bool {
     let is_refused = refusal(now).is_some();
-    let is_unfit = |report: &NodeReport| has_nothing(report, is_refused);
+    let is_unfit = |report: &NodeReport| is_unfit_to_lead(report, is_refused);
     let blank = |pod: &DataPod| pod.answer.given().is_none_or(is_unfit);
     let answers = |node: &&KnownNode| {
         let pod = now.seen.data_at(node.address.ip());
@@ -209,7 +209,7 @@ fn is_orphaned(now: &Situation<'_>) -> bool {
 ///
 /// Where they say that nobody is fit (`is_refused`) it is enough that it has no place in a stream, as after a copy that was broken off, or
 /// has never been in touch, like one that has read its disk and was pointed at a master in its last seconds.
-fn has_nothing(report: &NodeReport, is_refused: bool) -> bool {
+fn is_unfit_to_lead(report: &NodeReport, is_refused: bool) -> bool {
     let is_served = match (report.was_in_touch, report.offset > 1) {
         (true, true) => true,
         (false, false) => false,

@@ -28,9 +28,13 @@ fn needed(now: &Situation<'_>) -> usize {
     witnesses(now).unwrap_or_else(|| now.wanted.durability.witnesses(all))
 }
 
-/// Whether there are as many as are needed of those that Dukes count, too.
+/// Whether as many as are needed have run on since they were in sync: Dukes that saw them so count these, too.
 pub(super) fn are_enough_in_touch(now: &Situation<'_>, candidates: &[Candidate<'_>]) -> bool {
-    candidates.iter().filter(|one| is_in_touch(one)).count() >= needed(now)
+    candidates
+        .iter()
+        .filter(|one| is_in_touch(now, one))
+        .count()
+        >= needed(now)
 }
 
 /// Why the `best` of the candidates may not take the lost master's place yet.
@@ -42,7 +46,8 @@ pub(super) fn doubt(
     let needed = needed(now);
     // The log of a master that crashed passes for the newest, and may lack what the others have saved.
     let is_best_whole = best.is_none_or(|best| is_whole(now, best));
-    let counts = |one: &&Candidate<'_>| is_in_touch(one) || (is_best_whole && is_whole(now, one));
+    let counts =
+        |one: &&Candidate<'_>| is_in_touch(now, one) || (is_best_whole && is_whole(now, one));
     let left = candidates.iter().filter(counts).count();
     let had_some = now.seen.status.had_data == Some(true);
     let may_lose = had_some || candidates.iter().any(Candidate::has_data);
@@ -56,12 +61,17 @@ pub(super) fn doubt(
 /// Whether it has all that it has confirmed.
 fn is_whole(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
     let mut recorded = now.seen.status.data_nodes.iter();
-    is_in_touch(one)
+    is_in_touch(now, one)
         || (is_read_intact(one) && recorded.any(|node| has_storage_of(now, one.pod, node)))
 }
 
-fn is_in_touch(one: &Candidate<'_>) -> bool {
-    one.provenance == Provenance::InTouch
+/// Whether it followed the master until its end, in the very process that was seen in sync. A later one has its link up a
+/// moment before it has caught up, and may have lost the master then.
+fn is_in_touch(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
+    let mut recorded = now.seen.status.data_nodes.iter();
+    let node = recorded.find(|node| node.uid == one.pod.facts.uid);
+    let seen = node.and_then(|node| node.run_id.as_ref());
+    one.provenance == Provenance::InTouch && seen.is_none_or(|seen| *seen == one.report.run_id)
 }
 
 /// Whether its server was stopped with all that it had confirmed, and the present one has read just that.
@@ -88,7 +98,7 @@ pub(super) fn complete_log<'c, 'a>(
     candidates: &'c [Candidate<'a>],
 ) -> Option<&'c Candidate<'a>> {
     let at_once = now.wanted.live.get("appendfsync").map(String::as_str) == Some("always");
-    let is_newest = at_once || !candidates.iter().any(is_in_touch);
+    let is_newest = at_once || !candidates.iter().any(|one| is_in_touch(now, one));
     if now.wanted.durability != Durability::AckedDurable || !is_newest {
         return None;
     }

@@ -40,6 +40,15 @@ fn where_writes_were_confirmed_enough_have_to_be_left_that_confirmed_them() {
     }
 }
 
+#[test]
+fn a_process_that_was_never_seen_in_sync_is_no_witness() {
+    let mut next = orphan(0, 80);
+    next.run_id = "next".to_owned();
+    let mut scene = forgotten([blank(), next, orphan(0, 95)]);
+    scene.wanted.durability = Durability::Acked;
+    assert_eq!(after_patience(&mut scene, None), Ok(()));
+}
+
 /// A group of which the Dukes say that too few are left that confirmed writes; its last master is back with its log.
 fn back_with_its_log(durability: Durability, appendfsync: &str) -> Scene {
     let mut scene = Scene::settled(3, 3);
