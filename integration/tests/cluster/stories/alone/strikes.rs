@@ -169,7 +169,9 @@ impl Strike {
         let service = group.writes_by_service(200).await?;
         let newcomers = group.writes_by_service_anew(100).await?;
         let mut times = Vec::new();
-        let often = if self.blow == Blow::Order { 500 } else { 50 };
+        let often = [(Blow::Order, 500), (Blow::Loss, 100)];
+        let often = often.iter().find(|(blow, _)| *blow == self.blow);
+        let often = often.map_or(50, |(_, often)| *often);
         for _ in 0..Bed::often(7, often) {
             let master = group.settled().await?;
             let from = now_us();
