@@ -71,6 +71,8 @@ pub enum Mutant {
     SteerInMinority,
     /// Where replicas confirm writes, one of those that have to be heard is not waited for.
     TrustFewerWitnesses,
+    /// A replica that this Duke did not see start counts as having all that it ever confirmed.
+    TrustUnseenProcesses,
     /// A vote is said before it is on disk.
     VoteEarly,
     /// A vote does not exclude another one in the same epoch.

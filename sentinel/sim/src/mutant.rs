@@ -53,9 +53,10 @@ impl Mutation {
     pub const TIMED: [Self; 1] = [Self::Engine(Mutant::DemoteLate)];
 
     /// The same, and a network that falls apart in a certain way: a story notices.
-    pub const TOLD: [Self; 2] = [
+    pub const TOLD: [Self; 3] = [
         Self::Engine(Mutant::PromoteLeftBehind),
         Self::Engine(Mutant::SteerAside),
+        Self::Engine(Mutant::TrustUnseenProcesses),
     ];
 
     /// Those of an open group.

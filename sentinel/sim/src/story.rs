@@ -381,6 +381,7 @@ fn a_broken_rule_changes_the_story_it_is_about() {
         ("SteerAside", "set_aside_beside_the_master"),
         ("SteerInMinority", "cut_off_duke"),
         ("TrustFewerWitnesses", "too_few_witnesses"),
+        ("TrustUnseenProcesses", "confirmed_by_a_former_process"),
         ("VoteTwice", "votes_survive_a_crash"),
         ("VoteWithoutMemory", "lost_memory"),
     ];

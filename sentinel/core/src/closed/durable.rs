@@ -3,7 +3,7 @@
 //!
 //! Pure text in and out. A text that does not parse is an error, never a Duke without memory.
 
-use std::net::SocketAddr;
+use std::{collections::BTreeSet, net::SocketAddr};
 
 use thiserror::Error;
 
@@ -42,6 +42,9 @@ pub struct Durable {
     /// The path of the file that this process was started with; empty if that is not known. It tells the master that is back
     /// from another server that has come to its address.
     pub config_file: String,
+    /// The data nodes' processes, by address and run id, that were seen with all that their master had written before they
+    /// started. Any other one may lack writes that a former process of it confirmed. Kept where clients rely on confirmations.
+    pub caught_up: BTreeSet<(SocketAddr, String)>,
     /// Who belongs to the group.
     pub roster: Roster,
     /// Settings changed at run time.
@@ -81,6 +84,8 @@ impl Durable {
         if !self.config_file.is_empty() {
             lines.push(format!("duke config-file {}", self.config_file));
         }
+        let caught_up = self.caught_up.iter();
+        lines.extend(caught_up.map(|(node, run_id)| format!("duke caught-up {node} {run_id}")));
         lines.push(format!(
             "sentinel config-epoch {group} {}",
             self.config_epoch
@@ -156,8 +161,15 @@ impl Durable {
 
     /// Takes the group's past from a majority of the others. Whom an earlier life of this Duke voted for is not known, so
     /// it votes in no epoch up to this one.
-    pub(crate) fn recover(&mut self, configured: (u64, u64), epoch: u64) {
+    pub(crate) fn recover(
+        &mut self,
+        configured: (u64, u64),
+        epoch: u64,
+        caught_up: impl Iterator<Item = (SocketAddr, String)>,
+    ) {
         self.memory = true;
+        self.caught_up
+            .extend(caught_up.filter(|(_, run_id)| is_process_name(run_id)));
         self.configure(configured);
         self.vote(epoch, "");
     }
@@ -186,6 +198,25 @@ impl Durable {
         !process.is_empty() && (self.process != process || self.config_file != file)
     }
 
+    /// Whether this process at this address is on record as having caught up.
+    pub(crate) fn has_caught_up(&self, node: SocketAddr, run_id: &str) -> bool {
+        let mut known = self.caught_up.iter();
+        known.any(|(at, id)| *at == node && id == run_id)
+    }
+
+    /// Whether [`Durable::record_caught_up`] would learn something from these.
+    pub(crate) fn is_newly_caught_up(&self, node: SocketAddr, run_id: &str) -> bool {
+        is_process_name(run_id) && !self.has_caught_up(node, run_id)
+    }
+
+    /// This process has caught up. Former ones at its address are forgotten, and those of nodes that have left the group.
+    pub(crate) fn record_caught_up(&mut self, node: SocketAddr, run_id: &str) {
+        let nodes = self.roster.nodes();
+        self.caught_up
+            .retain(|(at, _)| *at != node && nodes.contains(at));
+        self.caught_up.insert((node, run_id.to_owned()));
+    }
+
     /// These settings replace those of the configuration file.
     pub(crate) fn override_settings(&mut self, settings: MasterSettings) {
         self.settings = Some(settings);
@@ -200,6 +231,10 @@ impl Durable {
             ["duke", "leader", id] => (*id).clone_into(&mut self.leader),
             ["duke", "process", id] => (*id).clone_into(&mut self.process),
             ["duke", "config-file", path] => (*path).clone_into(&mut self.config_file),
+            ["duke", "caught-up", node, id] => {
+                self.caught_up
+                    .insert((node.parse().ok()?, (*id).to_owned()));
+            }
             ["sentinel", "current-epoch", number] => self.current_epoch = number.parse().ok()?,
             ["sentinel", "monitor", _, ip, port, _] => self.master = Some(address(ip, port)?),
             ["sentinel", "config-epoch", _, number] => self.config_epoch = number.parse().ok()?,
@@ -217,11 +252,14 @@ impl Durable {
 
 /// A run id as the state can hold it: nothing, if the server says something else in its place.
 fn process_name(run_id: &str) -> &str {
-    let is_word = run_id.len() <= RUN_ID_MAX && run_id.bytes().all(|b| b.is_ascii_alphanumeric());
-    if is_word { run_id } else { "" }
+    if is_process_name(run_id) { run_id } else { "" }
 }
 
-/// The same of a path.
+fn is_process_name(run_id: &str) -> bool {
+    (1..=RUN_ID_MAX).contains(&run_id.len()) && run_id.bytes().all(|b| b.is_ascii_alphanumeric())
+}
+
+/// A path as the state can hold it.
 fn file_name(path: &str) -> &str {
     let is_word = path.len() <= PATH_MAX && path.bytes().all(|b| b.is_ascii_graphic());
     if is_word { path } else { "" }
@@ -253,6 +291,7 @@ mod tests {
             master in proptest::option::of(any_address()),
             members in proptest::collection::btree_map("[0-9a-f]{40}", any_address(), 0..4),
             nodes in proptest::collection::btree_set(any_address(), 0..4),
+            caught_up in proptest::collection::btree_set((any_address(), "[0-9a-f]{40}"), 0..4),
             changed in any::<bool>(),
         ) {
             let settings = changed.then(MasterSettings::default);
@@ -264,7 +303,7 @@ mod tests {
             prop_assert!(roster.take_nodes(version, nodes).is_ok() || version == 0);
             let durable = Durable {
                 id, memory, generation, current_epoch, config_epoch, leader_epoch, leader, master, process,
-                config_file, roster, settings,
+                config_file, caught_up, roster, settings,
             };
             prop_assert_eq!(Durable::read(&durable.print("mymaster")), Ok(durable));
         }

@@ -6,7 +6,7 @@
 use std::{net::SocketAddr, time::Duration};
 
 use crate::{
-    closed::{Closed, node::Node},
+    closed::Closed,
     group::{
         ballot::{Electorate, NOBODY_FIT, Voter},
         leadership::{Leadership, Pace, Prospect, Turn, VoteRequest},
@@ -92,24 +92,6 @@ impl Closed {
     pub(crate) fn may_stand(&self) -> bool {
         let (id, generation) = (&self.durable.id, self.durable.generation);
         self.durable.roster.may_stand(id, generation) || self.broken.is(Mutant::IgnoreRosters)
-    }
-
-    /// Whether this Duke knows that too few nodes are left that hold every confirmed write. It then refuses its vote, because
-    /// a candidate that has restarted cannot know that.
-    fn lacks_witnesses(&self) -> bool {
-        let master = self.durable.master;
-        let may_know = |node: &&Node| {
-            if master == Some(node.address) {
-                // A master that made way is marked down after a while, although it answers and has all its data.
-                node.down.is_none() || self.reign.made_way().is_some()
-            } else {
-                // Out of sight it may have caught up, unless it was seen to lack something when the master was down already.
-                let unseen = |since| self.master_down().is_none_or(|lost| since <= lost);
-                node.lacks.is_none() || node.down.is_some_and(unseen)
-            }
-        };
-        let needed = usize::try_from(self.master_settings().witnesses).unwrap_or(usize::MAX);
-        self.nodes.values().filter(may_know).count() < needed
     }
 
     /// Whether what this Duke promises can be written down. Whose disk takes nothing neither stands nor votes: it
@@ -201,7 +183,7 @@ impl Closed {
             oldest: self.durable.current_epoch,
         };
         let is_free = member && self.is_reasonable(epoch) && self.leadership().may_vote(request);
-        if is_free && memory && agrees && !self.lacks_witnesses() {
+        if is_free && memory && agrees {
             if epoch > self.durable.current_epoch {
                 self.publish("+new-epoch", &epoch.to_string());
             }

@@ -73,7 +73,7 @@ pub(crate) struct Node {
     pub(crate) arrival: Arrival,
     /// Since when it follows the wrong master.
     pub(crate) stray: Option<Time>,
-    /// What it may lack of all that a former process of it had confirmed.
+    /// What it may lack of all that a former process of it had confirmed, until it is known to have caught up.
     pub(crate) lacks: Option<Lack>,
     /// Since when it follows the master without being in touch with it.
     pub(crate) behind: Option<Time>,
@@ -92,14 +92,20 @@ struct Context<'a> {
     master: Option<SocketAddr>,
     /// The run id on record for the master.
     process: &'a str,
-    /// The master's last INFO, and when it came.
-    master_info: Option<(Time, &'a Info)>,
     /// By this INFO the node is set aside for an election.
     is_aside: bool,
-    /// By this INFO it follows a port for TLS.
-    by_tls: bool,
+    /// Somebody has seen this very process with all that former ones had confirmed.
+    has_caught_up: bool,
+    tls: Tls,
+}
+
+/// Who uses TLS, as of a node's INFO.
+#[derive(Clone, Copy, Debug)]
+struct Tls {
+    /// The node follows a port for it.
+    by_node: bool,
     /// The group's links are encrypted.
-    encrypts: bool,
+    by_group: bool,
 }
 
 /// What follows for the group from a node's INFO.
@@ -110,8 +116,8 @@ struct Update {
     role_changed: bool,
     /// It was in touch with the master in this reign, so its lineage is the master's.
     tells_history: bool,
-    /// The master's offset is needed to tell whether it has caught up.
-    needs_master: bool,
+    /// It is a process that was not heard before, and may lack something: the master has to say anew how much there is.
+    is_unmeasured: bool,
 }
 
 impl Node {
@@ -209,20 +215,6 @@ impl Node {
         }
     }
 
-    /// Compares what it has with the `master`'s last INFO. Returns whether a newer INFO of the master is needed for that.
-    fn catch_up(&mut self, master: Option<(Time, &Info)>) -> bool {
-        let Some(lack) = &mut self.lacks else {
-            return false;
-        };
-        if let Some((at, master)) = master {
-            lack.hear(at, master);
-        }
-        let is_over = lack.is_made_up_by(&self.info);
-        let is_unknown = !lack.is_measured();
-        self.lacks.take_if(|_| is_over);
-        is_unknown
-    }
-
     /// Whether `master` serves it, be it with a first copy.
     pub(crate) fn is_served_by(&self, master: SocketAddr) -> bool {
         self.replicates(master) || (self.info.role.follows(master) && self.info.copying)
@@ -286,7 +278,7 @@ impl Node {
             _ if before == self.info.run_id => Process::Same,
             _ => Process::Other,
         };
-        self.follows_by_tls = group.by_tls;
+        self.follows_by_tls = group.tls.by_node;
         if process == Process::Same && self.info.offset > known.offset {
             self.advanced = self.informed;
         }
@@ -300,9 +292,17 @@ impl Node {
         }
         if process == Process::Other || (first && self.info.role.is_blank()) {
             self.standing.start();
-            self.lacks = (!is_master).then(|| Lack::new(now));
         }
-        let needs_master = self.catch_up(group.master_info);
+        let is_new = process == Process::Other || first;
+        if is_new {
+            self.lacks = (!is_master).then(Lack::default);
+        }
+        // It may have followed the master and been promoted since it was found astray.
+        if self.is_master() && known.lineage.now != self.info.lineage.now {
+            self.stray = None;
+        }
+        self.lacks
+            .take_if(|lack| group.has_caught_up || lack.is_made_up_by(&self.info));
         let follows = master.is_some_and(|master| self.info.role.follows(master));
         if !is_aside {
             self.arrive(now, follows);
@@ -310,7 +310,7 @@ impl Node {
         let is_behind = follows && !self.info.role.is_in_touch();
         self.behind = is_behind.then(|| self.behind.unwrap_or(now));
         let has_touched = master.is_some_and(|master| self.has_touched(now, master));
-        if has_touched && !self.follows_wrong_port(group.encrypts) {
+        if has_touched && !self.follows_wrong_port(group.tls.by_group) {
             self.stray = None;
         }
         // A leader sets only nodes aside that have kept what they confirmed; a former master may be one of them.
@@ -321,7 +321,7 @@ impl Node {
             process,
             role_changed: changed && known.role != Role::Unknown,
             tells_history: has_touched || (is_aside && self.arrival != Arrival::Elsewhere),
-            needs_master,
+            is_unmeasured: is_new && self.lacks.is_some(),
         }
     }
 
@@ -489,7 +489,7 @@ impl Nodes {
                 node.latency.reset();
             } else if old == Some(node.address) {
                 node.standing = Standing::Former;
-                node.lacks = restarted.then(|| Lack::new(now));
+                node.lacks = restarted.then(Lack::default);
             }
         }
     }

@@ -27,9 +27,14 @@ pub(crate) enum Course {
 }
 
 impl Course {
-    /// That of a node which says this of itself.
-    pub(crate) fn of(info: &Info, standing: Standing, follows_former: bool) -> Self {
+    /// That of a node which says `info` of itself, beside what the `master` said last.
+    ///
+    /// A former master that goes on from the present one's history was in sync unnoticed, and has been promoted again: the
+    /// master may have made way for it since it was last heard.
+    pub(crate) fn of(info: &Info, standing: Standing, follows_former: bool, master: &Info) -> Self {
+        let succeeds = master.lineage.is_known() && info.lineage.before == master.lineage.now;
         match info.role {
+            Role::Master if succeeds => Self::Master,
             _ if standing == Standing::Former => Self::Former,
             _ if info.role.follows_nothing() => Self::Idle,
             _ if follows_former => Self::Late,
@@ -104,6 +109,7 @@ pub(crate) fn due<N>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::info::Lineage;
 
     const PATIENCE: Patience = Patience {
         former: Duration::ZERO,
@@ -129,6 +135,22 @@ mod tests {
         });
         let due = due(strays, PATIENCE, places, Broken::default());
         due.into_iter().map(|(node, _)| node).collect()
+    }
+
+    #[test]
+    fn a_former_master_that_has_succeeded_the_present_one_is_no_former_one() {
+        let master = |now: &str, before: &str| Info {
+            role: Role::Master,
+            lineage: Lineage {
+                now: now.to_owned(),
+                before: before.to_owned(),
+                left: 7,
+            },
+            ..Info::default()
+        };
+        let course = |said| Course::of(&said, Standing::Former, false, &master("b", "a"));
+        assert_eq!(course(master("a", "")), Course::Former);
+        assert_eq!(course(master("c", "b")), Course::Master);
     }
 
     #[test]

@@ -315,6 +315,10 @@ impl Server {
             self.info_text = Some(text.clone());
             let known = std::mem::replace(&mut self.info, info::read(text));
             restarted = !known.run_id.is_empty() && known.run_id != self.info.run_id;
+            // A former master may have followed the present one and been promoted again, all of it unseen.
+            if self.is_former() && known.lineage.now != self.info.lineage.now {
+                self.role_since = now;
+            }
         }
         if restarted {
             self.aliases.clear();

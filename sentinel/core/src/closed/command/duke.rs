@@ -259,7 +259,9 @@ impl Closed {
             roster.holds.to_string(),
             roster.in_force.to_string(),
         ];
-        Frame::Array(said.into_iter().map(Frame::bulk).collect())
+        let caught_up = durable.caught_up.iter();
+        let caught_up = caught_up.map(|(node, run_id)| format!("{run_id}@{node}"));
+        Frame::Array(said.into_iter().chain(caught_up).map(Frame::bulk).collect())
     }
 
     /// `DUKE STATUS`: one reply with everything the operator wants to know.

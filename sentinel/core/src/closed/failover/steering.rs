@@ -87,7 +87,12 @@ impl Closed {
             .values()
             .filter(|it| it.standing == Standing::Former);
         let follows_former = formers.any(|former| node.info.role.follows(former.address));
-        let course = Course::of(&node.info, node.standing, follows_former);
+        let course = Course::of(
+            &node.info,
+            node.standing,
+            follows_former,
+            &self.master()?.info,
+        );
         // It may be the group's master by now, or confirm writes to that one.
         let may_know = node.is_master() || (confirms && course != Course::Idle);
         // Who follows the master before this one has only not been told yet.

@@ -24,6 +24,8 @@ pub(crate) struct Recollection {
     pub(crate) master: Option<SocketAddr>,
     /// The lists of Dukes it knows.
     pub(crate) roster: RosterReport,
+    /// The data nodes' processes that it knows to have caught up.
+    pub(crate) caught_up: Vec<(SocketAddr, String)>,
 }
 
 impl Closed {
@@ -60,6 +62,11 @@ impl Closed {
             .and_then(|ip| ip.parse().ok())
             .zip(text(7).and_then(|port| port.parse().ok()))
             .map(|(ip, port)| SocketAddr::new(ip, port));
+        let process = |index: usize| {
+            let word = text(index)?;
+            let (run_id, node) = word.split_once('@')?;
+            Some((node.parse().ok()?, run_id.to_owned()))
+        };
         let read = (|| {
             Some(Recollection {
                 generation: number(2)?,
@@ -72,6 +79,7 @@ impl Closed {
                     in_force: text(9)?.parse().ok()?,
                     epoch: 0,
                 },
+                caught_up: (10..items.len()).filter_map(process).collect(),
             })
         })();
 
@@ -116,9 +124,10 @@ impl Closed {
         let highest = |of: fn(&Recollection) -> u64| told.iter().map(of).max().unwrap_or(0);
         let epoch = highest(|past| past.current_epoch).max(highest(|past| past.leader_epoch));
         let configured = (newest.generation, newest.config_epoch);
+        let caught_up = told.iter().flat_map(|past| past.caught_up.iter().cloned());
         let unsaved = self
             .durable
-            .change(|state| state.recover(configured, epoch));
+            .change(|state| state.recover(configured, epoch, caught_up));
         self.history.forget();
         if let Some(master) = newest.master {
             self.adopt(master, unsaved);

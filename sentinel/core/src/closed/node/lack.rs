@@ -1,35 +1,26 @@
-//! Whether a data node that restarted has caught up with its master.
+//! Whether a data node's process has caught up with its master.
+//!
+//! One that has not may lack writes that a process before it confirmed, and nothing in its INFO says so: its link is up a moment
+//! before it has the rest. So no process is a witness until it was seen to have caught up. A Duke writes that down
+//! ([`Durable::caught_up`](crate::Durable::caught_up)), and tells it to one that recovers.
 
-use crate::{info::Info, time::Time};
+use super::{Node, Nodes};
+use crate::info::Info;
 
 /// What a restarted server may lack: it has what its disk had, and gets the rest a moment after it is in touch with its master.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Lack {
-    /// When it was found started.
-    since: Time,
-    /// The master's history, and how far that went at a later time.
+    /// The master's history and how far that went, by an INFO that was asked for after this process was first heard.
     written: Option<(String, u64)>,
 }
 
 impl Lack {
-    pub(super) const fn new(since: Time) -> Self {
-        Self {
-            since,
-            written: None,
-        }
-    }
-
-    /// Keeps the master's first offset after the restart, and a later one only if the master has begun another history.
-    pub(super) fn hear(&mut self, at: Time, master: &Info) {
+    /// Keeps the master's first offset, and a later one only if the master has begun another history.
+    fn measure(&mut self, master: &Info) {
         let name = &master.lineage.now;
-        if at > self.since && self.written.as_ref().is_none_or(|(known, _)| known != name) {
+        if self.written.as_ref().is_none_or(|(known, _)| known != name) {
             self.written = Some((name.clone(), master.offset));
         }
-    }
-
-    /// Whether the master has said since the restart how much there is to have.
-    pub(super) fn is_measured(&self) -> bool {
-        self.written.is_some()
     }
 
     pub(super) fn is_made_up_by(&self, info: &Info) -> bool {
@@ -37,5 +28,17 @@ impl Lack {
             info.lineage.now == *name && info.offset >= *written && !info.unsynced
         };
         self.written.as_ref().is_some_and(has)
+    }
+}
+
+impl Nodes {
+    /// The `master` has said how much there is to have.
+    pub(super) fn measure_lacks(&mut self, master: &Info) {
+        for Node { lacks, info, .. } in self.values_mut() {
+            lacks.take_if(|lack| {
+                lack.measure(master);
+                lack.is_made_up_by(info)
+            });
+        }
     }
 }

@@ -4,7 +4,7 @@ use std::{net::SocketAddr, time::Duration};
 
 use duke_resp::Frame;
 
-use super::{Context, Node};
+use super::{Context, Node, Tls};
 use crate::{
     closed::{Closed, durable::Durable, link::purpose::Purpose},
     group::{
@@ -12,7 +12,8 @@ use crate::{
         standing::{Follows, Process, Standing},
         succession::POLL,
     },
-    info::{self, Role},
+    info::{self, Info, Role},
+    mutation::Mutant,
     time::Time,
 };
 
@@ -78,26 +79,22 @@ impl Closed {
         let mut read = info::read(text);
         let by_tls = self.name_master(&mut read);
         let is_master = self.durable.master == Some(address);
-        let lacks = self
-            .nodes
-            .get(&address)
-            .is_some_and(|node| node.lacks.is_some());
-        let master = self.master().filter(|master| lacks && master.is_master());
-        let master_info = master.and_then(|master| Some((master.informed?, master.info.clone())));
         let context = Context {
             now: self.now,
             master: self.durable.master,
             process: &self.durable.process,
-            master_info: master_info.as_ref().map(|(at, info)| (*at, info)),
             is_aside: !is_master && self.is_aside(&read),
-            by_tls,
-            encrypts: self.encrypts_links(),
+            has_caught_up: self.has_caught_up(address, &read),
+            tls: Tls {
+                by_node: by_tls,
+                by_group: self.encrypts_links(),
+            },
         };
         let Some(node) = self.nodes.get_mut(&address) else {
             return;
         };
         let update = node.record_info(read, context);
-        let mut needs_master = update.needs_master;
+        let mut needs_master = update.is_unmeasured;
         if update.tells_history {
             let ago = Time::from_millis(node.unheard_seconds().saturating_mul(1000));
             let (info, heard) = (&node.info, self.now.since(ago));
@@ -108,6 +105,12 @@ impl Closed {
         if node.is_master() && node.standing == Standing::Former {
             // It may have taken writes that no other node has.
             self.history.told_by_former_master(&node.info);
+        }
+        if update.is_unmeasured
+            && let Some(master) = self.durable.master.and_then(|at| self.nodes.get_mut(&at))
+        {
+            // An answer that is on its way may be older than the former process's last confirmation.
+            master.link.ignore_pending(&Purpose::Info);
         }
         if needs_master {
             self.refresh_master();
@@ -122,7 +125,37 @@ impl Closed {
         if update.role_changed {
             self.publish_node("+role-change", address);
         }
+        self.remember_caught_up(address);
         self.succession.heard(address);
+    }
+
+    /// Whether the process that says this is known to have caught up: it is on record, or a leader has set it aside, as is done
+    /// with witnesses only.
+    fn has_caught_up(&self, address: SocketAddr, info: &Info) -> bool {
+        let is_first = |node: &Node| node.info.run_id.is_empty() && !info.role.is_blank();
+        let is_trusted = self.broken.is(Mutant::TrustUnseenProcesses)
+            && self.nodes.get(&address).is_some_and(is_first);
+        self.durable.has_caught_up(address, &info.run_id)
+            || info.role.mark().is_some()
+            || is_trusted
+    }
+
+    /// Writes down that a node's process has caught up, if that is news and no election would have to wait for the disk.
+    fn remember_caught_up(&mut self, address: SocketAddr) {
+        let is_wanted = self.master_settings().witnesses > 0 && self.master_down().is_none();
+        let Some(node) = self.nodes.get(&address).filter(|_| is_wanted) else {
+            return;
+        };
+        let is_restarted_master = self.durable.master == Some(address) && self.reign.is_lost();
+        let run_id = &node.info.run_id;
+        if self.is_settled(node)
+            && !is_restarted_master
+            && self.durable.is_newly_caught_up(address, run_id)
+        {
+            let record = |state: &mut Durable| state.record_caught_up(address, run_id);
+            let unsaved = self.durable.change(record);
+            self.persist(unsaved);
+        }
     }
 
     /// A replica that is in touch with a master that is gone may not have noticed yet: it is asked again soon.
@@ -160,6 +193,9 @@ impl Closed {
             let info = &node.info;
             self.history
                 .told_by_master(&info.lineage, info.offset, heard);
+            if self.nodes.values().any(|node| node.lacks.is_some()) {
+                self.nodes.measure_lacks(&info.clone());
+            }
             if !self.reign.is_lost() {
                 self.remember_process();
             }

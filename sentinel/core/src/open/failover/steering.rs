@@ -38,7 +38,7 @@ impl Open {
             elsewhere: astray,
         };
         let places = master.syncs_to_spare(now);
-        let to = &master.server.address;
+        let (to, said) = (&master.server.address, &master.server.info);
         let servers = master.replicas.values_mut();
         let listening = servers.filter(|server| server.is_known() && server.next_order <= now);
         let strays = listening.filter_map(|server| {
@@ -50,7 +50,7 @@ impl Open {
             let is_steady = server.was_up_for(now, calm) || (server.is_former() && confirmed);
             is_steady.then(|| Stray {
                 node: server.id,
-                course: Course::of(&server.info, server.standing, false),
+                course: Course::of(&server.info, server.standing, false, said),
                 takes_writes: !server.reports_slave,
                 continues: false,
                 seen_for,
