@@ -98,7 +98,9 @@ pub(super) fn complete_log<'c, 'a>(
     candidates: &'c [Candidate<'a>],
 ) -> Option<&'c Candidate<'a>> {
     let at_once = now.wanted.live.get("appendfsync").map(String::as_str) == Some("always");
-    let is_newest = at_once || !candidates.iter().any(|one| is_in_touch(now, one));
+    // Also a process that is no witness may have more.
+    let has_followed = |one: &Candidate<'_>| one.provenance == Provenance::InTouch;
+    let is_newest = at_once || !candidates.iter().any(has_followed);
     if now.wanted.durability != Durability::AckedDurable || !is_newest {
         return None;
     }

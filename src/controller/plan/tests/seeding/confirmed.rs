@@ -65,6 +65,15 @@ fn back_with_its_log(durability: Durability, appendfsync: &str) -> Scene {
 }
 
 #[test]
+fn a_replica_that_is_no_witness_may_still_have_more_than_a_log() {
+    let mut scene = back_with_its_log(Durability::AckedDurable, "everysec");
+    let mut next = orphan(0, 80);
+    next.run_id = "next".to_owned();
+    scene.data(1, next);
+    assert_eq!(after_patience(&mut scene, None), Ok(()));
+}
+
+#[test]
 fn a_log_of_all_confirmed_writes_goes_on_while_the_dukes_remember_whose_it_is() {
     use Durability::{Acked, AckedDurable};
     for (durability, appendfsync, forgetful, chosen) in [
