@@ -1,6 +1,6 @@
 //! What the API server says of a pod, reduced to what a plan looks at. Pure.
 
-use std::{net::IpAddr, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
@@ -49,6 +49,8 @@ pub struct PodFacts {
     pub grace_period: Duration,
     /// Its address, once it has one.
     pub ip: Option<IpAddr>,
+    /// Its address of the other family, on a cluster that has two. Services may lead to that one.
+    pub second_ip: Option<IpAddr>,
     /// Its node, once it has one.
     pub node: Option<String>,
     /// That node's zone, where Kubernetes tells it in a label of the pod.
@@ -106,6 +108,7 @@ impl PodFacts {
             resource_version: meta.resource_version.clone().unwrap_or_default(),
             grace_period: Duration::from_secs(grace_period(pod)),
             ip: status.and_then(|status| status.pod_ip.as_ref()?.parse().ok()),
+            second_ip: status.and_then(|status| status.pod_ips.as_ref()?.get(1)?.ip.parse().ok()),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             zone: label(label::ZONE),
             phase: match status.and_then(|status| status.phase.as_deref()) {
@@ -126,6 +129,13 @@ impl PodFacts {
             files_requested: requested.and_then(|time| time.parse().ok()),
             is_probed_by_tls: is_probed_by_tls(pod),
         })
+    }
+
+    /// Whether one of its addresses is among these.
+    #[must_use]
+    pub fn is_among(&self, addresses: &BTreeSet<IpAddr>) -> bool {
+        let mut own = self.ip.iter().chain(&self.second_ip);
+        own.any(|address| addresses.contains(address))
     }
 
     /// Whether its processes are gone for good, so that its address may be someone else's.
@@ -249,6 +259,17 @@ mod tests {
             "name": name, "image": "x", "imageID": "", "ready": false,
             "restartCount": restarts, "state": state, "lastState": before,
         }] })
+    }
+
+    #[test]
+    fn a_pod_is_found_by_its_address_of_either_family() {
+        let status =
+            json!({ "podIP": "10.1.0.1", "podIPs": [{ "ip": "10.1.0.1" }, { "ip": "fd00::1" }] });
+        let pod = facts(&status, &json!([]));
+        for (address, is_its) in [("10.1.0.1", true), ("fd00::1", true), ("fd00::2", false)] {
+            let selected = [address.parse().unwrap()].into();
+            assert_eq!(pod.is_among(&selected), is_its, "{address}");
+        }
     }
 
     #[test]

@@ -72,7 +72,7 @@ fn says_otherwise(pod: &DataPod) -> bool {
 pub fn endpoints(now: &Situation<'_>) -> Endpoints {
     // A server that was started anew at the master's address takes no writes and has no data yet.
     let master = master_pod(now)
-        .filter(|pod| !says_otherwise(pod))
+        .filter(|pod| !says_otherwise(pod) && is_passed_over(now, &pod.facts))
         .and_then(|pod| endpoint(&pod.facts));
     let dukes = now
         .seen
@@ -89,7 +89,7 @@ pub fn endpoints(now: &Situation<'_>) -> Endpoints {
         .filter_map(|pod| endpoint(&pod.facts))
         .collect();
     Endpoints {
-        master: master.filter(|pod| is_passed_over(now, pod)),
+        master,
         dukes,
         exporters,
     }
@@ -99,8 +99,8 @@ pub fn endpoints(now: &Situation<'_>) -> Endpoints {
 ///
 /// They follow the labels, of which a new master changes two. Between them the Service would lead to nobody, and for a second
 /// after it, since Kubernetes changes the slices of a Service no more often: who connects then would be refused.
-fn is_passed_over(now: &Situation<'_>, master: &Endpoint) -> bool {
-    master.ready && !master.terminating && !now.seen.selected.contains(&master.address)
+fn is_passed_over(now: &Situation<'_>, master: &PodFacts) -> bool {
+    master.ready && !master.terminating && !master.is_among(&now.seen.selected)
 }
 
 fn endpoint(facts: &PodFacts) -> Option<Endpoint> {
@@ -109,6 +109,7 @@ fn endpoint(facts: &PodFacts) -> Option<Endpoint> {
         uid: facts.uid.clone(),
         node: facts.node.clone(),
         address: facts.ip?,
+        second_address: facts.second_ip,
         ready: facts.ready,
         terminating: facts.terminating,
     })

@@ -331,8 +331,8 @@ fn master(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
     let found = master_of_dukes(now);
     // Who waited for a new group connects at once. Later the agents see to those whom the Service sends elsewhere.
     let is_new = matches!(now.seen.status.phase, None | Some(Phase::Pending));
-    let address = now.master.and_then(|pod| pod.facts.ip);
-    let is_selected = address.is_some_and(|address| now.seen.selected.contains(&address));
+    let selected = &now.seen.selected;
+    let is_selected = now.master.is_some_and(|pod| pod.facts.is_among(selected));
     if is_new && found.truth == ConditionStatus::True && !is_selected {
         let why = format!("Service/{} is about to lead to it", now.wanted.names.data());
         return no(Reason::NotYet, why);

@@ -134,6 +134,11 @@ fn a_slice_of_ours_leads_to_a_new_master_until_kubernetes_own_do() {
     assert_eq!(slice(&mut scene), ours);
     scene.seen.selected = [scene::node(1).ip()].into();
     assert_eq!(slice(&mut scene), nobodys);
+    // The Service may be of another family than the pod's first address.
+    let second = "fd00::1".parse().unwrap();
+    scene.pod(1).facts.second_ip = Some(second);
+    scene.seen.selected = [second].into();
+    assert_eq!(slice(&mut scene), nobodys);
     // A master that does not take connections is in no slice.
     scene.seen.selected.clear();
     scene.pod(1).facts.ready = false;

@@ -83,6 +83,8 @@ pub struct Endpoint {
     pub node: Option<String>,
     /// Its address.
     pub address: IpAddr,
+    /// Its address of the other family, if it has one.
+    pub second_address: Option<IpAddr>,
     /// Whether the kubelet finds it ready.
     pub ready: bool,
     /// Whether it is being deleted.
@@ -102,7 +104,7 @@ pub struct Slices {
 
 /// Renders the slices for the pods of the moment.
 ///
-/// `family` is that of the Service ([`AddressFamily::of_service`]); pods of another one are left
+/// `family` is that of the Service ([`AddressFamily::of_service`]); pods without an address of it are left
 /// out. `master` is a master to which no other slice leads yet.
 #[must_use]
 pub fn slices(
@@ -149,16 +151,13 @@ fn endpoint_slice(
     let labels = metadata.labels.get_or_insert_default();
     labels.insert(label::SERVICE_NAME.to_owned(), resolved.names.data());
     labels.insert(label::SLICE_MANAGER.to_owned(), FIELD_MANAGER.to_owned());
-    let mut pods: Vec<&Endpoint> = pods
-        .iter()
-        .filter(|pod| !pod.terminating && AddressFamily::of(pod.address) == family)
-        .collect();
+    let mut pods: Vec<&Endpoint> = pods.iter().filter(|pod| !pod.terminating).collect();
     pods.sort_by(|left, right| left.pod.cmp(&right.pod));
     EndpointSlice {
         address_type: family.as_str().to_owned(),
         endpoints: Some(
             pods.into_iter()
-                .map(|pod| endpoint(&resolved.namespace, pod))
+                .filter_map(|pod| endpoint(&resolved.namespace, family, pod))
                 .collect(),
         ),
         metadata,
@@ -175,9 +174,11 @@ fn endpoint_port((name, number): (&str, u16)) -> EndpointPort {
     }
 }
 
-fn endpoint(namespace: &str, pod: &Endpoint) -> SliceEndpoint {
-    SliceEndpoint {
-        addresses: vec![pod.address.to_string()],
+fn endpoint(namespace: &str, family: AddressFamily, pod: &Endpoint) -> Option<SliceEndpoint> {
+    let mut addresses = [pod.address].into_iter().chain(pod.second_address);
+    let address = addresses.find(|address| AddressFamily::of(*address) == family)?;
+    Some(SliceEndpoint {
+        addresses: vec![address.to_string()],
         conditions: Some(EndpointConditions {
             ready: Some(pod.ready),
             serving: Some(pod.ready),
@@ -192,5 +193,5 @@ fn endpoint(namespace: &str, pod: &Endpoint) -> SliceEndpoint {
             ..ObjectReference::default()
         }),
         ..SliceEndpoint::default()
-    }
+    })
 }

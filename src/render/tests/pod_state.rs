@@ -55,6 +55,7 @@ fn endpoint(pod: &str, address: &str) -> Endpoint {
         uid: format!("uid-of-{pod}"),
         node: Some("node-1".to_owned()),
         address: address.parse::<IpAddr>().unwrap(),
+        second_address: None,
         ready: true,
         terminating: false,
     }
@@ -137,12 +138,19 @@ fn a_slice_holds_addresses_of_its_family_only() {
     let dukes = [
         endpoint("duke-a", "fd00::a"),
         endpoint("duke-b", "10.1.0.1"),
+        Endpoint {
+            second_address: "fd00::c".parse().ok(),
+            ..endpoint("duke-c", "10.1.0.2")
+        },
     ];
     let made = slices(&resolved, AddressFamily::V6, None, &dukes, &[]);
     assert_eq!(made.duke.address_type, "IPv6");
     assert_eq!(
         addresses(&made.duke),
-        BTreeMap::from([("duke-a".into(), "fd00::a".into())])
+        BTreeMap::from([
+            ("duke-a".into(), "fd00::a".into()),
+            ("duke-c".into(), "fd00::c".into())
+        ])
     );
     let mut service = service::data(&resolved);
     assert_eq!(AddressFamily::of_service(&service), None);

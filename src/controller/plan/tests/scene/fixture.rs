@@ -99,6 +99,7 @@ fn facts(name: String, ip: IpAddr) -> PodFacts {
         name,
         resource_version: "5".to_owned(),
         ip: Some(ip),
+        second_ip: None,
         node: Some("node-1".to_owned()),
         zone: None,
         phase: Phase::Running,
