@@ -195,3 +195,29 @@ fn nothing_under_sentinel_knows_kubernetes() {
         "Duke runs anywhere: Kubernetes belongs into the operator",
     );
 }
+
+/// The packages that cargo builds when it is told this, each with its features.
+fn built_for(words: &[&str]) -> Vec<String> {
+    let output = Command::new("cargo")
+        .args(["tree", "--frozen", "--prefix=none", "--format={p} {f}"])
+        .args(words)
+        .current_dir(root())
+        .output()
+        .expect("cargo lists the packages");
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).expect("names are text");
+    let lines = text.lines().map(|line| line.trim_end_matches(" (*)"));
+    lines.map(str::to_owned).collect()
+}
+
+#[test]
+fn the_testbed_and_the_tests_share_one_build() {
+    let for_tests = built_for(&["--workspace"]);
+    let mut offenders = built_for(&["--package=integration", "--edges=normal,build"]);
+    offenders.retain(|package| !for_tests.contains(package));
+    assert_none(
+        &offenders,
+        "give these the features in integration/Cargo.toml that they have in `cargo tree --workspace --format '{p} {f}'`, \
+         or `cargo verify` builds all that stands on them twice",
+    );
+}
