@@ -1,4 +1,5 @@
-//! `cargo verify`: runs every suite of the project, one after the other, within its time budget.
+//! `cargo verify`: runs every suite of the project within its time budget: one after the other, and the simulator
+//! in the time that they spend waiting.
 //!
 //! Decides the order (cheap first), the budgets and what counts as a test; the suites themselves
 //! are ordinary commands that anybody can run alone. Touches nothing but its child processes, and
@@ -17,8 +18,10 @@ use tokio::{
     process::{Child, Command},
     signal::unix::{SignalKind, signal},
 };
+use tokio_util::sync::CancellationToken;
 
 pub mod clients;
+mod complaints;
 pub mod mixed;
 pub mod nemesis;
 mod operator;
@@ -29,8 +32,9 @@ pub mod switchovers;
 pub mod upstream;
 
 use self::{
+    complaints::Complaints,
     record::Tables,
-    suite::{SUITES, Suite, WHOLE},
+    suite::{SUITES, Suite, Turn, WHOLE},
 };
 use crate::{
     cluster::{Cluster, ClusterName},
@@ -79,7 +83,8 @@ impl Choice {
         }
         known.retain(|suite| {
             let is_named = self.only.iter().any(|name| name == suite.name);
-            is_named || (self.only.is_empty() && (self.long || self.record || !suite.long))
+            is_named
+                || (self.only.is_empty() && (self.long || self.record || suite.turn != Turn::Long))
         });
         Ok(known)
     }
@@ -129,74 +134,68 @@ impl Tally {
     }
 }
 
-/// What suites print of failures, a line each, to be shown once more at the very end, where everybody looks first.
-#[derive(Debug, Default)]
-struct Complaints {
-    lines: Vec<String>,
-    /// The test that the lines read now come from, as libtest announces it.
-    test: String,
-    /// How many more lines belong to the last complaint.
-    more: usize,
-}
-
-impl Complaints {
-    /// Whoever has read so many knows enough.
-    const LINES_MAX: usize = 20;
-    /// Longer ones are not read to their end. Characters.
-    const LENGTH_MAX: usize = 600;
-    /// How many lines behind the first of a complaint explain it.
-    const EXPLANATION: usize = 4;
-
-    /// Takes what a suite prints, line by line.
-    fn read(&mut self, suite: &Suite, line: &str) {
-        /// How the first line of a complaint begins: a seed that broke a promise, and what a test returned.
-        const BEGINNINGS: [&str; 2] = ["seed 0x", "Error: "];
-        /// What is somewhere in it: of a panic, and of what the published tests of Redis and Valkey say.
-        const SIGNS: [&str; 3] = ["panicked at ", "FAILED: ", "ERROR: "];
-        let line = line.trim();
-        let announced = line.strip_prefix("---- ");
-        let begins = BEGINNINGS.iter().any(|sign| line.starts_with(sign));
-        if let Some(test) = announced.and_then(|rest| rest.strip_suffix(" stdout ----")) {
-            test.clone_into(&mut self.test);
-            self.more = 0;
-        } else if line == "failures:" || self.lines.len() >= Self::LINES_MAX {
-            // The list of all that failed, or more than anybody reads.
-            self.more = 0;
-        } else if begins || SIGNS.iter().any(|sign| line.contains(sign)) {
-            self.more = Self::EXPLANATION;
-            let parts = [suite.name, &self.test, line];
-            let parts = parts.into_iter().filter(|part| !part.is_empty());
-            self.lines.push(parts.collect::<Vec<_>>().join(": "));
-        } else if self.more > 0 && !line.is_empty() {
-            self.more = self.more.saturating_sub(1);
-            if let Some(last) = self.lines.last_mut() {
-                last.push_str(" | ");
-                last.push_str(line);
-            }
-        }
-    }
-
-    /// Begins with another suite, which has no test yet.
-    fn next_suite(&mut self) {
-        self.test.clear();
-        self.more = 0;
-    }
-
-    /// Prints what there is, cut to what is read.
-    fn print(&self) {
-        for line in &self.lines {
-            let shown: String = line.chars().take(Self::LENGTH_MAX).collect();
-            progress::say(&shown);
-        }
-    }
-}
-
 /// How a suite's command ended.
 #[derive(Debug, Clone, Copy)]
 enum End {
     Exited(ExitStatus),
     OutOfTime,
     Interrupted,
+}
+
+/// Suites that run one after the other, and what they have come to so far.
+#[derive(Debug, Default)]
+struct Lane {
+    total: Tally,
+    complaints: Complaints,
+    /// Of each its name and the seconds it took.
+    times: Vec<String>,
+    /// How much of [`WHOLE`] is used up.
+    spent: Duration,
+    /// Fires when suites that run aside no longer wait for others.
+    has_machine: CancellationToken,
+}
+
+impl Lane {
+    /// Runs these suites, too.
+    async fn run(&mut self, suites: &[&Suite], choice: &Choice) -> Result<()> {
+        for suite in suites {
+            let is_long = suite.turn == Turn::Long;
+            let limit = Duration::from_mins(suite.longest_minutes);
+            let left = WHOLE.saturating_sub(self.spent);
+            let allowed = if is_long { limit } else { limit.min(left) };
+            let started = Instant::now();
+            let out_of_time = async {
+                if suite.turn == Turn::Aside {
+                    self.has_machine.cancelled().await;
+                }
+                tokio::time::sleep(allowed).await;
+            };
+            let output = run_suite(suite, out_of_time, &mut self.complaints).await;
+            let took = started.elapsed();
+            self.times
+                .push(format!("{} {}", suite.name, took.as_secs()));
+            if !is_long {
+                self.spent = self.spent.saturating_add(took);
+            }
+            let Output { tally, tables } = output?;
+            self.total.add(tally);
+            if choice.record
+                && let Err(error) = record::write(suite.name, &tables, took, tally.failed == 0)
+            {
+                self.complaints.add(format!("{error:#}"));
+                self.total.add(Tally::FAILED);
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes over what came of a lane that ran at the same time.
+    fn join(&mut self, other: Self) {
+        self.total.add(other.total);
+        self.complaints.join(other.complaints);
+        self.times.extend(other.times);
+        self.spent = self.spent.max(other.spent);
+    }
 }
 
 /// Runs the suites of `choice` and says whether everything passed.
@@ -207,37 +206,27 @@ enum End {
 /// # Errors
 /// When a suite's command cannot be started at all, `only` names no suite, or somebody interrupts.
 pub async fn run(choice: &Choice) -> Result<bool> {
-    let mut total = Tally::default();
-    let mut complaints = Complaints::default();
-    let mut outcome = Ok(());
-    let mut times = Vec::new();
-    let mut left = WHOLE;
-    let mut has_cluster = false;
-    for suite in choice.suites()? {
-        has_cluster |= suite.needs_cluster();
-        let limit = Duration::from_mins(suite.longest_minutes);
-        let allowed = if suite.long { limit } else { limit.min(left) };
-        let started = Instant::now();
-        let output = run_suite(suite, allowed, &mut complaints).await;
-        let took = started.elapsed();
-        times.push(format!("{} {}", suite.name, took.as_secs()));
-        if !suite.long {
-            left = left.saturating_sub(took);
-        }
-        let Output { tally, tables } = match output {
-            Ok(output) => output,
-            Err(error) => {
-                outcome = Err(error);
-                break;
-            }
-        };
-        total.add(tally);
-        if choice.record
-            && let Err(error) = record::write(suite.name, &tables, took, tally.failed == 0)
-        {
-            complaints.lines.push(format!("{error:#}"));
-            total.add(Tally::FAILED);
-        }
+    let suites = choice.suites()?;
+    let has_cluster = suites.iter().any(|suite| suite.needs_cluster());
+    let (aside, in_order): (Vec<&Suite>, Vec<&Suite>) = suites
+        .into_iter()
+        .partition(|suite| suite.turn == Turn::Aside);
+    let early = in_order
+        .iter()
+        .take_while(|suite| suite.turn == Turn::InOrder && !suite.needs_cluster());
+    let (early, late) = in_order.split_at(early.count());
+
+    let (mut main, mut side) = (Lane::default(), Lane::default());
+    let make_room = side.has_machine.clone().drop_guard();
+    let early = async {
+        let _at_its_end = make_room;
+        main.run(early, choice).await
+    };
+    let ends = tokio::join!(early, side.run(&aside, choice));
+    main.join(side);
+    let mut outcome = ends.0.and(ends.1);
+    if outcome.is_ok() {
+        outcome = main.run(late, choice).await;
     }
     if choice.record {
         outcome = outcome.and(progress::step("drawing the pictures", record::redraw()).await);
@@ -247,24 +236,26 @@ pub async fn run(choice: &Choice) -> Result<bool> {
     } else {
         Cluster::down(&ClusterName::new(CLUSTER)?).await
     };
-    progress::say(&format!("seconds: {}", times.join(", ")));
-    complaints.print();
+    progress::say(&format!("seconds: {}", main.times.join(", ")));
+    main.complaints.print();
     outcome.and(removed)?;
+    let total = main.total;
     progress::say(&format!("{} passed, {} failed", total.passed, total.failed));
     Ok(total.failed == 0)
 }
 
 async fn run_suite(
     suite: &Suite,
-    allowed: Duration,
+    out_of_time: impl Future<Output = ()>,
     complaints: &mut Complaints,
 ) -> Result<Output> {
     complaints.next_suite();
     let words: Vec<&str> = suite.words().collect();
-    progress::say(&format!("== {}: cargo {}", suite.name, words.join(" ")));
+    progress::say(&format!("== {}: {}", suite.name, words.join(" ")));
+    let (program, arguments) = words.split_first().context("a suite has a command")?;
     let started = Instant::now();
-    let mut child = process::by_hand(&mut Command::new("cargo"))
-        .args(words)
+    let mut child = process::by_hand(&mut Command::new(program))
+        .args(arguments)
         // Where an error was made fills the output; what it says is enough.
         .env("RUST_LIB_BACKTRACE", "0")
         .envs(suite.environment.iter().copied())
@@ -273,9 +264,9 @@ async fn run_suite(
         // Its own group, so that whatever it started ends with it when its time is up.
         .process_group(0)
         .spawn()
-        .with_context(|| format!("starting cargo for suite {}", suite.name))?;
+        .with_context(|| format!("starting {program} for suite {}", suite.name))?;
     let mut output = Output::default();
-    let end = follow((suite, allowed), &mut child, &mut output, complaints).await?;
+    let end = follow(suite, out_of_time, &mut child, &mut output, complaints).await?;
     let tally = judge(suite, end, output.tally);
     let word = if tally.failed == 0 {
         "passed"
@@ -297,7 +288,7 @@ async fn run_suite(
     );
     progress::say(&end);
     if tally.failed > 0 {
-        complaints.lines.push(end);
+        complaints.add(end);
     }
     Ok(Output { tally, ..output })
 }
@@ -321,7 +312,8 @@ fn judge(suite: &Suite, end: End, counted: Tally) -> Tally {
 
 /// Passes a child's output on until it ends, its time runs out, or somebody interrupts.
 async fn follow(
-    (suite, allowed): (&Suite, Duration),
+    suite: &Suite,
+    out_of_time: impl Future<Output = ()>,
     child: &mut Child,
     output: &mut Output,
     complaints: &mut Complaints,
@@ -335,14 +327,17 @@ async fn follow(
             }
             output.tables.read(&line);
             complaints.read(suite, &line);
-            progress::say(&line);
+            match suite.turn {
+                Turn::InOrder | Turn::Long => progress::say(&line),
+                Turn::Aside => progress::say(&format!("{}: {line}", suite.name)),
+            }
         }
         child.wait().await.context("waiting for a suite")
     };
     let mut terminated = signal(SignalKind::terminate()).context("listening for SIGTERM")?;
     let end = tokio::select! {
         status = read => return Ok(End::Exited(status?)),
-        () = tokio::time::sleep(allowed) => End::OutOfTime,
+        () = out_of_time => End::OutOfTime,
         _ = tokio::signal::ctrl_c() => End::Interrupted,
         _ = terminated.recv() => End::Interrupted,
     };
@@ -373,45 +368,8 @@ mod tests {
     }
 
     #[test]
-    fn failures_are_remembered_with_what_explains_them() {
-        let mut complaints = Complaints::default();
-        let suite = SUITES.first().unwrap();
-        let printed = [
-            "test one ... ok",
-            "test two ... FAILED",
-            "failures:",
-            "---- two stdout ----",
-            "thread 'two' panicked at src/lib.rs:7:5:",
-            "left: 1",
-            "",
-            "right: 2",
-            "---- three stdout ----",
-            "Error: what a test returned",
-            "",
-            "Caused by:",
-            "    0: the reason",
-            "seed 0x1: a promise",
-            "again: duke-sim -- seed 0x1",
-            "seed 0x2: another",
-            "failures:",
-            "two",
-        ];
-        for line in printed {
-            complaints.read(suite, line);
-        }
-        let expected = [
-            "two: thread 'two' panicked at src/lib.rs:7:5: | left: 1 | right: 2",
-            "three: Error: what a test returned | Caused by: | 0: the reason",
-            "three: seed 0x1: a promise | again: duke-sim -- seed 0x1",
-            "three: seed 0x2: another",
-        ]
-        .map(|line| format!("{}: {line}", suite.name));
-        assert_eq!(complaints.lines, expected);
-    }
-
-    #[test]
     fn no_suite_alone_takes_half_of_what_all_may_take() {
-        for suite in SUITES.iter().filter(|suite| !suite.long) {
+        for suite in SUITES.iter().filter(|suite| suite.turn != Turn::Long) {
             let limit = Duration::from_mins(suite.longest_minutes);
             assert!(limit <= WHOLE / 2, "{}", suite.name);
         }

@@ -17,14 +17,38 @@ pub(super) struct Suite {
     pub(super) longest_minutes: u64,
     /// Whether the command is a test runner whose closing lines are added up.
     pub(super) counted: bool,
-    /// Whether it runs only when asked for, by name or with `--long`.
-    pub(super) long: bool,
+    /// When it runs.
+    pub(super) turn: Turn,
+}
+
+/// When a suite runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Turn {
+    /// After the one before it in the table.
+    InOrder,
+    /// The same, but only when asked for, by name or with `--long`. Its time does not count towards [`WHOLE`].
+    Long,
+    /// Beside those in order, whenever a core has nothing else to do, and to its end before a long one begins or a cluster
+    /// comes up. Its minutes count from when it has the machine for itself. For what only computes: its outcome must not
+    /// depend on the clock.
+    Aside,
 }
 
 impl Suite {
     /// The same, only when asked for.
     const fn long(self) -> Self {
-        Self { long: true, ..self }
+        Self {
+            turn: Turn::Long,
+            ..self
+        }
+    }
+
+    /// The same, in the time that others leave.
+    const fn aside(self) -> Self {
+        Self {
+            turn: Turn::Aside,
+            ..self
+        }
     }
 
     /// The same, with variables of its own.
@@ -40,9 +64,13 @@ impl Suite {
         [CLUSTER_TESTS, CLUSTER_BENCH].contains(&self.runner)
     }
 
-    /// What cargo is told, word by word.
+    /// Its command line, word by word.
     pub(super) fn words(&self) -> impl Iterator<Item = &'static str> {
-        let parts = [self.runner, self.arguments].into_iter();
+        let program = match self.turn {
+            Turn::InOrder | Turn::Long => "cargo",
+            Turn::Aside => "chrt --idle 0 cargo",
+        };
+        let parts = [program, self.runner, self.arguments].into_iter();
         parts.flat_map(str::split_whitespace)
     }
 }
@@ -56,7 +84,7 @@ const fn check(name: &'static str, longest_minutes: u64, arguments: &'static str
         environment: &[],
         longest_minutes,
         counted: false,
-        long: false,
+        turn: Turn::InOrder,
     }
 }
 
@@ -122,18 +150,20 @@ pub(super) const SUITES: &[Suite] = &[
         .with(&[("RUSTDOCFLAGS", "-D warnings")]),
     check("dependencies", 10, "testbed policy"),
     check("build", 35, "testbed build"),
-    simulate("simulate", 15, "swarm --from 2000000 --seeds 10000"),
+    simulate("simulate", 15, "swarm --from 2000000 --seeds 10000").aside(),
     simulate(
         "simulate-open",
         8,
         "swarm --open --from 2000000 --seeds 5000",
-    ),
-    simulate("endure", 5, "endure --hours 24"),
+    )
+    .aside(),
+    simulate("endure", 5, "endure --hours 24").aside(),
     simulate(
         "enumerate",
         10,
         "enumerate --deviations 2 --points 48 --reach 1",
-    ),
+    )
+    .aside(),
     simulate(
         "simulate-long",
         300,

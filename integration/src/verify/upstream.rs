@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// How many runs go on at once: they mostly wait.
-const SIDE_BY_SIDE: usize = 2;
+const SIDE_BY_SIDE: usize = 3;
 /// What a shell does inside a run's own namespaces. It closes whatever file it inherited, which the tests would take for
 /// the sentinel's when a script has lost its parent to it; and it stays to bury orphans, as process 1 must.
 const INSIDE: &str = "for fd in /proc/self/fd/*; do fd=${fd##*/}; [ $fd -lt 3 ] || eval \"exec $fd>&-\"; done; \
