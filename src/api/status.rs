@@ -234,6 +234,11 @@ pub struct DataNode {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run_id: Option<String>,
 
+    /// The run id of the last process that the Dukes have seen catch up with the master, where writes are confirmed. Only
+    /// that one, and those started after it without a crash, count as having every confirmed write.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub caught_up: Option<String>,
+
     /// Whether it had everything that the master had when both were seen last.
     #[serde(default)]
     pub in_sync: bool,

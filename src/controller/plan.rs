@@ -278,7 +278,10 @@ fn pause(
     status: &PipelineStatus,
     memory: &Memory,
 ) -> Duration {
-    let is_waiting = now.seen.switchover.is_some() || memory.departure.is_some();
+    let mut recorded = status.data_nodes.iter();
+    let is_waiting = now.seen.switchover.is_some()
+        || memory.departure.is_some()
+        || recorded.any(|node| seeding::record::is_awaited(now, node));
     if steps.is_empty() && !is_waiting && phase::is_at_rest(status) {
         LATER
     } else {

@@ -13,15 +13,16 @@ use std::{
 use duke_core::settings::{Durability, Encryption, WITNESSES};
 use redis::{Value, cmd, from_redis_value_ref};
 
+pub use self::known_node::KnownNode;
 use super::{Connection, Credentials, Error};
+
+mod known_node;
 
 /// The name under which clients know the group's master.
 pub const MASTER_NAME: &str = "mymaster";
 
 /// Where a member's row says why the Duke's login is refused there. Older Dukes' rows end before.
 const MEMBER_REFUSAL: usize = 5;
-/// Where a node's row says it.
-const NODE_REFUSAL: usize = 9;
 
 /// A Duke as the whole group names it.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -73,33 +74,6 @@ impl Roster {
         (generation, number, report.quorum) == (self.generation, self.number, self.quorum)
             && report.members.len() == self.members.len()
             && self.members.iter().all(same)
-    }
-}
-
-/// A data node as one Duke sees it; the role fields are the node's own words.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct KnownNode {
-    /// Where the node listens.
-    pub address: SocketAddr,
-    /// Whether the Duke reaches it.
-    pub up: bool,
-    /// `master`, `replica` or `unknown`.
-    pub role: String,
-    /// The host it follows, empty for a master or an unknown one.
-    pub master_host: String,
-    /// The port it follows, 0 if none.
-    pub master_port: u16,
-    /// Why the Duke's login is refused there, in the server's words; empty if it is not, or if the Duke
-    /// is too old to say.
-    pub refusal: String,
-}
-
-impl KnownNode {
-    /// Whether the Duke sees the node alive with a role: master, or replica of somebody real.
-    #[must_use]
-    pub fn has_lineage(&self) -> bool {
-        let nowhere = (self.master_host.as_str(), self.master_port) == super::node::NOWHERE;
-        self.up && (self.role == "master" || (self.role == "replica" && !nowhere))
     }
 }
 
@@ -398,7 +372,7 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
         refused_by: members.iter().filter_map(|row| refusal(row)).collect(),
         nodes: rows(fields.get("nodes").copied())?
             .iter()
-            .map(|row| read_node(row))
+            .map(|row| KnownNode::read(row))
             .collect::<Result<_, _>>()?,
         settings,
         certificate: word("certificate")?,
@@ -461,20 +435,6 @@ fn read_member(row: &[String]) -> Result<Member, String> {
 fn refusal(row: &[String]) -> Option<(String, String)> {
     let (id, refusal) = (row.first()?, row.get(MEMBER_REFUSAL)?);
     (!refusal.is_empty()).then(|| (id.clone(), refusal.clone()))
-}
-
-fn read_node(row: &[String]) -> Result<KnownNode, String> {
-    let [ip, port, state, role, master_host, master_port, ..] = row else {
-        return Err("a node row is too short".to_owned());
-    };
-    Ok(KnownNode {
-        address: address(ip, port)?,
-        up: state == "up",
-        role: role.clone(),
-        master_host: master_host.clone(),
-        master_port: master_port.parse().unwrap_or(0),
-        refusal: row.get(NODE_REFUSAL).cloned().unwrap_or_default(),
-    })
 }
 
 fn rows(value: Option<&Value>) -> Result<Vec<Vec<String>>, String> {

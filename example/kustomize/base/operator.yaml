@@ -2410,6 +2410,12 @@ spec:
                     address:
                       description: Where its server listens, `ip:port`.
                       type: string
+                    caughtUp:
+                      description: |-
+                        The run id of the last process that the Dukes have seen catch up with the master, where writes are confirmed. Only
+                        that one, and those started after it without a crash, count as having every confirmed write.
+                      nullable: true
+                      type: string
                     claim:
                       description: The uid of its volume claim, if its data outlives the pod.
                       nullable: true

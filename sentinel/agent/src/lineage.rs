@@ -17,7 +17,7 @@
 //! ```
 //!
 //! Offsets behind a `:` are those of the server's memory: a snapshot may be older, and says so itself. The operator is told
-//! `intact` behind the note if the data has every write that its server confirmed.
+//! `intact` and run ids behind the note if the data has all that these processes had.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

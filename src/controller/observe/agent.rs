@@ -45,31 +45,34 @@ pub struct Lineage {
 }
 
 /// What is known of where a server's data ends.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub enum LineageEnd {
     /// It may go on behind what is noted.
     #[default]
     Unknown,
     /// Its server was stopped there, in good order.
     Stopped,
-    /// The same, and with every write that it ever confirmed: it has not crashed since it was last in sync.
-    Intact,
+    /// The same, and it has not crashed since it was last in touch with a master. With the run ids of the last processes since
+    /// the crash before that; none if the agent is too old to say.
+    Intact(Vec<String>),
 }
 
 impl Lineage {
     /// Reads `master log c=107 b:107 a`: role, what is kept, and streams, with `:` how far they were reached, or `=` where the
-    /// data ends. The word `intact` may follow.
+    /// data ends. The word `intact` and run ids may follow.
     #[must_use]
     pub fn read(page: &str) -> Option<Self> {
-        let intact = page.trim_end().strip_suffix(" intact");
-        let mut words = intact.unwrap_or(page).split_whitespace();
+        let intact = page.split_once(" intact");
+        let mut words = intact.map_or(page, |(note, _)| note).split_whitespace();
         let mut lineage = Self {
             was_master: words.next()? == "master",
             kept_log: words.next()? == "log",
             end: match (words.clone().next()?.contains('='), intact) {
                 (false, _) => LineageEnd::Unknown,
                 (true, None) => LineageEnd::Stopped,
-                (true, Some(_)) => LineageEnd::Intact,
+                (true, Some((_, ids))) => {
+                    LineageEnd::Intact(ids.split_whitespace().map(str::to_owned).collect())
+                }
             },
             ..Self::default()
         };
@@ -80,6 +83,15 @@ impl Lineage {
             lineage.reached.extend(reached);
         }
         Some(lineage)
+    }
+
+    /// Whether the server was stopped in good order, and has not crashed since the process with this run id.
+    #[must_use]
+    pub fn is_intact_since(&self, run_id: Option<&str>) -> bool {
+        let LineageEnd::Intact(ids) = &self.end else {
+            return false;
+        };
+        ids.is_empty() || ids.iter().any(|id| Some(id.as_str()) == run_id)
     }
 }
 

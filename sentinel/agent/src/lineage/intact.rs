@@ -1,32 +1,34 @@
-//! Whether a server still has every write that it ever confirmed, also in a process before this one.
+//! Through which processes a server has come since it last crashed.
 //!
-//! One that is master, or in sync with one, has. A crash ends that: what was in its memory only is gone. A stop in good
-//! order does not, so that leaves a mark beside the data. The mark is taken away before the server is started again, so
-//! that the next crash leaves none.
+//! A crash loses what was in its memory only. A stop in good order does not, so that leaves a mark beside the data, with the
+//! run ids of those processes: if one of them was seen to have caught up, the data has every write that the server ever
+//! confirmed. The mark is taken away before the server is started again, so that the next crash leaves none.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-/// The file beside the data. It is empty.
+/// The file beside the data.
 const MARK: &str = "stopped";
+/// How many run ids are kept. The operator knows the last one or two, unless it has been away.
+const RUN_IDS_MAX: usize = 8;
 
-/// What is known of the server's processes below one agent.
+/// What is known of the server's processes.
 #[derive(Debug, Default)]
 pub(super) struct Intact {
     present: Process,
-    /// The last one that was found intact.
-    found: Option<Process>,
+    /// Of those since the last crash that were master or in touch with one, the oldest first.
+    run_ids: Vec<String>,
 }
 
-/// One of these processes, by how many ended before it.
+/// One of the processes below one agent, by how many ended before it.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct Process(u64);
 
 impl Intact {
-    /// Whether the present process is.
-    pub(super) fn holds(&self) -> bool {
-        self.found == Some(self.present)
+    /// The run ids with blanks between them; nothing if there is none.
+    pub(super) fn text(&self) -> Option<String> {
+        (!self.run_ids.is_empty()).then(|| self.run_ids.join(" "))
     }
 
     /// The process that runs, or is started next.
@@ -34,29 +36,37 @@ impl Intact {
         self.present
     }
 
-    /// This process was found intact; it may have ended since.
-    pub(super) fn find(&mut self, process: Process) {
-        self.found = Some(process);
+    /// A run id is that of this process, which may have ended since, or of one that has left it the mark.
+    pub(super) fn find(&mut self, process: Process, run_id: &str) {
+        if process == self.present && !self.run_ids.iter().any(|known| known == run_id) {
+            self.run_ids.push(run_id.to_owned());
+            self.run_ids
+                .drain(..self.run_ids.len().saturating_sub(RUN_IDS_MAX));
+        }
     }
 
     /// The present process has ended without being told to.
     pub(super) fn lose(&mut self) {
         self.present.0 = self.present.0.saturating_add(1);
+        self.run_ids.clear();
     }
 }
 
-/// Leaves the mark in a folder. If a power cut takes it away a person is asked, and nothing is lost.
-pub(super) fn leave_mark(folder: &Path) -> io::Result<()> {
-    File::create(folder.join(MARK)).map(drop)
+/// Leaves the mark in a folder. If a power cut takes it away, or a part of it, a person is asked, and nothing is lost.
+pub(super) fn leave_mark(folder: &Path, run_ids: &str) -> io::Result<()> {
+    fs::write(folder.join(MARK), run_ids)
 }
 
-/// Takes the mark out of a folder for good, and says whether it was there.
-pub(super) fn take_mark(folder: &Path) -> io::Result<bool> {
-    match fs::remove_file(folder.join(MARK)) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+/// Takes the mark out of a folder for good, and returns what it said: nothing if it was not there.
+pub(super) fn take_mark(folder: &Path) -> io::Result<String> {
+    let mark = folder.join(MARK);
+    // One that cannot be read has to go all the same.
+    let run_ids = fs::read_to_string(&mark).unwrap_or_default();
+    match fs::remove_file(mark) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(String::new()),
         removed => removed
             .and_then(|()| File::open(folder)?.sync_all())
-            .map(|()| true),
+            .map(|()| run_ids),
     }
 }
 
@@ -68,10 +78,20 @@ mod tests {
     fn what_a_process_said_before_it_crashed_says_nothing_of_the_next_one() {
         let mut intact = Intact::default();
         let asked = intact.present();
+        intact.find(asked, "first");
         intact.lose();
-        intact.find(asked);
-        assert!(!intact.holds());
-        intact.find(intact.present());
-        assert!(intact.holds());
+        intact.find(asked, "first");
+        assert_eq!(intact.text(), None);
+        intact.find(intact.present(), "second");
+        assert_eq!(intact.text().as_deref(), Some("second"));
+    }
+
+    #[test]
+    fn the_last_processes_are_named_once_each() {
+        let mut intact = Intact::default();
+        for run_id in "a b c d e f g h i i".split(' ') {
+            intact.find(intact.present(), run_id);
+        }
+        assert_eq!(intact.text().as_deref(), Some("b c d e f g h i"));
     }
 }

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 use super::intact::{Intact, leave_mark, take_mark};
 use super::snapshot::{SNAPSHOT, modified, position};
 use super::{Lineage, Look, is_logged_since};
-use crate::link::kept::KeptLink;
+use crate::link::{field, kept::KeptLink};
 use crate::monitor::Monitor;
 use crate::settings::Settings;
 
@@ -73,12 +73,13 @@ impl Keeper {
     /// Learns whether the server was stopped intact. To be awaited before it is started for the first time.
     pub(crate) async fn before_start(&self) {
         match self.on_disk(take_mark).await {
-            Ok(true) => {
+            Ok(run_ids) => {
                 let mut intact = self.intact();
                 let first = intact.present();
-                intact.find(first);
+                for run_id in run_ids.split_whitespace() {
+                    intact.find(first, run_id);
+                }
             }
-            Ok(false) => {}
             Err(error) => warn!(%error, "cannot find out how the server was stopped"),
         }
     }
@@ -108,8 +109,12 @@ impl Keeper {
         }
         // One that has followed nobody since its start ends where it ended before.
         let has_ended = self.known().as_ref().is_some_and(|known| known.has_ended);
-        let is_intact = has_ended && self.intact().holds();
-        if is_intact && let Err(error) = self.on_disk(leave_mark).await {
+        let run_ids = self.intact().text().filter(|_| has_ended);
+        if let Some(run_ids) = run_ids
+            && let Err(error) = self
+                .on_disk(move |folder| leave_mark(folder, &run_ids))
+                .await
+        {
             warn!(%error, "cannot note that the server was stopped with all of its data");
         }
     }
@@ -122,8 +127,8 @@ impl Keeper {
         let Some(info) = self.look().await else {
             return;
         };
-        if Look::read(&info).is_some() {
-            self.intact().find(process);
+        if let Some(run_id) = Look::read(&info).and_then(|_| field(&info, "run_id")) {
+            self.intact().find(process, run_id);
         }
         let known = self.known().clone();
         match Lineage::after(known.as_ref(), &info) {
@@ -147,23 +152,25 @@ impl Keeper {
     /// What the operator is told.
     #[must_use]
     pub fn page(&self) -> Page {
-        match &*self.known() {
-            Some(lineage) if lineage.has_ended && self.intact().holds() => {
-                Page::line(StatusCode::OK, &format!("{} intact", lineage.text()))
-            }
-            Some(lineage) => Page::line(StatusCode::OK, &lineage.text()),
-            None if self.has_looked.load(Ordering::Acquire) => Page::missing(),
-            None => Page::line(
+        let run_ids = self.intact().text();
+        match (&*self.known(), run_ids) {
+            (Some(lineage), Some(run_ids)) if lineage.has_ended => Page::line(
+                StatusCode::OK,
+                &format!("{} intact {run_ids}", lineage.text()),
+            ),
+            (Some(lineage), _) => Page::line(StatusCode::OK, &lineage.text()),
+            (None, _) if self.has_looked.load(Ordering::Acquire) => Page::missing(),
+            (None, _) => Page::line(
                 StatusCode::SERVICE_UNAVAILABLE,
                 "the note has yet to be read",
             ),
         }
     }
 
-    /// What the server says of its replication and its files.
+    /// What the server says of its process, its replication and its files.
     async fn look(&self) -> Option<String> {
         let mut info = String::new();
-        for section in ["replication", "persistence"] {
+        for section in ["server", "replication", "persistence"] {
             let reply = self.link.order(&["INFO", section]).await.ok()?;
             info.push_str(&String::from_utf8_lossy(reply.as_text()?));
         }

@@ -376,6 +376,10 @@ fn a_server_is_intact_after_any_number_of_stops_and_not_after_a_crash() {
     wait_for("its writes", || {
         agents[0].ask(&["DBSIZE"]) == Some(Frame::Integer(100))
     });
+    let info = agents[0].ask(&["INFO", "server"]).unwrap();
+    let info = String::from_utf8_lossy(info.as_text().unwrap());
+    let run_id = info.lines().find_map(|line| line.strip_prefix("run_id:"));
+    let ending = format!(" intact {}", run_id.unwrap());
     let alone = format!("{SAVES}replicaof 127.0.0.1 {}\n", free_port());
     pod.lines = &alone;
     let is_intact = |agent: &Process| {
@@ -384,7 +388,9 @@ fn a_server_is_intact_after_any_number_of_stops_and_not_after_a_crash() {
             agent.ask(&["DBSIZE"]) == Some(Frame::Integer(100))
         });
         wait_for("its note", || agent.get("/lineage").0 == 200);
-        agent.get("/lineage").1.ends_with(" intact")
+        let (_, page) = agent.get("/lineage");
+        assert_eq!(page.contains(" intact"), page.ends_with(&ending), "{page}");
+        page.ends_with(&ending)
     };
     for was_intact in [true, true, false] {
         let agent = agents.last_mut().unwrap();

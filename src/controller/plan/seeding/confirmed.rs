@@ -9,7 +9,7 @@ use super::{
     evidence::{Candidate, Provenance, has_storage_of},
     is_marked,
 };
-use crate::{api::Durability, controller::observe::LineageEnd};
+use crate::api::{DataNode, Durability};
 
 /// So many have to be heard, none where nobody relies on confirmed writes; nothing if that cannot be known.
 ///
@@ -28,7 +28,7 @@ fn needed(now: &Situation<'_>) -> usize {
     witnesses(now).unwrap_or_else(|| now.wanted.durability.witnesses(all))
 }
 
-/// Whether as many as are needed have run on since they were in sync: Dukes that saw them so count these, too.
+/// Whether as many as are needed have run on since they caught up: Dukes that saw them so count these, too.
 pub(super) fn are_enough_in_touch(now: &Situation<'_>, candidates: &[Candidate<'_>]) -> bool {
     candidates
         .iter()
@@ -62,26 +62,23 @@ pub(super) fn doubt(
 fn is_whole(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
     let mut recorded = now.seen.status.data_nodes.iter();
     is_in_touch(now, one)
-        || (is_read_intact(one) && recorded.any(|node| has_storage_of(now, one.pod, node)))
+        || recorded.any(|node| has_storage_of(now, one.pod, node) && is_read_intact(one, node))
 }
 
-/// Whether it followed the master until its end, in the very process that was seen in sync. A later one has its link up a
-/// moment before it has caught up, and may have lost the master then.
+/// Whether it followed the master until its end, in the very process that was seen to have caught up. A later one has its
+/// link up a moment before that, and may have lost the master then.
 fn is_in_touch(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
     let mut recorded = now.seen.status.data_nodes.iter();
     let node = recorded.find(|node| node.uid == one.pod.facts.uid);
-    let seen = node.and_then(|node| node.run_id.as_ref());
-    one.provenance == Provenance::InTouch && seen.is_none_or(|seen| *seen == one.report.run_id)
+    let is_seen = |node: &DataNode| node.caught_up.as_ref() == Some(&one.report.run_id);
+    one.provenance == Provenance::InTouch && node.is_none_or(is_seen)
 }
 
-/// Whether its server was stopped with all that it had confirmed, and the present one has read just that.
-fn is_read_intact(one: &Candidate<'_>) -> bool {
-    let Some(noted) = one
-        .pod
-        .lineage
-        .given()
-        .filter(|noted| noted.end == LineageEnd::Intact)
-    else {
+/// Whether its server has not crashed since it was seen to have caught up, and the present one has read just what the last
+/// one saved.
+fn is_read_intact(one: &Candidate<'_>, node: &DataNode) -> bool {
+    let noted = one.pod.lineage.given();
+    let Some(noted) = noted.filter(|noted| noted.is_intact_since(node.caught_up.as_deref())) else {
         return false;
     };
     let stream = &one.report.history.id;

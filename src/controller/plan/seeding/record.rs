@@ -76,6 +76,7 @@ pub(in crate::controller::plan) fn keep(
         let is_master = pod.facts.uid == master.facts.uid;
         let in_sync = is_master || now.is_in_sync(pod);
         note_node(status, now, pod, in_sync);
+        note_caught_up(status, now, pod);
     }
     if let Some(report) = master.answer.given() {
         note_silent(status, now, report);
@@ -141,6 +142,27 @@ fn note_node(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod, in
     }
 }
 
+/// A link is up a moment before the replica has caught up. The Dukes see when it has.
+fn note_caught_up(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod) {
+    let mut recorded = status.data_nodes.iter_mut();
+    let Some(node) = recorded.find(|node| node.uid == pod.facts.uid && is_awaited(now, node))
+    else {
+        return;
+    };
+    let master = now.agreed.map(|agreed| agreed.address);
+    let agreeing = now.remembering().filter(|(_, duke)| duke.master == master);
+    let mut known = agreeing.flat_map(|(_, duke)| &duke.nodes);
+    if known.any(|known| known.caught_up == node.run_id) {
+        node.caught_up.clone_from(&node.run_id);
+    }
+}
+
+/// Whether the record has yet to say that a node's process has caught up, which it is about to.
+pub(in crate::controller::plan) fn is_awaited(now: &Situation<'_>, node: &DataNode) -> bool {
+    let is_other = node.run_id.is_some() && node.caught_up != node.run_id;
+    now.wanted.durability.is_confirmed() && node.in_sync && is_other
+}
+
 /// A pod as the record holds it; nothing for one that has no address or node yet.
 pub(super) fn node(now: &Situation<'_>, pod: &DataPod, in_sync: bool) -> Option<DataNode> {
     let claim = now
@@ -148,6 +170,8 @@ pub(super) fn node(now: &Situation<'_>, pod: &DataPod, in_sync: bool) -> Option<
         .claims
         .get(&pod.ordinal)
         .filter(|claim| pod.facts.claim.as_ref() == Some(&claim.name));
+    let mut recorded = now.seen.status.data_nodes.iter();
+    let before = recorded.find(|node| node.pod == pod.facts.name);
     Some(DataNode {
         pod: pod.facts.name.clone(),
         uid: pod.facts.uid.clone(),
@@ -155,6 +179,7 @@ pub(super) fn node(now: &Situation<'_>, pod: &DataPod, in_sync: bool) -> Option<
         address: pod.address()?.to_string(),
         claim: claim.map(|claim| claim.uid.clone()),
         run_id: pod.answer.given().map(|report| report.run_id.clone()),
+        caught_up: before.and_then(|node| node.caught_up.clone()),
         in_sync,
     })
 }

@@ -375,6 +375,7 @@ impl Closed {
                 &node.info.offset.to_string(),
                 &node.info.run_id,
                 node.link.refusal.as_deref().unwrap_or_default(),
+                yes_no(self.is_caught_up(node)),
             ])
         };
         self.nodes

@@ -140,18 +140,20 @@ impl Closed {
             || is_trusted
     }
 
+    /// Whether a node's process, as it was heard last, has all that any before it has confirmed.
+    pub(crate) fn is_caught_up(&self, node: &Node) -> bool {
+        let is_restarted_master = self.durable.master == Some(node.address) && self.reign.is_lost();
+        self.is_settled(node) && !is_restarted_master
+    }
+
     /// Writes down that a node's process has caught up, if that is news and no election would have to wait for the disk.
     fn remember_caught_up(&mut self, address: SocketAddr) {
         let is_wanted = self.master_settings().witnesses > 0 && self.master_down().is_none();
-        let Some(node) = self.nodes.get(&address).filter(|_| is_wanted) else {
-            return;
-        };
-        let is_restarted_master = self.durable.master == Some(address) && self.reign.is_lost();
-        let run_id = &node.info.run_id;
-        if self.is_settled(node)
-            && !is_restarted_master
-            && self.durable.is_newly_caught_up(address, run_id)
+        let node = self.nodes.get(&address).filter(|_| is_wanted);
+        if let Some(Node { info, .. }) = node.filter(|node| self.is_caught_up(node))
+            && self.durable.is_newly_caught_up(address, &info.run_id)
         {
+            let run_id = &info.run_id;
             let record = |state: &mut Durable| state.record_caught_up(address, run_id);
             let unsaved = self.durable.change(record);
             self.persist(unsaved);

@@ -41,6 +41,7 @@ pub(in super::super) fn recorded(ordinal: u16) -> DataNode {
         address: node(ordinal).to_string(),
         claim: None,
         run_id: Some("run".to_owned()),
+        caught_up: Some("run".to_owned()),
         in_sync: true,
     }
 }
@@ -236,6 +237,7 @@ pub(super) fn known(pod: &DataPod, master: SocketAddr) -> KnownNode {
         master_host,
         master_port,
         refusal: String::new(),
+        caught_up: pod.answer.given().map(|report| report.run_id.clone()),
     }
 }
 

@@ -41,12 +41,53 @@ fn where_writes_were_confirmed_enough_have_to_be_left_that_confirmed_them() {
 }
 
 #[test]
-fn a_process_that_was_never_seen_in_sync_is_no_witness() {
+fn a_process_that_was_never_seen_is_no_witness() {
     let mut next = orphan(0, 80);
     next.run_id = "next".to_owned();
     let mut scene = forgotten([blank(), next, orphan(0, 95)]);
     scene.wanted.durability = Durability::Acked;
     assert_eq!(after_patience(&mut scene, None), Ok(()));
+}
+
+#[test]
+fn a_process_whose_link_was_up_is_no_witness_before_it_has_caught_up() {
+    for (caught_up, chosen) in [
+        (Some("run"), Some(2)),
+        (Some("crashed"), None),
+        (None, None),
+    ] {
+        let mut scene = forgotten([blank(), orphan(0, 80), orphan(0, 95)]);
+        scene.wanted.durability = Durability::Acked;
+        scene.seen.status.data_nodes[1].caught_up = caught_up.map(str::to_owned);
+        assert_eq!(after_patience(&mut scene, chosen), Ok(()), "{caught_up:?}");
+    }
+}
+
+#[test]
+fn a_process_is_recorded_as_caught_up_on_the_word_of_a_duke_that_knows_the_master() {
+    let mut scene = Scene::settled(3, 3);
+    scene.wanted.durability = Durability::Acked;
+    let at_rest = scene.plan().requeue;
+    scene.seen.status.data_nodes[1].caught_up = Some("crashed".to_owned());
+    for duke in 0..3 {
+        for node in &mut scene.report(duke).nodes {
+            node.caught_up = None;
+        }
+    }
+    let recorded = |scene: &mut Scene| scene.plan().status.data_nodes.remove(1).caught_up;
+    assert_eq!(recorded(&mut scene).as_deref(), Some("crashed"));
+    assert!(scene.plan().requeue < at_rest);
+
+    // To this one a restarted server is the master still, and so lacks nothing.
+    scene.report(2).nodes[1].caught_up = Some("run".to_owned());
+    let stale = scene.report(2);
+    let known = (stale.master, stale.config_epoch);
+    (stale.master, stale.config_epoch) = (Some(node(1)), 0);
+    assert_eq!(recorded(&mut scene).as_deref(), Some("crashed"));
+
+    let learnt = scene.report(2);
+    (learnt.master, learnt.config_epoch) = known;
+    assert_eq!(recorded(&mut scene).as_deref(), Some("run"));
 }
 
 /// A group of which the Dukes say that too few are left that confirmed writes; its last master is back with its log.
@@ -141,6 +182,17 @@ fn pods_that_were_stopped_in_good_order_have_all_that_they_confirmed() {
     for (second, note, chosen) in [
         (snapshot("a", 95), "master snapshots a=95 intact", Some(1)),
         (restarted("log", 0, 7), "master log a=95 intact", Some(1)),
+        (
+            snapshot("a", 95),
+            "master snapshots a=95 intact run next",
+            Some(1),
+        ),
+        // It had crashed, and was stopped with its link up before it was seen to have caught up.
+        (
+            snapshot("a", 95),
+            "replica snapshots a=95 intact next",
+            None,
+        ),
         // It had crashed before it was stopped.
         (snapshot("a", 95), "master snapshots a=95", None),
         // It has read something else than it saved.
