@@ -150,6 +150,8 @@ pub(super) const SUITES: &[Suite] = &[
         .with(&[("RUSTDOCFLAGS", "-D warnings")]),
     check("dependencies", 10, "testbed policy"),
     check("build", 35, "testbed build"),
+    // First, since it uses one core only: what is left when the others are done is to use all.
+    simulate("endure", 8, "endure --hours 24").aside(),
     simulate("simulate", 15, "swarm --from 2000000 --seeds 10000").aside(),
     simulate(
         "simulate-open",
@@ -157,7 +159,6 @@ pub(super) const SUITES: &[Suite] = &[
         "swarm --open --from 2000000 --seeds 5000",
     )
     .aside(),
-    simulate("endure", 5, "endure --hours 24").aside(),
     simulate(
         "enumerate",
         10,

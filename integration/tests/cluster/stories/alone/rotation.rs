@@ -12,6 +12,7 @@ use crate::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
 async fn a_change_of_passwords_outlives_operators_and_waits_for_who_is_cut_off() -> Result<()> {
     let bed = Bed::alone().await?;
     let group = Group::begin(&bed, "rotation-struck", &json!({ "auth": {} })).await?;
