@@ -182,13 +182,17 @@ impl<'a> Situation<'a> {
             >= self.majority()
     }
 
-    /// How many of the Dukes that remember the group name the agreed master.
+    /// The answers of the Dukes that remember the group and name the agreed master.
+    pub fn agreeing_reports(&self) -> impl Iterator<Item = &'a DukeReport> + use<'a> {
+        let agreed = self.agreed.map(|agreed| agreed.address);
+        let reports = self.remembering().map(|(_, report)| report);
+        reports.filter(move |report| report.master == agreed)
+    }
+
+    /// How many those are.
     #[must_use]
     pub fn agreeing(&self) -> usize {
-        let agreed = self.agreed.map(|agreed| agreed.address);
-        self.remembering()
-            .filter(|(_, report)| report.master == agreed)
-            .count()
+        self.agreeing_reports().count()
     }
 
     /// How many data pods the live StatefulSet is to have. If somebody deleted it, as many as there are: the one that is

@@ -149,9 +149,7 @@ fn note_caught_up(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPo
     else {
         return;
     };
-    let master = now.agreed.map(|agreed| agreed.address);
-    let agreeing = now.remembering().filter(|(_, duke)| duke.master == master);
-    let mut known = agreeing.flat_map(|(_, duke)| &duke.nodes);
+    let mut known = now.agreeing_reports().flat_map(|duke| &duke.nodes);
     if known.any(|known| known.caught_up == node.run_id) {
         node.caught_up.clone_from(&node.run_id);
     }
