@@ -220,7 +220,12 @@ impl Switchover {
     /// Goes on as far as it can go now, and says what is to be done for it; to be called again after that.
     pub(super) fn advance(&mut self, now: Time, pair: Pair<'_>) -> Next {
         if now.since(self.deadline()) > LAPSE && !pair.careless {
+            self.forget_old_pause(now);
             return Next::Abandon(Why::Lapse);
+        }
+        // As its agent has it say when it is about to stop.
+        if !self.has_demoted() && pair.target.is_some_and(|target| target.priority == 0) {
+            return Next::Abandon(Why::Target);
         }
         match self.step {
             Step::CatchingUp { since, mark } => self.catch_up(now, pair, since, mark),
@@ -236,6 +241,20 @@ impl Switchover {
             Step::Resting { .. } => Next::Wait,
             Step::Demoting { end, held, until } => self.wait_demoted(now, pair, (end, held, until)),
             Step::Draining { end, until, .. } => self.drain(now, pair, end, until),
+        }
+    }
+
+    /// A pause that has run out is not ended any more: whoever holds writes by now is another leader, or the master's agent.
+    fn forget_old_pause(&mut self, now: Time) {
+        let span = self.hold.unwrap_or_default();
+        match &mut self.step {
+            Step::Holding { sent, .. } if now.since(*sent) > span => {
+                self.step = Step::Resting { until: now };
+            }
+            Step::Demoting { held, until, .. } | Step::Draining { held, until, .. } => {
+                *held &= now.since(*until) <= span;
+            }
+            Step::CatchingUp { .. } | Step::Holding { .. } | Step::Resting { .. } => {}
         }
     }
 

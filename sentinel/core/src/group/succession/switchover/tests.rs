@@ -225,6 +225,30 @@ fn who_slept_does_nothing_more() {
 }
 
 #[test]
+fn who_slept_through_its_pause_ends_none_that_may_be_anothers() {
+    for (mut plan, woken, is_its_own) in [
+        (holding(Cause::Order), 450, true),
+        (holding(Cause::Order), 1_100, false),
+        (demoting(), 1_100, false),
+    ] {
+        let next = advance(&mut plan, woken, None, &replica(10, "up"));
+        assert_eq!(next, Next::Abandon(Why::Lapse));
+        assert_eq!(plan.may_hold(), is_its_own, "at {woken} ms");
+    }
+}
+
+#[test]
+fn the_master_does_not_make_way_for_a_target_that_has_withdrawn() {
+    let mut plan = holding(Cause::Order);
+    let withdrawn = Info {
+        priority: 0,
+        ..replica(10, "up")
+    };
+    let next = advance(&mut plan, 3, Some(&master(10)), &withdrawn);
+    assert_eq!(next, Next::Abandon(Why::Target));
+}
+
+#[test]
 fn an_order_that_insists_goes_on_without_the_master() {
     let insisting = |cause| {
         let mut plan = holding(cause);
