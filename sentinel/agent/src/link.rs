@@ -3,7 +3,7 @@
 //! The server beside the agent is told the password, as it has to be. A Duke is somewhere in the network: agent and
 //! Duke prove to each other that they know it.
 //!
-//! Sets no time limits: whoever calls drops the connection when it has waited long enough. What the
+//! Sets no time limits: whoever calls gives up when it has waited long enough. What the
 //! other side says is bounded, and trusted in nothing.
 
 use std::fmt::Debug;
@@ -79,6 +79,8 @@ pub(crate) struct Link {
     is_encrypted: bool,
     decoder: ReplyDecoder,
     buffer: BytesMut,
+    /// How many replies are still to come.
+    owed: usize,
 }
 
 impl Link {
@@ -89,6 +91,7 @@ impl Link {
             is_encrypted: false,
             decoder: ReplyDecoder::new(LIMIT),
             buffer: BytesMut::new(),
+            owed: 0,
         })
     }
 
@@ -167,8 +170,9 @@ impl Link {
         reply.ok_or(LinkError::Closed)
     }
 
-    /// Sends all requests at once; returns as many replies, in order.
+    /// Sends all requests at once; returns as many replies, in order. Replies that were given up on are waited out first.
     pub(crate) async fn ask(&mut self, requests: &[&[&str]]) -> Result<Vec<Frame>, LinkError> {
+        self.replies().await?;
         let mut bytes = BytesMut::new();
         for words in requests {
             let words = words
@@ -177,11 +181,19 @@ impl Link {
             encode(&Frame::command(words), Protocol::Resp2, &mut bytes);
         }
         self.stream.write_all(&bytes).await?;
+        self.owed = requests.len();
         self.stream.flush().await?;
-        let mut replies = Vec::with_capacity(requests.len());
-        while replies.len() < requests.len() {
+        self.replies().await
+    }
+
+    async fn replies(&mut self) -> Result<Vec<Frame>, LinkError> {
+        let mut replies = Vec::with_capacity(self.owed);
+        while self.owed > 0 {
             match self.decoder.decode(&mut self.buffer)? {
-                Some(reply) => replies.push(reply),
+                Some(reply) => {
+                    self.owed -= 1;
+                    replies.push(reply);
+                }
                 None => self.read().await?,
             }
         }

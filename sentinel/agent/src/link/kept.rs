@@ -31,21 +31,44 @@ impl KeptLink {
         }
     }
 
-    /// Sends one request that is obeyed or refused; returns its reply.
+    /// Sends one request that is obeyed or refused; returns its reply. Neither a refusal nor a late reply costs the connection.
     pub(crate) async fn order(&self, words: &[&str]) -> Result<Frame, LinkError> {
         let obeyed = timeout(PATIENCE, async {
             let mut kept = self.link.lock().await;
-            if let Some(mut link) = kept.take()
-                && let Ok(reply) = link.order(words).await
+            if let Some(link) = kept.as_mut()
+                && let reply @ (Ok(_) | Err(LinkError::Refused(_))) = link.order(words).await
             {
-                *kept = Some(link);
-                return Ok(reply);
+                return reply;
             }
-            let mut link = Link::enter(&self.server, &self.users).await?;
-            let reply = link.order(words).await;
-            *kept = Some(link);
-            reply
+            *kept = None;
+            let link = Link::enter(&self.server, &self.users).await?;
+            kept.insert(link).order(words).await
         });
         obeyed.await.unwrap_or(Err(LinkError::Closed))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::stage::{MASTER, Server};
+
+    #[tokio::test(start_paused = true)]
+    async fn it_outlasts_refusals_and_answers_that_come_late() {
+        let server = Server::start(MASTER);
+        server.say_in_info("news".to_owned());
+        let link = KeptLink::new(server.address(), server.users.clone());
+        link.order(&["PING"]).await.unwrap();
+        let refused = link.order(&["FLUSHALL"]).await;
+        assert!(matches!(refused, Err(LinkError::Refused(_))));
+        server.hold(true);
+        for _ in 0..3 {
+            assert!(link.order(&["ROLE"]).await.is_err());
+        }
+        server.hold(false);
+        let reply = link.order(&["INFO", "replication"]).await.unwrap();
+        assert_eq!(reply, Frame::bulk("news"));
+        assert_eq!(server.connected(), 1);
+        assert_eq!(server.asked(), 1, "requests do not pile up");
     }
 }
