@@ -94,15 +94,15 @@ impl Relay {
                 () = monitor.wait_until(Knowledge::is_master) => continue,
                 master = self.successor() => master,
             };
-            let served = self.stand_in(master, monitor).await;
-            self.address.give_back().await;
-            let pause = match served {
+            let pause = match self.stand_in(master, monitor).await {
                 Ok(tunnels) => {
-                    tunnels.end().await;
+                    // They follow the master no more, and must not wait for a server that stands still.
+                    tokio::join!(self.address.give_back(), tunnels.end());
                     Duration::ZERO
                 }
                 Err(error) => {
                     info!(%error, "cannot stand in for the server");
+                    self.address.give_back().await;
                     TIME
                 }
             };

@@ -8,7 +8,7 @@ use duke_resp::Frame;
 use crate::duke::Duke;
 use crate::hello::hello;
 use crate::port::free_port;
-use crate::process::{PATIENCE, Pod, Process, ask, wait_for};
+use crate::process::{PATIENCE, Pod, Process, ask, send, wait_for};
 
 /// A master with its agent, and the replica that is to take its place.
 struct Scene {
@@ -118,6 +118,23 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
     assert!(is_replica(&mut duke), "who means this server gets to it");
     has_its_address_back(&scene);
     scene.agent.becomes(200, "replica in sync");
+}
+
+#[test]
+fn nobody_is_passed_on_for_longer_because_the_former_master_stands_still() {
+    let scene = scene("frozen", &[]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.move_master();
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    let mut client = TcpStream::connect(scene.agent.server).unwrap();
+    assert_eq!(ask(&mut client, &["SET", "b", "1"]), Some(Frame::ok()));
+    let server = scene.agent.children()[0];
+    send("STOP", server);
+    client.set_read_timeout(Some(PATIENCE)).unwrap();
+    let read = client.read(&mut [0; 8]);
+    send("CONT", server);
+    assert_eq!(read.unwrap(), 0, "it is to come again");
+    has_its_address_back(&scene);
 }
 
 #[test]
