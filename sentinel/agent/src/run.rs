@@ -26,7 +26,7 @@ use crate::lineage::Keeper;
 use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
-use crate::readiness::Knowledge;
+use crate::readiness::{Knowledge, Replication, Role};
 use crate::relay::{self, LateClients, Relay};
 use crate::settings::Settings;
 use crate::supervisor::Supervisor;
@@ -36,6 +36,8 @@ mod users;
 
 /// How long the last look at the server may take.
 const LOOK_PATIENCE: Duration = Duration::from_millis(500);
+/// How long an order to become master may take that a Duke had decided on just before the server renounced that.
+const PROMOTION_PATIENCE: Duration = Duration::from_millis(50);
 /// How long the disk may take for the note of where the server has stopped.
 const NOTE_PATIENCE: Duration = Duration::from_secs(2);
 /// How long the signal may take that follows the hook. An agent that ends before the hook does makes that fail.
@@ -68,6 +70,7 @@ struct Agent {
     settings: Settings,
     supervisor: Arc<Supervisor>,
     monitor: Arc<Monitor>,
+    link: KeptLink,
     dukes: Dukes,
     lineage: Option<Arc<Keeper>>,
     relay: Option<Arc<Relay>>,
@@ -159,6 +162,7 @@ impl Agent {
         let asking = Arc::clone(&monitor);
         tokio::spawn(async move { lease.run(&asking).await });
         Ok(Self {
+            link: KeptLink::new(server.clone(), users.clone()),
             settings,
             supervisor,
             monitor,
@@ -205,13 +209,31 @@ impl Agent {
                     _ = script_has_ended.wait_for(|has_ended| *has_ended) => {}
                     () = self.monitor.wait_until(Knowledge::is_master) => {}
                 }
+                let is_last = *script_has_ended.borrow();
+                if is_last {
+                    self.renounce().await;
+                }
                 let known = self.monitor.look(Duration::ZERO, LOOK_PATIENCE).await;
-                if *script_has_ended.borrow() && !known.is_master() {
+                if is_last && !known.is_master() {
                     break;
                 }
             }
         };
         tokio::join!(succession, script);
+    }
+
+    /// Sees that a living master is not moved to this server, which is about to stop: it would take writes, and stop with
+    /// them. One that has lost its master may be needed all the same.
+    async fn renounce(&self) {
+        if self.monitor.knowledge().role() != Some(Role::Replica(Replication::InSync)) {
+            return;
+        }
+        let order = ["CONFIG", "SET", "replica-priority", "0"];
+        if let Err(error) = self.link.order(&order).await {
+            warn!(%error, "cannot keep the server from being promoted");
+        }
+        let promoted = self.monitor.wait_until(Knowledge::is_master);
+        drop(timeout(PROMOTION_PATIENCE, promoted).await);
     }
 
     /// Hands the role over if the server is master, and waits until its clients are passed on.

@@ -114,14 +114,14 @@ impl Supervisor {
         let Some(server) = self.server().clone() else {
             return 0;
         };
-        let code = loop {
-            server.signal(Signal::TERM);
-            if let Ok(code) = timeout(INSIST, server.ended()).await {
-                break code;
-            }
-        };
-        // A shell that is told to stop does not tell the server which it has started.
-        server.end_group(Signal::TERM).await;
+        server.signal(Signal::TERM);
+        drop(timeout(INSIST, server.ended()).await);
+        // A shell that is told to stop does not tell the server which it has started, and may wait for it.
+        while timeout(INSIST, server.end_group(Signal::TERM))
+            .await
+            .is_err()
+        {}
+        let code = server.ended().await;
         *self.server() = None;
         info!(code, "the server has stopped");
         code

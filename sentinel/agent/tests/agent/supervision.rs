@@ -230,6 +230,46 @@ fn a_server_below_a_shell_is_stopped_in_order_too() {
     assert!(agent.folder.join("dump.rdb").exists(), "{}", agent.log());
 }
 
+#[test]
+fn a_server_below_a_shell_that_outlasts_the_signal_is_stopped_too() {
+    let script = "trap : TERM; timeout --foreground -s KILL 120 redis-server it.conf; exit";
+    let mut agent = Pod {
+        lines: SAVES,
+        command: &["sh", "-c", script],
+        ..Pod::named("trap")
+    }
+    .start();
+    agent.becomes(200, "master");
+    agent.signal("TERM");
+    agent.ends_with(0);
+    assert!(agent.folder.join("dump.rdb").exists(), "{}", agent.log());
+}
+
+/// Its master may be looking for an heir at the same time, as when both pods are deleted by one command.
+#[test]
+fn a_replica_that_is_about_to_stop_is_nobodys_heir_unless_it_has_lost_its_master() {
+    let master = Process::server("heir-master", free_port(), "");
+    for (port, says, priority) in [
+        (master.port, (200, "replica in sync"), "0"),
+        (free_port(), (503, "the replica has no connection"), "100"),
+    ] {
+        let name = format!("heir-{priority}");
+        let mut agent = Pod {
+            lines: &format!("replicaof 127.0.0.1 {port}\n"),
+            options: &["--pre-stop", "hook"],
+            ..Pod::named(&name)
+        }
+        .start();
+        agent.becomes(says.0, says.1);
+        assert!(hook(&agent).wait().unwrap().success());
+        let setting = ["replica-priority", priority].map(Frame::bulk).to_vec();
+        let told = agent.ask(&["CONFIG", "GET", "replica-priority"]);
+        assert_eq!(told, Some(Frame::Array(setting)));
+        agent.signal("TERM");
+        agent.ends_with(0);
+    }
+}
+
 /// An agent with this shutdown script, whose server saves its data; both have so many seconds to stop.
 fn stopped_with(name: &str, script: &str, seconds: &str) -> Process {
     let pod = Pod {
