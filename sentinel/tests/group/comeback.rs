@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::Write as _;
 
 use anyhow::{Context as _, Result, ensure};
+use duke_resp::Frame;
 
 use crate::wire::text;
 use crate::world::{Duke, Node, REPLICA_PASSWORD, World, wait_for};
@@ -108,6 +109,39 @@ fn a_replica_that_loads_a_copy_is_waited_for_by_one_that_is_far_behind() {
     assert_eq!(world.next_master(master), loading);
     let keys = info(world.node(loading), "db0").unwrap();
     assert!(keys.starts_with("keys=2501,"), "{keys}");
+}
+
+/// The operator goes by this when it counts who has all confirmed writes.
+#[test]
+fn a_replica_that_crashed_is_told_to_have_caught_up_only_once_it_has() {
+    let mut world = World::seeded("comeback-caught-up");
+    let (duke, replica) = (&world.dukes[0], &mut world.nodes[1]);
+    let is_told = |replica: &Node, word: &str| {
+        wait_for("the Duke to say so", || {
+            let said = last_word_on(duke, &info(replica, "run_id")?)?;
+            ensure!(said == word, "{said}");
+            Ok(())
+        });
+    };
+    is_told(replica, "yes");
+    replica.process.kill();
+    let conf = File::options().append(true).open(replica.conf());
+    writeln!(conf.unwrap(), "masterauth wrong").unwrap();
+    replica.restart();
+    is_told(replica, "no");
+    ask(replica, &["CONFIG", "SET", "masterauth", REPLICA_PASSWORD]);
+    is_told(replica, "yes");
+}
+
+/// The last column of the row that `DUKE STATUS` has for a server's process.
+fn last_word_on(duke: &Duke, run_id: &str) -> Result<String> {
+    let status = duke.ask(&["DUKE", "STATUS"])?;
+    let mut fields = status.as_array().unwrap_or_default().chunks_exact(2);
+    let nodes = fields.find(|field| text(&field[0]) == "nodes");
+    let rows = nodes.and_then(|field| field[1].as_array());
+    let mut rows = rows.unwrap_or_default().iter().filter_map(Frame::as_array);
+    let row = rows.find(|row| row.iter().any(|cell| text(cell) == run_id));
+    row.and_then(<[_]>::last).map(text).context("no such row")
 }
 
 fn goes_on(disk: Disk) {
