@@ -58,6 +58,17 @@ impl<'a> Group<'a> {
         .await
     }
 
+    /// Waits until the status names a master that was made after this epoch.
+    pub(super) async fn has_master_after(&self, epoch: i64) -> Result<()> {
+        patiently("a master is made", SETTLE, async || {
+            let view = self.scene.view("demo").await?;
+            let is_new = !view.master.is_empty() && view.epoch > epoch;
+            ensure!(is_new, "{}", self.said().await?);
+            Ok(())
+        })
+        .await
+    }
+
     /// Makes the Pipeline, without waiting for it.
     pub(super) async fn begin(bed: &'a Bed, namespace: &str, spec: &Value) -> Result<Self> {
         let scene = bed.scene(namespace).await?;

@@ -55,6 +55,18 @@ async fn a_deleted_masters_pod_hands_over_without_losing_a_write() -> Result<()>
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "told in the long form"]
+async fn a_master_and_a_replica_that_are_deleted_at_once_lose_no_write() -> Result<()> {
+    let strike = Strike {
+        name: "deletions-of-two",
+        blow: Blow::DeletionOfTwo,
+        sentinel_p95: 100,
+        service_p95: 200,
+    };
+    strike.again_and_again().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
 async fn masters_that_are_moved_by_order_lose_no_write() -> Result<()> {
     let strike = Strike {
         name: "orders",
@@ -174,9 +186,14 @@ impl Strike {
         let often = often.map_or(50, |(_, often)| *often);
         for _ in 0..Bed::often(7, often) {
             let master = group.settled().await?;
-            let from = now_us();
+            let (epoch, from) = (group.scene.view("demo").await?.epoch, now_us());
             self.blow.strike(&group, &master.name).await?;
-            group.has_another_master(&master.name).await?;
+            if self.blow == Blow::Drain {
+                // Its heir may be on the same node, and hand over to the pod that has come in its place.
+                group.has_master_after(epoch).await?;
+            } else {
+                group.has_another_master(&master.name).await?;
+            }
             group.settled().await?;
             times.push((from, now_us()));
         }

@@ -1,6 +1,7 @@
 //! What can happen to one pod.
 
-use anyhow::Result;
+use anyhow::{Context, Result};
+use futures::future::try_join_all;
 use integration::scene::patiently;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, api::EvictParams};
@@ -15,6 +16,8 @@ pub(super) enum Blow {
     Order,
     /// Its pod is deleted as people do it.
     Deletion,
+    /// The same, and another data pod in the same moment.
+    DeletionOfTwo,
     /// Its pod is evicted, as soon as the disruption budget allows it.
     Eviction,
     /// Its node is drained.
@@ -39,6 +42,7 @@ impl Blow {
         [
             Self::Order,
             Self::Deletion,
+            Self::DeletionOfTwo,
             Self::Eviction,
             Self::Drain,
             Self::Roll,
@@ -66,6 +70,13 @@ impl Blow {
                 group.roll("pipeline", u32::try_from(millicores)?).await
             }
             Self::Deletion => scene.delete_pod(pod, false).await,
+            Self::DeletionOfTwo => {
+                let data = group.data().await?;
+                let other = data.iter().find(|other| other.name != pod);
+                let other = other.context("the group has another pod")?;
+                let both = [pod, &other.name].map(|pod| scene.delete_pod(pod, false));
+                try_join_all(both).await.map(drop)
+            }
             Self::ForcedDeletion => scene.delete_pod(pod, true).await,
             Self::Kill => bed.kill_server(scene, pod).await,
             Self::Loss => bed.empty_server(scene, pod).await,
