@@ -7,6 +7,7 @@
 //! | a replica is in touch with a master that cannot be asked ([`absence::has_dead_link`] says when it errs) | wait: that master lives |
 //! | a data node of record may live out of sight ([`super::absence`]) | wait |
 //! | somebody is master already | it stays, unless another has newer data |
+//! | but the status knows of a later one ([`Candidate::is_deposed`]) | it stays only after the waits below, and if it has the most |
 //! | too few pods are left to be sure of confirmed writes ([`super::confirmed`]), but a log of all of them | its pod |
 //! | a replica was in sync until the master was lost, nobody has more | it; others of its kind that do not answer are given [`PATIENCE`] |
 //! | a pod that may hold data is loading it, or can still come | wait |
@@ -74,7 +75,7 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
         .iter()
         .any(|candidate| candidate.report.role == Role::Master)
     {
-        return serving(now, &candidates);
+        return serving(now, memory, &candidates);
     }
     let best = best(now, &candidates);
     let doubt = confirmed::doubt(now, &candidates, best.unwrap_or_default());
@@ -100,15 +101,8 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
             None => take(now, best),
         };
     }
-    let pending = pending(now);
-    if let Some(loading) = pending.iter().find(|pending| pending.is_loading) {
-        return Choice::Wait(loading.why.clone());
-    }
-    if let Some(pending) = pending.first() {
-        return wait(pending.why.clone());
-    }
-    if let Some(why) = doubt {
-        return wait(why);
+    if let Some(waiting) = wait_for_more(now, memory, &candidates, doubt) {
+        return waiting;
     }
     match best {
         Ok(Some(best)) => take(now, best),
@@ -155,6 +149,24 @@ fn wait<'a>(
     Choice::Undecided(with_choices(&why, candidates))
 }
 
+/// Waits for pods that may hold data and can still come, and then while there is a `doubt` about confirmed writes.
+fn wait_for_more<'a>(
+    now: &Situation<'_>,
+    memory: &Memory,
+    candidates: &[Candidate<'_>],
+    doubt: Option<String>,
+) -> Option<Choice<'a>> {
+    let pending = pending(now);
+    if let Some(loading) = pending.iter().find(|pending| pending.is_loading) {
+        return Some(Choice::Wait(loading.why.clone()));
+    }
+    let why = pending
+        .first()
+        .map(|pending| pending.why.clone())
+        .or(doubt)?;
+    Some(wait(now, memory, candidates, why))
+}
+
 fn with_choices(why: &str, candidates: &[Candidate<'_>]) -> String {
     let choices: Vec<String> = candidates.iter().map(Candidate::describe).collect();
     format!(
@@ -194,7 +206,7 @@ fn living_master(now: &Situation<'_>) -> Option<String> {
 }
 
 /// Of those that are master already the one that stays.
-fn serving<'a>(now: &Situation<'a>, candidates: &[Candidate<'a>]) -> Choice<'a> {
+fn serving<'a>(now: &Situation<'a>, memory: &Memory, candidates: &[Candidate<'a>]) -> Choice<'a> {
     let masters: Vec<&Candidate<'a>> = candidates
         .iter()
         .filter(|candidate| candidate.report.role == Role::Master)
@@ -242,10 +254,47 @@ fn serving<'a>(now: &Situation<'a>, candidates: &[Candidate<'a>]) -> Choice<'a> 
         let why = format!("{master} is master, but {name} has newer data");
         return Choice::Undecided(with_choices(&why, candidates));
     }
+    if chosen.is_deposed(now) {
+        return deposed(now, memory, candidates, chosen);
+    }
     Choice::Take {
         pod: chosen.pod,
         why: "it is master already".to_owned(),
         lost: None,
+    }
+}
+
+/// A master that was replaced and has not heard of it lacks what its successor took: it stays only if nothing of that is left.
+fn deposed<'a>(
+    now: &Situation<'a>,
+    memory: &Memory,
+    candidates: &[Candidate<'a>],
+    chosen: &Candidate<'a>,
+) -> Choice<'a> {
+    let doubt = confirmed::doubt(now, candidates, Some(chosen));
+    if let Some(waiting) = wait_for_more(now, memory, candidates, doubt) {
+        return waiting;
+    }
+    let name = &chosen.pod.facts.name;
+    let mut others = candidates
+        .iter()
+        .filter(|other| other.report.history.id != chosen.report.history.id);
+    if let Some(other) = others.find(|other| !chosen.covers(other, candidates)) {
+        let other = &other.pod.facts.name;
+        let why = format!("{name} is master, but was replaced, and {other} may have newer data");
+        return Choice::Undecided(with_choices(&why, candidates));
+    }
+    let is_successor =
+        |one: &Candidate<'_>| evidence::is_last_masters_storage(now, one.pod) && one.has_data();
+    let is_lost = now.seen.status.had_data == Some(true) && !candidates.iter().any(is_successor);
+    let last = now.seen.status.last_master.as_ref().filter(|_| is_lost);
+    Choice::Take {
+        pod: chosen.pod,
+        why: "it is master still, and nothing newer is left".to_owned(),
+        lost: last.map(|last| {
+            let last = &last.pod;
+            format!("{last} is gone with its data; {name} was master before it, and lacks what came after that")
+        }),
     }
 }
 

@@ -84,6 +84,35 @@ impl<'a> Candidate<'a> {
         was_read && self.report.keys > 0 && self.place.is_none()
     }
 
+    /// Whether the status knows of a later master than this one, which says that it is master.
+    ///
+    /// Who is promoted begins a stream, so one of a failover that the status has not heard of goes on from the newest on record,
+    /// or names none of them. Nor does a master that was without replicas for long: that one was seen to be left behind.
+    pub(super) fn is_deposed(&self, now: &Situation<'_>) -> bool {
+        let (status, facts) = (&now.seen.status, &self.pod.facts);
+        let Some(last) = status
+            .last_master
+            .as_ref()
+            .filter(|last| last.pod != facts.name)
+        else {
+            return false;
+        };
+        let follows = |report: &NodeReport| facts.ip.is_some_and(|ip| report.is_in_sync_with(ip));
+        let mut pods = now.seen.data.iter();
+        if pods.any(|pod| pod.facts.name == last.pod && pod.answer.given().is_some_and(follows)) {
+            return false;
+        }
+        let was_left = |node: &DataNode| {
+            let is_same =
+                node.uid == facts.uid && node.run_id.as_ref() == Some(&self.report.run_id);
+            is_same && !node.in_sync
+        };
+        self.place.map_or_else(
+            || status.data_nodes.iter().any(was_left),
+            |place| place >= 0,
+        )
+    }
+
     /// Which of two has more, if that can be said.
     pub(super) fn compare(&self, other: &Self) -> Option<Ordering> {
         self.compare_streams(other).or_else(|| {

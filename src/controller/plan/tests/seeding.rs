@@ -17,6 +17,7 @@ use crate::{
 mod absence;
 mod confirmed;
 mod data_loss;
+mod deposed;
 mod evidence;
 mod volumes;
 

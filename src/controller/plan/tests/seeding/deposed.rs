@@ -1,0 +1,114 @@
+//! A server that says it is master although the status knows of a later one.
+
+use super::{
+    super::scene::{Scene, blank, follower, last_master, master, restarted},
+    appended,
+    evidence::{claim, forgotten},
+    outcome, recorded_seed,
+};
+use crate::{
+    api::{
+        Durability,
+        condition::{self, ConditionType},
+    },
+    controller::plan::seeding::PATIENCE,
+    redis_client::node::NodeReport,
+};
+
+/// Pod 0 was cut off, and is back as the master that it was. Pod 1 had taken its place; it and pod 2 have nothing now.
+fn deposed() -> Scene {
+    let mut scene = forgotten([master(100), blank(), blank()]);
+    let status = &mut scene.seen.status;
+    status.last_master = Some(last_master(1));
+    status.histories.insert(0, "next".to_owned());
+    status.data_nodes[0].in_sync = false;
+    scene
+}
+
+fn of_stream(mut report: NodeReport, id: &str, before: &str) -> NodeReport {
+    id.clone_into(&mut report.history.id);
+    before.clone_into(&mut report.history.before);
+    report
+}
+
+/// Whether the seeding says that data is lost.
+fn tells_of_loss(scene: &mut Scene) -> bool {
+    let plan = scene.plan();
+    let status = recorded_seed(&plan).expect("it is seeded");
+    condition::holds(&status.conditions, ConditionType::DataLost) == Some(true)
+}
+
+#[test]
+fn a_deposed_master_waits_for_the_volume_of_its_successor() {
+    // A master that is without replicas for an hour gives its stream another name.
+    for stream in ["lineage", "renamed"] {
+        let mut scene = deposed();
+        scene.data(0, of_stream(master(100), stream, ""));
+        claim(&mut scene, 1, "volume", true);
+        scene.crash(1);
+        let said = outcome(&mut scene);
+        assert!(said.starts_with("waits: pipeline-tea-1 may hold"), "{said}");
+        scene.wait(PATIENCE);
+        assert!(outcome(&mut scene).starts_with("asks: pipeline-tea-1 may hold"));
+        let mut loading = restarted("next", 150, 0);
+        loading.loading = true;
+        scene.data(1, loading);
+        scene.pod(1).facts.trouble = None;
+        let waits = "waits: pipeline-tea-1 is still loading its data";
+        assert_eq!(outcome(&mut scene), waits);
+    }
+}
+
+#[test]
+fn a_deposed_master_does_not_stay_beside_data_that_may_be_newer() {
+    let successor = of_stream(master(150), "next", "lineage");
+    for report in [restarted("next", 150, 9), appended(1, 9), successor] {
+        let mut scene = deposed();
+        scene.data(1, report);
+        scene.data(2, follower(0, 100));
+        let said = outcome(&mut scene);
+        assert!(said.starts_with("asks: pipeline-tea-0 is master"), "{said}");
+    }
+}
+
+#[test]
+fn a_deposed_master_that_has_all_that_is_left_goes_on_and_the_loss_is_told() {
+    let mut scene = deposed();
+    assert_eq!(outcome(&mut scene), "pipeline-tea-0");
+    assert!(tells_of_loss(&mut scene));
+}
+
+#[test]
+fn a_deposed_master_is_no_witness_of_confirmed_writes() {
+    let mut scene = deposed();
+    scene.wanted.durability = Durability::Acked;
+    let said = outcome(&mut scene);
+    assert!(said.starts_with("waits: too few data pods"), "{said}");
+}
+
+#[test]
+fn a_master_that_nobody_has_replaced_waits_for_nobody() {
+    // The one of record, and those of one or two failovers that the status has not heard of.
+    for (ordinal, id, before) in [(0, "lineage", ""), (1, "b", "lineage"), (1, "c", "b")] {
+        let mut scene = forgotten([blank(), blank(), blank()]);
+        scene.wanted.durability = Durability::Acked;
+        for other in (0..3).filter(|other| *other != ordinal) {
+            claim(&mut scene, other, "volume", true);
+            scene.crash(other);
+        }
+        scene.data(ordinal, of_stream(master(100), id, before));
+        assert_eq!(outcome(&mut scene), format!("pipeline-tea-{ordinal}"));
+        assert!(!tells_of_loss(&mut scene), "{id}");
+    }
+}
+
+#[test]
+fn a_master_that_the_last_one_of_record_follows_waits_for_nobody() {
+    let mut scene = deposed();
+    scene.data(0, of_stream(master(100), "d", "c"));
+    scene.data(1, of_stream(follower(0, 100), "d", "c"));
+    claim(&mut scene, 2, "volume", true);
+    scene.crash(2);
+    assert_eq!(outcome(&mut scene), "pipeline-tea-0");
+    assert!(!tells_of_loss(&mut scene));
+}
