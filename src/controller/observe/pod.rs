@@ -59,6 +59,8 @@ pub struct PodFacts {
     pub phase: Phase,
     /// Whether all its probes pass.
     pub ready: bool,
+    /// A container that is not ready although the main one is, as an exporter that ends whenever it starts.
+    pub failing_sidecar: Option<String>,
     /// Whether it is being deleted.
     pub terminating: bool,
     /// When it is to be gone, if it is being deleted: its grace period ends then.
@@ -118,6 +120,7 @@ impl PodFacts {
                 Some(_) | None => Phase::Pending,
             },
             ready: condition("Ready").is_some_and(|condition| condition.status == "True"),
+            failing_sidecar: failing_sidecar(pod),
             terminating: meta.deletion_timestamp.is_some(),
             gone_by: meta.deletion_timestamp.as_ref().map(|time| time.0),
             revision: label("controller-revision-hash").unwrap_or_default(),
@@ -193,6 +196,13 @@ fn main_status(pod: &Pod) -> Option<&ContainerStatus> {
     let component = pod.metadata.labels.as_ref()?.get(label::COMPONENT)?;
     let mut all = pod.status.as_ref()?.container_statuses.iter().flatten();
     all.find(|status| status.name == *component)
+}
+
+/// That the main container is ready is not enough to tell: it says so still when its node is lost.
+fn failing_sidecar(pod: &Pod) -> Option<String> {
+    main_status(pod).filter(|main| main.ready)?;
+    let mut all = pod.status.as_ref()?.container_statuses.iter().flatten();
+    Some(all.find(|status| !status.ready)?.name.clone())
 }
 
 fn main_spec(pod: &Pod) -> Option<&Container> {
@@ -292,6 +302,20 @@ mod tests {
             (container("pipeline", 2, &waits, &none), stopped),
         ] {
             assert_eq!(facts(&status, &json!([])).main, wanted, "{status}");
+        }
+    }
+
+    #[test]
+    fn a_sidecar_is_blamed_only_beside_a_server_that_is_ready() {
+        let one = |name: &str, ready: bool| json!({ "name": name, "image": "x", "imageID": "", "ready": ready, "restartCount": 0 });
+        for (server, exporter, blamed) in [
+            (true, false, Some("exporter")),
+            (true, true, None),
+            (false, false, None),
+        ] {
+            let all = [one("exporter", exporter), one("pipeline", server)];
+            let pod = facts(&json!({ "containerStatuses": all }), &json!([]));
+            assert_eq!(pod.failing_sidecar.as_deref(), blamed);
         }
     }
 

@@ -9,7 +9,11 @@
 //! A pod whose server never ran has nothing to lose. A pod whose server ran once may hold data, in
 //! memory or in its directory, whatever has become of it since.
 
-use super::{config_file, situation::Situation, step::Removal};
+use super::{
+    config_file,
+    situation::{Situation, current_revision},
+    step::Removal,
+};
 use crate::{
     api::directive,
     controller::observe::{DataPod, MainContainer},
@@ -53,16 +57,26 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     if is_master(now, pod) {
         return Err(format!("{} is master", pod.facts.name));
     }
-    everybody_else_holds(now, Some(pod))
+    the_dukes_hold(now)?;
+    each_who_stays(now, Some(pod), |other| {
+        if waits_for_its_sidecar(now, other) {
+            has_all_data(now, other)
+        } else {
+            holds(now, other)
+        }
+    })
 }
 
 /// How a pod is replaced that [`may_lose`] lets go.
 ///
 /// Somebody who drains a node may take another pod at the same moment: the budget lets one of us wait. That is not
 /// asked where nobody else can take one: while the budget is closed, and while this pod is not ready, which uses it up.
+/// So does another one that waits for its sidecar.
 #[must_use]
 pub fn removal(now: &Situation<'_>, pod: &DataPod) -> Removal {
-    if !is_alone(now) && pod.facts.ready && may_be_evicted(now).is_ok() {
+    let mut all = now.seen.data.iter();
+    let is_used_up = !pod.facts.ready || all.any(|other| waits_for_its_sidecar(now, other));
+    if !is_alone(now) && !is_used_up && may_be_evicted(now).is_ok() {
         return Removal::Eviction;
     }
     Removal::Deletion {
@@ -201,6 +215,16 @@ fn is_down(pod: &DataPod) -> bool {
     is_silent && pod.facts.main == MainContainer::Stopped
 }
 
+/// Whether only a sidecar keeps a pod from being ready, and the roll is yet to replace it. One of the wanted revision stops the
+/// roll instead: the next pods would be out of their Services, too.
+fn waits_for_its_sidecar(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let live = now.seen.stateful_set(&now.wanted.names);
+    let is_old = live
+        .and_then(current_revision)
+        .is_some_and(|revision| pod.facts.revision != revision);
+    is_old && pod.facts.failing_sidecar.is_some() && pod.facts.is_living()
+}
+
 /// Whether there is nothing in a pod that could be lost with it.
 ///
 /// Before a group's first master there is no data: servers start as replicas of nothing, and take
@@ -311,18 +335,27 @@ fn the_dukes_hold(now: &Situation<'_>) -> Result<(), String> {
 /// Whether everybody but `pod` who is to stay has all the data.
 fn everybody_else_holds(now: &Situation<'_>, pod: Option<&DataPod>) -> Result<(), String> {
     the_dukes_hold(now)?;
+    each_who_stays(now, pod, |other| holds(now, other))
+}
+
+/// Whether everybody but `pod` who is to stay is there, and passes a check.
+fn each_who_stays(
+    now: &Situation<'_>,
+    pod: Option<&DataPod>,
+    check: impl Fn(&DataPod) -> Result<(), String>,
+) -> Result<(), String> {
     let gone = pod.map(|pod| pod.ordinal);
     for ordinal in (0..now.wanted.data).filter(|ordinal| Some(*ordinal) != gone) {
         let stays = now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
         let Some(pod) = stays else {
             return Err(format!("{} does not exist", now.wanted.names.pod(ordinal)));
         };
-        holds(now, pod)?;
+        check(pod)?;
     }
     Ok(())
 }
 
-/// Whether one pod has all the data.
+/// Whether one pod is ready, and has all the data.
 fn holds(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     let name = &pod.facts.name;
     if pod.facts.terminating {
@@ -334,6 +367,12 @@ fn holds(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
         let trouble = trouble.unwrap_or("it is starting");
         return Err(format!("{name} is not ready: {trouble}"));
     }
+    has_all_data(now, pod)
+}
+
+/// Whether a pod's server has all the data, and could be promoted.
+fn has_all_data(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+    let name = &pod.facts.name;
     if !is_admitted(now, pod) {
         return Err(format!("too few Dukes know {name} yet"));
     }

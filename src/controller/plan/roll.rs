@@ -12,7 +12,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use super::{
     disruption::{may_hand_over, may_lose, removal},
     scale,
-    situation::Situation,
+    situation::{Situation, current_revision},
     step::{Action, Step},
 };
 use crate::controller::{
@@ -142,13 +142,6 @@ fn may_replace(
         )),
         Some(_) | None => Ok(()),
     }
-}
-
-/// The revision that new pods get, once the controller manager has seen the present template.
-fn current_revision(live: &StatefulSet) -> Option<&str> {
-    let status = live.status.as_ref()?;
-    let is_seen = status.observed_generation >= live.metadata.generation;
-    status.update_revision.as_deref().filter(|_| is_seen)
 }
 
 /// Moves the master away from a pod that is being deleted or scaled away.

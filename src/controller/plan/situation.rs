@@ -3,6 +3,8 @@
 
 use std::net::SocketAddr;
 
+use k8s_openapi::api::apps::v1::StatefulSet;
+
 use super::Requirements;
 use crate::{
     controller::observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase},
@@ -268,6 +270,14 @@ fn reads(server: &NodeReport, other: &NodeReport) -> bool {
 fn release(version: &str) -> Vec<u32> {
     let numbers = version.split('.').take(2);
     numbers.filter_map(|number| number.parse().ok()).collect()
+}
+
+/// The revision that new pods get, once the controller manager has seen the present template.
+#[must_use]
+pub fn current_revision(live: &StatefulSet) -> Option<&str> {
+    let status = live.status.as_ref()?;
+    let is_seen = status.observed_generation >= live.metadata.generation;
+    status.update_revision.as_deref().filter(|_| is_seen)
 }
 
 /// More than half.

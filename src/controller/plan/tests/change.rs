@@ -6,7 +6,10 @@ use super::scene::{Scene, blank, data_pod, follower, master};
 use crate::controller::{
     memory::{Attempt, Setting},
     observe::Phase,
-    plan::roll::hand_over,
+    plan::{
+        roll::hand_over,
+        step::{Action, Removal},
+    },
 };
 
 /// All pods are of revision r1, and r2 is wanted.
@@ -68,6 +71,62 @@ fn nobody_else_is_taken_down_while_one_is_down() {
             .iter()
             .all(|step| !step.starts_with("DeletePod"))
     );
+}
+
+/// Lets a pod's exporter end again and again, or run.
+fn break_exporter(scene: &mut Scene, ordinal: u16, is_broken: bool) {
+    let facts = &mut scene.pod(ordinal).facts;
+    facts.ready = !is_broken;
+    facts.failing_sidecar = is_broken.then(|| "exporter".to_owned());
+}
+
+#[test]
+fn broken_exporters_do_not_hold_up_the_roll_that_mends_them() {
+    for broken in [&[1, 2][..], &[0, 1, 2], &[0, 2], &[0]] {
+        let mut scene = stale();
+        for ordinal in broken {
+            break_exporter(&mut scene, *ordinal, true);
+        }
+        for ordinal in [2, 1] {
+            assert_eq!(
+                scene.deleted(),
+                [format!("pipeline-tea-{ordinal}")],
+                "{broken:?}"
+            );
+            // The budget is used up, and would refuse an eviction for ever.
+            let last = scene.plan().steps.pop().unwrap().action;
+            let is_deleted = matches!(
+                last,
+                Action::DeletePod {
+                    removal: Removal::Deletion { .. },
+                    ..
+                }
+            );
+            assert!(is_deleted, "{broken:?}: {last:?}");
+            renew(&mut scene, ordinal);
+            break_exporter(&mut scene, ordinal, false);
+        }
+        assert_eq!(scene.steps(), ["FailOver by 10.0.1.1"], "{broken:?}");
+    }
+}
+
+#[test]
+fn a_revision_that_breaks_the_exporter_stops_at_the_first_pod() {
+    let mut scene = stale();
+    renew(&mut scene, 2);
+    break_exporter(&mut scene, 2, true);
+    assert_eq!(scene.steps(), [""; 0]);
+    renew(&mut scene, 1);
+    assert_eq!(scene.steps(), [""; 0], "nor is the master moved");
+}
+
+#[test]
+fn a_server_beside_a_broken_exporter_has_to_be_in_sync_like_any_other() {
+    let mut scene = stale();
+    break_exporter(&mut scene, 1, true);
+    break_exporter(&mut scene, 2, true);
+    scene.data(1, blank());
+    assert_eq!(scene.deleted(), ["pipeline-tea-1"]);
 }
 
 #[test]
