@@ -289,3 +289,15 @@ pub struct Placement {
     /// Which taints are tolerated.
     pub tolerations: Vec<Toleration>,
 }
+
+/// What a group of so many data pods promises whose spec does not say.
+#[must_use]
+pub fn default_durability(pods: u16) -> super::Durability {
+    /// From so many data pods on a group may refuse writes when it is cut off: a replica can be spared then.
+    const BOUNDED_FROM: u16 = 3;
+    if pods >= BOUNDED_FROM {
+        super::Durability::Bounded
+    } else {
+        super::Durability::Async
+    }
+}

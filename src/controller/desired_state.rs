@@ -154,7 +154,7 @@ impl DesiredState {
                 clients: Some(logins.clients.clone()),
                 users: logins.users,
                 history: logins.history,
-                ..wanted(&resolved, &before, encryption.wish)
+                ..wanted(pipeline, &resolved, &before, encryption.wish)
             },
             credentials,
             lost,
@@ -218,7 +218,12 @@ fn live_directives(caches: &Caches, namespace: &str, names: &Names) -> String {
     listed.cloned().unwrap_or_default()
 }
 
-fn wanted(resolved: &Resolved, live_before: &str, encryption: Option<Wish>) -> Requirements {
+fn wanted(
+    pipeline: &Pipeline,
+    resolved: &Resolved,
+    live_before: &str,
+    encryption: Option<Wish>,
+) -> Requirements {
     let mut live = resolved.data.live();
     let own: BTreeSet<String> = live.keys().cloned().collect();
     let resets: BTreeMap<String, String> = live_before
@@ -262,6 +267,7 @@ fn wanted(resolved: &Resolved, live_before: &str, encryption: Option<Wish>) -> R
         },
         duke_settings: duke_settings.collect(),
         durability: resolved.durability,
+        has_default_durability: pipeline.spec.durability.is_none(),
         persists: resolved.data.persists(),
         passwords: PasswordStatus::default(),
         clients: None,
@@ -317,6 +323,7 @@ fn without_spec(namespace: &str, caches: &Caches, names: Names) -> Requirements 
         file: ConfigFile::default(),
         duke_settings: BTreeMap::new(),
         durability: Durability::Async,
+        has_default_durability: false,
         persists: false,
         passwords: PasswordStatus::default(),
         clients: None,

@@ -85,6 +85,8 @@ pub struct Requirements {
     pub duke_settings: BTreeMap<String, String>,
     /// What is promised of clients' writes.
     pub durability: Durability,
+    /// Whether the spec leaves that to the number of data pods.
+    pub has_default_durability: bool,
     /// Whether a data pod that is stopped in order finds its data again when it is back.
     pub persists: bool,
     /// What is known of the system users' passwords.

@@ -15,7 +15,10 @@ use super::{
     step::{Action, Step},
 };
 use crate::{
-    api::directive::{default_value, is_same},
+    api::{
+        directive::{default_value, is_same},
+        resolved::default_durability,
+    },
     controller::memory::{Memory, Setting},
     redis_client::duke::DukeReport,
 };
@@ -80,6 +83,11 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
     }
     settings.differs |= !settings.unfinished.is_empty();
     let mut wanted = now.wanted.duke_settings.clone();
+    if now.wanted.has_default_durability {
+        // Who is to be scaled away counts until it may leave: it may have more than those who stay.
+        let default = default_durability(now.holders_end()).when_cut_off();
+        wanted.insert(Durability::OPTION.to_owned(), default.as_str().to_owned());
+    }
     let witnesses = confirmed::witnesses(now);
     wanted.extend(witnesses.map(|count| (WITNESSES.to_owned(), count.to_string())));
     settings.steps.extend(tell_dukes(now, &wanted));

@@ -4,12 +4,10 @@ use super::Problems;
 use crate::api::{
     Durability,
     directive::{self, Directive},
-    resolved::{Data, Storage},
+    resolved::{Data, Storage, default_durability},
     rule,
 };
 
-/// From so many data pods on a group may refuse writes when it is cut off: a replica can be spared then.
-const BOUNDED_FROM: u16 = 3;
 /// What servers do where confirmed writes are on disks. The first would make nothing durable if it were otherwise; the
 /// second is only what makes the confirmation quick.
 const LOGGED: [&str; 2] = ["appendonly yes", "appendfsync always"];
@@ -20,12 +18,7 @@ pub(super) fn resolve(
     data: &mut Data,
     problems: &mut Problems,
 ) -> Durability {
-    let default = if data.replicas >= BOUNDED_FROM {
-        Durability::Bounded
-    } else {
-        Durability::Async
-    };
-    let durability = wanted.unwrap_or(default);
+    let durability = wanted.unwrap_or(default_durability(data.replicas));
     if durability.is_confirmed() && data.replicas < 2 {
         problems.add("spec.durability", rule::NO_CONFIRMATION);
     }

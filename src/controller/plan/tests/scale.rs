@@ -241,3 +241,26 @@ fn a_stateful_set_that_was_deleted_is_made_anew_for_all_pods_there_are() {
     scene.seen.live.clear();
     assert_eq!(data_now(&scene), 3, "one of them has the only copy");
 }
+
+#[test]
+fn a_group_is_bounded_by_default_until_its_third_pod_has_left() {
+    let mut scene = Scene::settled(3, 3);
+    scene.wanted.data = 2;
+    let option = || "durability".to_owned();
+    scene.wanted.duke_settings = [(option(), "async".to_owned())].into();
+    scene.data(1, syncing(0));
+    for index in 0..3 {
+        scene.report(index).settings = [(option(), "bounded".to_owned())].into();
+    }
+    let told = |scene: &mut Scene| {
+        let steps = scene.steps().into_iter();
+        steps
+            .filter(|step| step.ends_with("durability async"))
+            .count()
+    };
+    assert_eq!(told(&mut scene), 3, "who asks for it gets it at once");
+    scene.wanted.has_default_durability = true;
+    assert_eq!(told(&mut scene), 0);
+    scene.live(2, "r1", 3);
+    assert_eq!(told(&mut scene), 3);
+}

@@ -157,6 +157,7 @@ impl Scene {
             file: ConfigFile::default(),
             duke_settings: BTreeMap::new(),
             durability: Durability::Async,
+            has_default_durability: false,
             persists: false,
             passwords: PasswordStatus::default(),
             clients: None,
