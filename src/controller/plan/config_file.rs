@@ -166,7 +166,8 @@ fn ignores_its_file(now: &Situation<'_>, files: &Files) -> bool {
 pub fn decide(now: &Situation<'_>, settings: &Settings, next: Option<&DataPod>) -> Files {
     let highest = now.seen.data.iter().map(|pod| pod.ordinal);
     let existing = highest.max().map_or(0, |ordinal| ordinal.saturating_add(1));
-    let pods = now.wanted.data.max(existing);
+    // One that may not leave yet is made anew, and needs its file then.
+    let pods = now.holders_end().max(existing);
     let wish = &now.wanted.file;
     let Some(present) = present(now) else {
         return Files {

@@ -70,7 +70,16 @@ pub fn roll(
         .collect();
     let master = now.master.map(|master| master.facts.uid.as_str());
     let is_master = |pod: &DataPod| Some(pod.facts.uid.as_str()) == master;
-    stale.sort_by_key(|pod| (is_master(pod), pod.facts.ready, Reverse(pod.ordinal)));
+    // One that is to leave comes last: if it does not start, it holds up nobody who stays.
+    stale.sort_by_key(|pod| {
+        let is_extra = pod.ordinal >= now.wanted.data;
+        (
+            is_extra,
+            is_master(pod),
+            pod.facts.ready,
+            Reverse(pod.ordinal),
+        )
+    });
     let mut refusal = None;
     for pod in &stale {
         match may_replace(now, pod, (revision, restarts)) {
@@ -107,7 +116,7 @@ pub fn pending(now: &Situation<'_>, restarts: &BTreeSet<String>) -> Vec<String> 
     names.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// The pods that stay, and are of another revision or among the `restarts`.
+/// The pods that are needed, and are of another revision or among the `restarts`.
 fn stale<'a>(
     now: &Situation<'a>,
     revision: &str,
@@ -115,7 +124,14 @@ fn stale<'a>(
 ) -> impl Iterator<Item = &'a DataPod> {
     let pods = now.seen.data.iter();
     pods.filter(move |pod| pod.facts.revision != revision || restarts.contains(&pod.facts.uid))
-        .filter(|pod| !pod.facts.terminating && pod.ordinal < now.wanted.data)
+        .filter(|pod| !pod.facts.terminating)
+        .filter(|pod| pod.ordinal < now.wanted.data || is_waited_for(now, pod))
+}
+
+/// Whether a pod that is to leave has to run first: there is no master, and its volume may have the newest data.
+fn is_waited_for(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let is_down = pod.facts.main != MainContainer::Running && pod.facts.claim.is_some();
+    is_down && pod.ordinal < now.holders_end() && !now.master_answers()
 }
 
 /// Whether a pod may be replaced by one of the wanted revision.

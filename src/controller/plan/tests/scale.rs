@@ -1,9 +1,13 @@
 //! Scaling in: the Dukes' lists first, then one ordinal at a time, and never a copy that is needed.
 
-use super::scene::{Scene, blank, data_pod, follower, master, node, orphan, syncing};
+use super::scene::{Scene, blank, data_pod, follower, loaded, master, node, orphan, syncing};
 use crate::{
     api::Durability,
-    controller::plan::{SOON, scale, situation::Situation, step::Action},
+    controller::{
+        observe::MainContainer,
+        plan::{SOON, config_file, scale, settings::Settings, situation::Situation, step::Action},
+    },
+    redis_client::node::NodeReport,
 };
 
 fn data_now(scene: &Scene) -> u16 {
@@ -263,4 +267,56 @@ fn a_group_is_bounded_by_default_until_its_third_pod_has_left() {
     assert_eq!(told(&mut scene), 0);
     scene.live(2, "r1", 3);
     assert_eq!(told(&mut scene), 3);
+}
+
+/// All three ran out of memory while they loaded their volumes; one change raises the limit and asks for two.
+fn down_and_scaled_in() -> Scene {
+    let mut scene = Scene::settled(3, 3);
+    scene.dukes_know(2, 1, 6);
+    scene.live(3, "r2", 3);
+    (scene.wanted.data, scene.wanted.persists) = (2, true);
+    for ordinal in 0..3 {
+        scene.crash(ordinal);
+        scene.pod(ordinal).facts.claim = Some("data".to_owned());
+    }
+    scene
+}
+
+/// A pod is back in the wanted revision.
+fn mend(scene: &mut Scene, ordinal: u16, report: NodeReport) {
+    scene.data(ordinal, report);
+    let facts = &mut scene.pod(ordinal).facts;
+    (facts.revision, facts.main) = ("r2".to_owned(), MainContainer::Running);
+}
+
+#[test]
+fn a_pod_that_is_to_leave_is_mended_last_while_its_volume_is_waited_for() {
+    let mut scene = down_and_scaled_in();
+    for ordinal in [1, 0, 2] {
+        assert_eq!(scene.deleted(), [format!("pipeline-tea-{ordinal}")]);
+        mend(&mut scene, ordinal, loaded(7));
+    }
+    assert_eq!(data_now(&scene), 3);
+}
+
+#[test]
+fn a_pod_that_is_to_leave_is_not_mended_while_there_is_a_master() {
+    let mut scene = down_and_scaled_in();
+    mend(&mut scene, 0, master(100));
+    mend(&mut scene, 1, syncing(0));
+    scene.dukes_know(0, 1, 7);
+    assert_eq!(scene.deleted(), [""; 0]);
+}
+
+#[test]
+fn a_pod_that_may_not_leave_yet_finds_its_file_when_it_is_made_anew() {
+    let mut scene = down_and_scaled_in();
+    scene.seen.data.pop();
+    let pods = |scene: &Scene| {
+        let now = Situation::of(&scene.wanted, &scene.seen);
+        config_file::decide(&now, &Settings::default(), None).pods
+    };
+    assert_eq!(pods(&scene), 3);
+    scene.live(2, "r2", 3);
+    assert_eq!(pods(&scene), 2);
 }
