@@ -106,7 +106,19 @@ impl<'a> Situation<'a> {
     /// remembered, because they may be voting behind a cut cable.
     #[must_use]
     pub fn may_have_majority(&self) -> bool {
-        self.electing() + self.silent().count() >= self.majority()
+        let voting = self.silent().filter(|duke| !self.is_stranger(duke));
+        self.electing() + voting.count() >= self.majority()
+    }
+
+    /// Whether a Duke ends whenever it starts, and is on none of the lists of Dukes that others hold: it votes with none of them.
+    fn is_stranger(&self, duke: &DukePod) -> bool {
+        let names_it = |report: &DukeReport| {
+            let former = report.former.iter().flat_map(|(_, members)| members);
+            let mut listed = report.members.iter().chain(former);
+            listed.any(|member| Some(member.address) == duke.address())
+        };
+        let ends = duke.facts.main == MainContainer::Stopped && duke.facts.trouble.is_some();
+        ends && self.newest.is_some() && !reports(self.seen).any(names_it)
     }
 
     /// The Dukes that run, as far as is known, and do not answer.

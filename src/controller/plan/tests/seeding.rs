@@ -1,14 +1,17 @@
 //! When a group is given a master, and by which steps. Whose data goes on is in `evidence`, who may still be
 //! master out of sight in `absence`, what a human may order in `order`.
 
-use super::scene::{Scene, blank, follower, last_master, master, node, orphan, restarted};
+use super::scene::{
+    Scene, blank, duke, follower, last_master, master, member, newcomer, node, orphan, restarted,
+    version,
+};
 use crate::{
     api::{
         PipelineStatus,
         condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
     },
     controller::{
-        observe::MainContainer,
+        observe::{Answer, MainContainer},
         plan::{Plan, situation::Situation, step::Action},
     },
     redis_client::node::{Expected, NodeReport},
@@ -136,6 +139,32 @@ fn dukes_that_run_but_do_not_answer_may_be_voting() {
             .iter()
             .all(|step| !step.starts_with("RecordSeed"))
     );
+}
+
+#[test]
+fn a_duke_that_does_not_start_and_never_was_a_member_is_not_voting() {
+    // One remembers, and the two others were replaced.
+    let is_seeded = |change: fn(&mut Scene)| {
+        let mut scene = Scene::settled(3, 3);
+        scene.duke(1).answer = Answer::Given(newcomer(7));
+        scene.mute_duke(2);
+        let facts = &mut scene.duke(2).facts;
+        (facts.ip, facts.main) = (Some(duke(8).ip()), MainContainer::Stopped);
+        facts.trouble = Some("ended with exit code 1".to_owned());
+        change(&mut scene);
+        recorded_seed(&scene.plan()).is_some()
+    };
+    assert!(is_seeded(|_| {}));
+    assert!(!is_seeded(
+        |scene| scene.duke(2).facts.ip = Some(duke(2).ip())
+    ));
+    assert!(!is_seeded(
+        |scene| scene.duke(2).facts.main = MainContainer::Running
+    ));
+    assert!(!is_seeded(|scene| scene.duke(2).facts.trouble = None));
+    assert!(!is_seeded(
+        |scene| scene.report(0).former = Some((version(1, 0), vec![member(8)]))
+    ));
 }
 
 #[test]
