@@ -34,6 +34,9 @@ const TRUCE: Duration = Duration::from_mins(1);
 /// How long it is left alone at most. What lies further apart has nothing to do with each other.
 const LONGEST_TRUCE: Duration = Duration::from_mins(10);
 
+/// Orders to move a master that lie further apart have nothing to do with each other.
+const MOVES_APART: Duration = Duration::from_mins(5);
+
 /// A directive of one process of a data node.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Setting {
@@ -123,6 +126,16 @@ pub struct AcceptedMove {
     pub why: String,
     /// When the Duke took the order.
     pub at: Instant,
+    /// How many in a row were taken to move the master from there, this one included.
+    pub attempts: u32,
+}
+
+impl AcceptedMove {
+    /// Whether another order is for the same master, and of the same occasion.
+    #[must_use]
+    pub fn is_repeated_by(&self, from: SocketAddr, now: Instant) -> bool {
+        self.from == from && now.saturating_duration_since(self.at) < MOVES_APART
+    }
 }
 
 /// A time in which one node holds a majority of the Dukes.

@@ -62,10 +62,13 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
         Action::FailOver { duke: _, from, to } => {
             memory.failover_asked = Some(at);
             if error.is_none() {
+                let before = memory.accepted_move.take();
+                let before = before.filter(|before| before.is_repeated_by(*from, at));
                 memory.accepted_move = Some(AcceptedMove {
                     from: *from,
                     why: why.clone(),
                     at,
+                    attempts: before.map_or(0, |before| before.attempts).saturating_add(1),
                 });
             }
             if let Some(order) = memory.switchover.as_mut().filter(|_| to.is_some()) {
@@ -210,6 +213,35 @@ mod tests {
         assert!(!is_for_now(
             "ERR CONFIG SET failed (possibly related to argument 'save')"
         ));
+    }
+
+    #[test]
+    fn orders_to_move_one_master_are_counted_while_they_follow_each_other() {
+        let (begun, mut memory) = (Instant::now(), Memory::default());
+        let mut attempts = |host: u8, minutes: u32, error: Option<&Error>| {
+            let from = SocketAddr::from(([10, 0, 0, host], 6379));
+            let step = Step::new(
+                Action::FailOver {
+                    duke: from,
+                    from,
+                    to: None,
+                },
+                "it has to go",
+            );
+            record_outcome(
+                &mut memory,
+                &step,
+                error,
+                begun + backoff::LONGEST * minutes,
+            );
+            memory.accepted_move.as_ref().unwrap().attempts
+        };
+        let refusal = Error::NoCredentials { step: "FailOver" };
+        assert_eq!(attempts(1, 0, None), 1);
+        assert_eq!(attempts(1, 0, Some(&refusal)), 1, "no writes were held");
+        assert_eq!(attempts(1, 1, None), 2);
+        assert_eq!(attempts(2, 1, None), 1, "it is another master");
+        assert_eq!(attempts(2, 60, None), 1, "it is another occasion");
     }
 
     #[test]

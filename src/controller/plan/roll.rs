@@ -186,7 +186,10 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
 
 fn hand_over_if_allowed(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
     match may_hand_over(now, master) {
-        Ok(()) => hand_over(now, master, memory, why),
+        Ok(()) => match hand_over::pause(now, master, memory) {
+            Some(pause) => Roll::Waiting(pause),
+            None => hand_over(now, master, memory, why),
+        },
         Err(refusal) => Roll::Waiting(format!("{why}, but {refusal}")),
     }
 }

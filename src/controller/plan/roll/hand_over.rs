@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, time::Duration};
 
 use crate::controller::{
+    backoff,
     memory::Memory,
     observe::DataPod,
     plan::{
@@ -13,6 +14,33 @@ use crate::controller::{
 
 /// How long a Duke that was asked to move the master is given before it is asked again.
 pub const FAILOVER_PAUSE: Duration = Duration::from_secs(5);
+
+/// After so many attempts in vain the status says so.
+const ATTEMPTS_TOLD: u32 = 3;
+
+/// Why a master that is in no hurry is not moved again yet: each attempt holds its clients' writes, so that the pauses grow.
+#[must_use]
+pub fn pause(now: &Situation<'_>, master: &DataPod, memory: &Memory) -> Option<String> {
+    let last = memory
+        .accepted_move
+        .as_ref()
+        .filter(|last| Some(last.from) == master.address())?;
+    let passed = Memory::lasted(Some(last.at), now.seen.at);
+    if passed >= backoff::pause((FAILOVER_PAUSE, backoff::LONGEST), last.attempts, 0) {
+        return None;
+    }
+    let may_succeed = passed < FAILOVER_PAUSE || now.is_failing_over();
+    let in_vain = last.attempts.saturating_sub(u32::from(may_succeed));
+    let name = &master.facts.name;
+    Some(if in_vain < ATTEMPTS_TOLD {
+        format!("{name} hands over")
+    } else {
+        format!(
+            "the hand-over of {name} was called off again and again, and is tried again within a minute; see whether its \
+             replicas lag, and the Dukes' logs"
+        )
+    })
+}
 
 /// Asks a Duke to move the master away from a pod: to the data node `to`, or to whoever is best.
 ///

@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::scene::{Scene, blank, data_pod, follower, master};
+use super::scene::{Scene, blank, data_pod, follower, master, node};
 use crate::controller::{
-    memory::{Attempt, Setting},
+    memory::{AcceptedMove, Attempt, Setting},
     observe::Phase,
     plan::{
         roll::hand_over,
@@ -148,6 +148,49 @@ fn a_duke_that_was_asked_is_given_time() {
     assert_eq!(scene.steps(), [""; 0]);
     scene.wait(hand_over::FAILOVER_PAUSE);
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1"]);
+}
+
+/// Only the master is left to be replaced, and the Dukes have just taken the last of so many orders to move one.
+fn asked(from: u16, attempts: u32) -> Scene {
+    let mut scene = stale();
+    renew(&mut scene, 1);
+    renew(&mut scene, 2);
+    scene.memory.failover_asked = Some(scene.seen.at);
+    scene.memory.accepted_move = Some(AcceptedMove {
+        from: node(from),
+        why: String::new(),
+        at: scene.seen.at,
+        attempts,
+    });
+    scene
+}
+
+#[test]
+fn a_hand_over_that_comes_to_nothing_is_tried_ever_more_seldom() {
+    for (attempts, pause) in [(1, 5), (2, 10), (3, 20), (4, 40), (5, 60), (99, 60)] {
+        let mut scene = asked(0, attempts);
+        scene.wait(Duration::from_secs(pause - 1));
+        assert_eq!(scene.steps(), [""; 0], "{attempts}");
+        let said = scene.plan().status.waiting_for.join("; ");
+        assert_eq!(said.contains("called off"), attempts >= 3, "{said}");
+        scene.wait(Duration::from_secs(1));
+        assert_eq!(scene.steps(), ["FailOver by 10.0.1.1"], "{attempts}");
+    }
+}
+
+#[test]
+fn another_master_or_one_that_is_being_deleted_or_an_order_waits_no_longer_for_that() {
+    let (other, mut deleted, mut ordered) = (asked(1, 9), asked(0, 9), asked(0, 9));
+    deleted.pod(0).facts.terminating = true;
+    ordered.seen.switchover = Some("pipeline-tea-1".to_owned());
+    for mut scene in [other, deleted, ordered] {
+        scene.wait(hand_over::FAILOVER_PAUSE);
+        let steps = scene.steps();
+        assert!(
+            steps.iter().any(|step| step.starts_with("FailOver")),
+            "{steps:?}"
+        );
+    }
 }
 
 #[test]

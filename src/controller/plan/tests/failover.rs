@@ -33,6 +33,7 @@ fn an_order_is_told_with_its_reason_as_long_as_it_can_be_the_cause() {
         from: node(0),
         why: "its pod is of an old revision".to_owned(),
         at: scene.seen.at,
+        attempts: 1,
     });
     let why = "its pod is of an old revision".to_owned();
     assert_eq!(told(&mut scene), (FailoverKind::Order, why));
@@ -43,6 +44,7 @@ fn an_order_is_told_with_its_reason_as_long_as_it_can_be_the_cause() {
         from: node(2),
         why: String::new(),
         at: scene.seen.at,
+        attempts: 1,
     });
     assert_eq!(told(&mut scene).0, FailoverKind::Unknown);
 }
