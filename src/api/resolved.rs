@@ -17,7 +17,7 @@ use k8s_openapi::{
 };
 
 use super::{
-    GROUP, MonitoringSpec, VERSION,
+    Durability, GROUP, MonitoringSpec, VERSION,
     directive::{self, Directive},
     names::Names,
     spec::{PullPolicy, auth::Discovery},
@@ -57,7 +57,7 @@ pub struct Resolved {
     /// The Dukes.
     pub duke: Duke,
     /// What may become of writes when their master is lost.
-    pub durability: super::Durability,
+    pub durability: Durability,
     /// Whom Dukes tell where the master is.
     pub discovery: Discovery,
 }
@@ -292,12 +292,12 @@ pub struct Placement {
 
 /// What a group of so many data pods promises whose spec does not say.
 #[must_use]
-pub fn default_durability(pods: u16) -> super::Durability {
+pub fn default_durability(pods: u16) -> Durability {
     /// From so many data pods on a group may refuse writes when it is cut off: a replica can be spared then.
     const BOUNDED_FROM: u16 = 3;
     if pods >= BOUNDED_FROM {
-        super::Durability::Bounded
+        Durability::Bounded
     } else {
-        super::Durability::Async
+        Durability::Async
     }
 }

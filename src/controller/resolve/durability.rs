@@ -18,7 +18,7 @@ pub(super) fn resolve(
     data: &mut Data,
     problems: &mut Problems,
 ) -> Durability {
-    let durability = wanted.unwrap_or(default_durability(data.replicas));
+    let durability = wanted.unwrap_or_else(|| default_durability(data.replicas));
     if durability.is_confirmed() && data.replicas < 2 {
         problems.add("spec.durability", rule::NO_CONFIRMATION);
     }
