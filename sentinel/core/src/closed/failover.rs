@@ -148,7 +148,9 @@ impl Closed {
     fn better_replica(&self, part: u64, master: SocketAddr) -> Option<&'static str> {
         let mut better = self.nodes.values().filter(|other| {
             let has_more = self.history.part(&other.info, false) > Some(part);
-            other.address != master && other.info.priority > 0 && has_more
+            // One that stops says that it is to be no master, and may be one when it is back.
+            let may_lead = other.info.priority > 0 || other.is_away();
+            other.address != master && may_lead && has_more
         });
         let is_bounded = self.master_settings().durability == Durability::Bounded
             && !self.broken.is(Mutant::PromoteLeftBehind);

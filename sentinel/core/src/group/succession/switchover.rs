@@ -108,6 +108,11 @@ impl<'a> Pair<'a> {
             careless: group.broken.is(Mutant::DemoteLate),
         }
     }
+
+    /// Whether the target wants to be no master, as its agent has it say when it is about to stop.
+    fn has_target_withdrawn(self) -> bool {
+        self.target.is_some_and(|target| target.priority == 0)
+    }
 }
 
 /// How far it is.
@@ -223,8 +228,7 @@ impl Switchover {
             self.forget_old_pause(now);
             return Next::Abandon(Why::Lapse);
         }
-        // As its agent has it say when it is about to stop.
-        if !self.has_demoted() && pair.target.is_some_and(|target| target.priority == 0) {
+        if !self.has_demoted() && pair.has_target_withdrawn() {
             return Next::Abandon(Why::Target);
         }
         match self.step {
@@ -247,13 +251,14 @@ impl Switchover {
     /// A pause that has run out is not ended any more: whoever holds writes by now is another leader, or the master's agent.
     fn forget_old_pause(&mut self, now: Time) {
         let span = self.hold.unwrap_or_default();
+        // The last one was asked for when the step began, or before.
+        let lasts = |until: Time, patience| now.after(patience).since(until) <= span;
         match &mut self.step {
             Step::Holding { sent, .. } if now.since(*sent) > span => {
                 self.step = Step::Resting { until: now };
             }
-            Step::Demoting { held, until, .. } | Step::Draining { held, until, .. } => {
-                *held &= now.since(*until) <= span;
-            }
+            Step::Demoting { held, until, .. } => *held &= lasts(*until, DEMOTION_PATIENCE),
+            Step::Draining { held, until, .. } => *held &= lasts(*until, DRAIN_PATIENCE),
             Step::CatchingUp { .. } | Step::Holding { .. } | Step::Resting { .. } => {}
         }
     }
@@ -357,7 +362,7 @@ impl Switchover {
     fn drain(&mut self, now: Time, pair: Pair<'_>, end: u64, until: Time) -> Next {
         let target = pair.target;
         let same = target.is_none_or(|target| target.run_id == self.processes[1]);
-        if !same {
+        if !same || pair.has_target_withdrawn() {
             return Next::GiveBack;
         }
         if target.is_some_and(|target| has(target, pair.master, end)) {

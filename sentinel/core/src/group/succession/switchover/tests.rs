@@ -229,7 +229,7 @@ fn who_slept_through_its_pause_ends_none_that_may_be_anothers() {
     for (mut plan, woken, is_its_own) in [
         (holding(Cause::Order), 450, true),
         (holding(Cause::Order), 1_100, false),
-        (demoting(), 1_100, false),
+        (demoting(), 650, false),
     ] {
         let next = advance(&mut plan, woken, None, &replica(10, "up"));
         assert_eq!(next, Next::Abandon(Why::Lapse));
@@ -246,6 +246,8 @@ fn the_master_does_not_make_way_for_a_target_that_has_withdrawn() {
     };
     let next = advance(&mut plan, 3, Some(&master(10)), &withdrawn);
     assert_eq!(next, Next::Abandon(Why::Target));
+    let next = advance(&mut demoting(), 60, Some(&away(10)), &withdrawn);
+    assert_eq!(next, Next::GiveBack, "it withdrew late");
 }
 
 #[test]
