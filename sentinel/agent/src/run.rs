@@ -256,7 +256,7 @@ impl Agent {
             let look = timeout(LOOK_PATIENCE, lineage.look_and_note());
             earlier = tokio::join!(find, look).0.ok().flatten();
         }
-        let code = self.supervisor.stop().await;
+        let code = self.supervisor.stop(&self.monitor).await;
         self.report_exit().await;
         if let (Some(lineage), Some(earlier), 0) = (&self.lineage, earlier, code) {
             drop(timeout(NOTE_PATIENCE, lineage.after_stop(earlier)).await);

@@ -32,7 +32,7 @@ use self::backoff::{Backoff, Life};
 use self::child::{Child, ExitCode, Reaper};
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
-use crate::readiness::Knowledge;
+use crate::readiness::{Contact, Knowledge};
 use crate::settings::Settings;
 
 /// When a server is told again to stop. One that cannot save its data goes on, and does not try again by itself.
@@ -110,18 +110,24 @@ impl Supervisor {
     }
 
     /// Tells the server to stop, and waits until nothing of it is left, however long it takes to save its data.
-    pub(crate) async fn stop(&self) -> ExitCode {
+    pub(crate) async fn stop(&self, monitor: &Monitor) -> ExitCode {
         let Some(server) = self.server().clone() else {
             return 0;
         };
         server.signal(Signal::TERM);
-        drop(timeout(INSIST, server.ended()).await);
-        // A shell that is told to stop does not tell the server which it has started, and may wait for it.
-        while timeout(INSIST, server.end_group(Signal::TERM))
-            .await
-            .is_err()
-        {}
-        let code = server.ended().await;
+        let code = loop {
+            match timeout(INSIST, server.ended()).await {
+                Ok(code) => break code,
+                // What a script does after its server's end is not disturbed.
+                Err(_) if monitor.knowledge().contact == Contact::Absent => {
+                    server.signal(Signal::TERM);
+                }
+                Err(_) => server.signal_group(Signal::TERM),
+            }
+        };
+        // A shell that is told to stop does not tell the server which it has started.
+        let rest = || timeout(INSIST, server.end_group(Signal::TERM));
+        while rest().await.is_err() {}
         *self.server() = None;
         info!(code, "the server has stopped");
         code

@@ -90,6 +90,13 @@ impl Child {
         }
     }
 
+    /// Sends a signal to whoever is left of its group.
+    pub(super) fn signal_group(&self, signal: Signal) {
+        if let Err(error) = kill_process_group(self.pid, signal) {
+            debug!(%error, "could not signal a child's group");
+        }
+    }
+
     /// Waits until the child itself has ended.
     pub(super) async fn ended(&self) -> ExitCode {
         let mut end = self.end.clone();
@@ -100,10 +107,9 @@ impl Child {
 
     /// Sends a signal to whoever is left of its group, and waits until nobody is.
     pub(super) async fn end_group(&self, signal: Signal) {
-        if kill_process_group(self.pid, signal).is_ok() {
-            while self.has_processes() {
-                sleep(LOOK).await;
-            }
+        self.signal_group(signal);
+        while self.has_processes() {
+            sleep(LOOK).await;
         }
     }
 

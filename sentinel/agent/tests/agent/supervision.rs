@@ -232,7 +232,9 @@ fn a_server_below_a_shell_is_stopped_in_order_too() {
 
 #[test]
 fn a_server_below_a_shell_that_outlasts_the_signal_is_stopped_too() {
-    let script = "trap : TERM; timeout --foreground -s KILL 120 redis-server it.conf; exit";
+    // What it does afterwards takes longer than from one signal to the next.
+    let script = "trap : TERM; timeout --foreground -s KILL 120 redis-server it.conf; \
+        sh -c 'sleep 7 && touch copied'";
     let mut agent = Pod {
         lines: SAVES,
         command: &["sh", "-c", script],
@@ -241,8 +243,11 @@ fn a_server_below_a_shell_that_outlasts_the_signal_is_stopped_too() {
     .start();
     agent.becomes(200, "master");
     agent.signal("TERM");
+    wait_for("the server to save", || {
+        agent.folder.join("dump.rdb").exists()
+    });
     agent.ends_with(0);
-    assert!(agent.folder.join("dump.rdb").exists(), "{}", agent.log());
+    assert!(agent.folder.join("copied").exists(), "{}", agent.log());
 }
 
 /// Its master may be looking for an heir at the same time, as when both pods are deleted by one command.
