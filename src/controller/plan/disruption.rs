@@ -71,12 +71,9 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
 ///
 /// Somebody who drains a node may take another pod at the same moment: the budget lets one of us wait. That is not
 /// asked where nobody else can take one: while the budget is closed, and while this pod is not ready, which uses it up.
-/// So does another one that waits for its sidecar.
 #[must_use]
 pub fn removal(now: &Situation<'_>, pod: &DataPod) -> Removal {
-    let mut all = now.seen.data.iter();
-    let is_used_up = !pod.facts.ready || all.any(|other| waits_for_its_sidecar(now, other));
-    if !is_alone(now) && !is_used_up && may_be_evicted(now).is_ok() {
+    if !is_alone(now) && pod.facts.ready && may_be_evicted(now).is_ok() {
         return Removal::Eviction;
     }
     Removal::Deletion {
@@ -142,8 +139,11 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
         counts && !is_master(now, pod) && !now.is_in_sync(pod)
     };
     let is_unprepared = |pod: &DataPod| !saves(pod) || log_in_the_making(now, pod).is_some();
+    // The roll counts on its server while it takes other pods.
+    let is_relied_on = |pod: &DataPod| waits_for_its_sidecar(now, pod);
     if the_dukes_hold(now).is_err()
         || now.seen.data.iter().any(is_unsynced)
+        || now.seen.data.iter().any(is_relied_on)
         || (is_only_one && now.seen.data.iter().any(is_unprepared))
     {
         return Err(INCOMPLETE);

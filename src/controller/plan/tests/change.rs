@@ -7,7 +7,9 @@ use crate::controller::{
     memory::{AcceptedMove, Attempt, Setting},
     observe::Phase,
     plan::{
+        disruption::may_be_evicted,
         roll::hand_over,
+        situation::Situation,
         step::{Action, Removal},
     },
 };
@@ -93,7 +95,9 @@ fn broken_exporters_do_not_hold_up_the_roll_that_mends_them() {
                 [format!("pipeline-tea-{ordinal}")],
                 "{broken:?}"
             );
-            // The budget is used up, and would refuse an eviction for ever.
+            // Nobody is to evict a server that the roll counts on.
+            let budget = may_be_evicted(&Situation::of(&scene.wanted, &scene.seen));
+            assert!(budget.is_err(), "{broken:?}");
             let last = scene.plan().steps.pop().unwrap().action;
             let is_deleted = matches!(
                 last,
