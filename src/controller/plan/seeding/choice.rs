@@ -284,16 +284,15 @@ fn deposed<'a>(
         let why = format!("{name} is master, but was replaced, and {other} may have newer data");
         return Choice::Undecided(with_choices(&why, candidates));
     }
-    let is_successor =
-        |one: &Candidate<'_>| evidence::is_last_masters_storage(now, one.pod) && one.has_data();
-    let is_lost = now.seen.status.had_data == Some(true) && !candidates.iter().any(is_successor);
-    let last = now.seen.status.last_master.as_ref().filter(|_| is_lost);
+    let status = &now.seen.status;
+    let last = status.last_master.as_ref();
+    let last = last.filter(|_| status.had_data == Some(true));
     Choice::Take {
         pod: chosen.pod,
         why: "it is master still, and nothing newer is left".to_owned(),
         lost: last.map(|last| {
             let last = &last.pod;
-            format!("{last} is gone with its data; {name} was master before it, and lacks what came after that")
+            format!("what {last} took as master is gone; {name} was master before it, and goes on without that")
         }),
     }
 }

@@ -73,9 +73,13 @@ fn a_deposed_master_does_not_stay_beside_data_that_may_be_newer() {
 
 #[test]
 fn a_deposed_master_that_has_all_that_is_left_goes_on_and_the_loss_is_told() {
-    let mut scene = deposed();
-    assert_eq!(outcome(&mut scene), "pipeline-tea-0");
-    assert!(tells_of_loss(&mut scene));
+    // Its successor is back with nothing, or with a snapshot of the time before its promotion.
+    for report in [blank(), restarted("lineage", 50, 9)] {
+        let mut scene = deposed();
+        scene.data(1, report);
+        assert_eq!(outcome(&mut scene), "pipeline-tea-0");
+        assert!(tells_of_loss(&mut scene));
+    }
 }
 
 #[test]
