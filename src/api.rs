@@ -64,7 +64,7 @@ pub const DUKE_PORT: u16 = 26379;
 /// The port on which a Duke listens only while it has memory of its group.
 pub const DUKE_READY_PORT: u16 = 26380;
 /// The port on which the agent beside a data server answers the kubelet.
-pub const AGENT_PORT: u16 = 26381;
+pub const AGENT_PORT: u16 = duke_core::settings::AGENT_PORT;
 /// The port on which a Duke tells its metrics.
 pub const DUKE_METRICS_PORT: u16 = 26382;
 /// The port of the metrics exporter.

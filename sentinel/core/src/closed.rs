@@ -209,6 +209,7 @@ impl Closed {
             }
             ClientInput::Left => {
                 self.sessions.remove(&client);
+                self.outbox.forget(client);
             }
             // However long clients say nothing, they may stay: the kernel finds out who is gone. Nor is anybody
             // told how many commands there were.
@@ -288,6 +289,7 @@ impl Closed {
         if lapse.late > STALL {
             tracing::warn!(late_ms = millis(lapse.late), "was not run for a while");
             self.tally.count_stall();
+            self.ballot.forgive(now, lapse.whole);
             // An order that waited for the disk meanwhile may no longer be right when it leaves.
             self.withdraw_pointing();
         }

@@ -110,6 +110,8 @@ pub(crate) struct Link<P> {
     /// Lapses of ours since then.
     lapses: u32,
     next_ping: Time,
+    /// The last attempt failed for a [shortage](LinkError::Shortage) of our own.
+    is_short: bool,
     /// Why we are not let in there; nothing as long as we were, or nobody answered.
     pub(crate) refusal: Option<String>,
 }
@@ -127,6 +129,7 @@ impl<P> Link<P> {
             answered: now,
             lapses: 0,
             next_ping: now,
+            is_short: false,
             refusal: None,
         }
     }
@@ -215,6 +218,10 @@ impl<P> Link<P> {
         if error == LinkError::Untrusted {
             self.refused(owner, UNTRUSTED.to_owned());
         }
+        let was_short = std::mem::replace(&mut self.is_short, error == LinkError::Shortage);
+        if self.is_short && !was_short {
+            tracing::warn!(?owner, "cannot connect for want of files or memory");
+        }
         self.lost(now, error, slowest)
     }
 
@@ -258,6 +265,10 @@ impl<P> Link<P> {
             }
         };
         self.ended(now.after(pause));
+        if error == LinkError::Shortage {
+            // Nobody was called: the time until the next attempt is not the peer's silence.
+            self.waiting = self.waiting.map(|since| since.after(pause));
+        }
         stood
     }
 

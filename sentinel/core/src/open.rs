@@ -247,7 +247,10 @@ impl Open {
                 self.join(client, address, &[]);
             }
             ClientInput::JoinedAs(address, users) => self.join(client, address, &users),
-            ClientInput::Left => self.sessions.leave(client),
+            ClientInput::Left => {
+                self.sessions.leave(client);
+                self.outbox.forget(client);
+            }
             ClientInput::Quiet => self.quiet(client),
             ClientInput::Served { count, at } => {
                 self.sessions.count_commands(client, count, "sentinel", at);
@@ -329,6 +332,7 @@ impl Open {
                 for server in master.servers_mut() {
                     server.forgive(now, lapse);
                 }
+                master.ballot.forgive(now, lapse.whole);
             }
             for (_, peer) in self.peers.iter_mut() {
                 peer.link.forgive(now, lapse);
@@ -341,6 +345,7 @@ impl Open {
     fn settle(&mut self) {
         while let Some(sleeper) = self.timers.due(self.now) {
             match sleeper {
+                Sleeper::Clients => self.resume(),
                 Sleeper::Master(name) => self.run_queue.wake_master(name),
                 Sleeper::Peer(number) => self.run_queue.wake_peer(number),
                 Sleeper::Scripts => self.run_scripts(),

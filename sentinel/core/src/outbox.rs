@@ -7,7 +7,10 @@
 //! look silent to this Duke, nor this Duke to them. On one connection only what depends on nothing
 //! else there, as PING does, overtakes what waits; and news, on which nothing depends, are overtaken.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    time::Duration,
+};
 
 use duke_resp::Frame;
 
@@ -15,6 +18,12 @@ use crate::{
     id::{ClientId, LinkId, RequestId},
     output::Output,
 };
+
+/// As long as more than so much waits for the disk, nothing is added that will be said again anyway.
+const BACKLOG_MAX: usize = 256;
+/// Between two looks at that, where others may wait to hear of a new master. When many masters fail at once, it is they that the
+/// disk is busy with.
+pub(crate) const BACKLOG_PAUSE: Duration = Duration::from_millis(20);
 
 /// The outputs that were not taken yet.
 #[derive(Debug, Default)]
@@ -144,17 +153,33 @@ impl Outbox {
             };
             Some(*request).filter(|id| requests.contains(id))
         };
-        let (withdrawn, held) = std::mem::take(&mut self.held)
+        let withdrawn = self.take_back(|output| waiting(output).is_some());
+        let outputs = withdrawn.iter().map(|held| &held.output);
+        outputs.filter_map(waiting).collect()
+    }
+
+    /// A client is gone: its answers wait no longer.
+    pub(crate) fn forget(&mut self, client: ClientId) {
+        if self.is_owed(client) {
+            let own = [Connection::Client(client)];
+            self.take_back(|output| connections(output).eq(own));
+        }
+    }
+
+    fn take_back(&mut self, is_meant: impl Fn(&Output) -> bool) -> VecDeque<Held> {
+        let (taken, held) = std::mem::take(&mut self.held)
             .into_iter()
-            .partition::<VecDeque<_>, _>(|held| waiting(&held.output).is_some());
+            .partition::<VecDeque<_>, _>(|held| is_meant(&held.output));
         self.held = held;
-        for held in withdrawn.iter().filter(|held| held.keeps_place) {
+        for held in taken.iter().filter(|held| held.keeps_place) {
             self.leave(&held.output);
         }
-        withdrawn
-            .iter()
-            .filter_map(|held| waiting(&held.output))
-            .collect()
+        taken
+    }
+
+    /// Whether so much waits for the disk that no hello is to be added: it hangs or fails, and nothing need be said twice.
+    pub(crate) fn is_backed_up(&self) -> bool {
+        self.held.len() > BACKLOG_MAX
     }
 
     /// How much waits for the disk.

@@ -25,6 +25,7 @@
 //! priority 10 n1            a node's priority
 //! point n1 n2 | promote n1  somebody has n1 follow n2, or nobody, and no Duke knows of it
 //! slow 50ms d1              a Duke's disk takes so long
+//! leap 2s d1                a Duke's clock is so much further at once
 //! break d1 | mend d1        a Duke's disk writes nothing
 //! operator d1 WORDS…        somebody asks a Duke; others: peer, agent, anyone. Of the answer only what is named behind |
 //! show                      who is what
@@ -122,6 +123,11 @@ impl Story {
             ["slow", time, dukes @ ..] => {
                 for duke in dukes {
                     world.slow_down(host(world, duke), time_of(time));
+                }
+            }
+            ["leap", time, dukes @ ..] => {
+                for duke in dukes {
+                    world.jump(host(world, duke), time_of(time) / MILLI);
                 }
             }
             ["priority", priority, node] => {

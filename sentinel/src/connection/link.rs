@@ -17,15 +17,11 @@ use rustix::io::Errno;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
-use tokio::time::error::Elapsed;
 use tokio::time::timeout;
-use tracing::{debug, warn};
+use tracing::debug;
 
 use crate::connection::outbox::Outbox;
 use crate::connection::tls::{Connector, Stream};
-
-/// Rest after a connection could not be made for want of files.
-const SHORTAGE_PAUSE: Duration = Duration::from_millis(20);
 
 /// One outgoing connection; dropping it resets the connection without a report. An order that still
 /// waits in the socket is withdrawn by that: closed in order, the system would deliver it when it can,
@@ -82,8 +78,9 @@ struct Connection {
 impl Connection {
     async fn run(self, address: SocketAddr, patience: Duration, connector: Option<Connector>) {
         let link = self.link;
-        let error = match connect_patiently(address, connector, patience).await {
+        let error = match timeout(patience, connect(address, connector)).await {
             Err(_) => LinkError::TimedOut,
+            Ok(Err(error)) if is_shortage(&error) => LinkError::Shortage,
             Ok(Err(error)) => reason(&error),
             Ok(Ok(stream)) => {
                 let local = stream
@@ -165,35 +162,10 @@ impl Connection {
     }
 }
 
-/// Connects within `patience`. That we have no file left is our own trouble: told to the engine it would
-/// look like a dead server, so it is tried again until there is one or nobody wants the link any more.
-async fn connect_patiently(
-    address: SocketAddr,
-    connector: Option<Connector>,
-    patience: Duration,
-) -> Result<io::Result<Stream>, Elapsed> {
-    let mut warned = false;
-    loop {
-        let connected = timeout(patience, connect(address, connector.clone())).await;
-        match &connected {
-            Ok(Err(error)) if is_shortage(error) => {
-                if !warned {
-                    warn!(%address, %error, "cannot connect for want of files");
-                    warned = true;
-                }
-                tokio::time::sleep(SHORTAGE_PAUSE).await;
-            }
-            Ok(_) | Err(_) => return connected,
-        }
-    }
-}
-
-/// Whether this process, or this host, has as many files open as it may.
+/// Whether this process, or this host, has no file or no memory left for a socket.
 fn is_shortage(error: &io::Error) -> bool {
-    let short = [Errno::MFILE, Errno::NFILE].map(Errno::raw_os_error);
-    error
-        .raw_os_error()
-        .is_some_and(|error| short.contains(&error))
+    let short = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM];
+    Errno::from_io_error(error).is_some_and(|error| short.contains(&error))
 }
 
 async fn connect(address: SocketAddr, connector: Option<Connector>) -> io::Result<Stream> {

@@ -31,37 +31,48 @@ fn where_files_are_few_clients_leave_some_for_links() {
     assert!((100..200).contains(&held.len()), "{} served", held.len());
     // All places are taken; only now there is a server to be found.
     let _server = Victim::server("few-server", port, "");
-    wait_for("the server to be found", || flags(&mut asker) == "master");
+    wait_for("the server to be found", || {
+        field(&mut asker, "flags") == "master"
+    });
     drop(held);
     unharmed_again(&duke);
 }
 
 #[test]
-fn a_link_waits_for_a_file() {
+fn a_duke_without_files_finds_nobody_down() {
     let port = free_port();
+    let server = Victim::server("shortage-server", port, "");
     let lines = format!(
         "sentinel monitor lake 127.0.0.1 {port} 1\nsentinel down-after-milliseconds lake 1000\n"
     );
     let duke = Victim::duke("shortage", &lines);
+    let log = || fs::read_to_string(duke.folder().join("log")).unwrap();
     let mut asker = duke.wire();
-    asker.ask(&["PING"]).unwrap();
+    wait_for("the server to be found", || {
+        field(&mut asker, "flags") == "master"
+    });
     // As if somebody else had used up all files of the host.
     duke.limit_files("5:4096");
-    wait_for("a link to find no file", || {
-        let log = fs::read_to_string(duke.folder().join("log")).unwrap();
-        log.contains("cannot connect for want of files")
+    let cut = ["CLIENT", "KILL", "TYPE", "normal"];
+    server.wire().ask(&cut).unwrap();
+    wait_for("it to be unheard for twice down-after", || {
+        let unheard = field(&mut asker, "last-ok-ping-reply");
+        unheard.parse::<u64>().unwrap() > 2_000
     });
-    let _server = Victim::server("shortage-server", port, "");
+    assert!(log().contains("cannot connect for want of files"));
     duke.limit_files("1024:4096");
-    wait_for("the server to be found", || flags(&mut asker) == "master");
+    wait_for("the server to be found again", || {
+        field(&mut asker, "flags") == "master"
+    });
+    assert!(!log().contains("+sdown"), "{}", log());
     unharmed(&duke);
 }
 
-/// What Duke thinks of the master.
-fn flags(asker: &mut Wire) -> String {
+/// What Duke says of the master by this name.
+fn field(asker: &mut Wire, name: &str) -> String {
     let reply = asker.ask(&["SENTINEL", "MASTER", "lake"]).unwrap();
     let fields: Vec<String> = reply.as_array().unwrap().iter().map(text).collect();
-    let at = fields.iter().position(|field| field == "flags").unwrap();
+    let at = fields.iter().position(|field| field == name).unwrap();
     fields[at + 1].clone()
 }
 

@@ -1,9 +1,11 @@
 //! A master that runs a slow script stays master, as long as its host takes connections or it says that it is busy.
 
 use std::collections::BTreeSet;
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use duke_core::settings::AGENT_PORT;
 
 use crate::wire::{Wire, text};
 use crate::world::{World, wait_for};
@@ -69,6 +71,25 @@ fn a_master_that_fills_up_with_clients_while_it_stands_still_stays_master() {
     }
     assert_eq!(old_links(&mut wire).unwrap(), before);
     drop(crowd);
+}
+
+#[test]
+fn a_master_that_stands_still_with_a_full_queue_is_vouched_for_by_its_agent() {
+    let world = World::seeded("queue");
+    let master = &world.nodes[0];
+    let _agent = TcpListener::bind((master.address().ip(), AGENT_PORT)).unwrap();
+    master.process.signal("STOP");
+    // Who has given up keeps its place in the queue.
+    while TcpStream::connect_timeout(&master.address(), Duration::from_millis(100)).is_ok() {}
+    wait_for("every Duke to have waited for down-after", || {
+        let has_judged = |log: String| log.contains("+veto") || log.contains("+sdown master");
+        ensure!(world.dukes.iter().all(|duke| has_judged(duke.log())));
+        Ok(())
+    });
+    master.process.signal("CONT");
+    for duke in &world.dukes {
+        assert!(duke.log().contains("#host-answers"), "{}", duke.log());
+    }
 }
 
 /// The ids of the Dukes' connections to a server, if all have stood for three seconds.

@@ -175,6 +175,8 @@ pub enum LinkError {
     Refused,
     /// The peer reset it.
     Reset,
+    /// This process or its host has no file or memory left for a socket, which says nothing of the peer.
+    Shortage,
     /// It took too long.
     TimedOut,
     /// There is no way there.

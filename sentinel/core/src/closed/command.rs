@@ -80,9 +80,14 @@ impl Closed {
             return true;
         }
         let words = Words(words);
+        let (is_early, fails) = (self.tells_too_early(words), self.outbox.is_failing());
+        if is_early && fails && !is_report(words) {
+            // It might wait for ever. Not every library asks another Duke after an error, and all do when they are cut off.
+            self.overtake(Output::Close { client });
+            return true;
+        }
         // With a failing disk `DUKE STATUS` must not wait for it; the reply then leaves out a master that is not on disk.
-        let reports = self.outbox.is_failing() && is_report(words);
-        let looks = only_looks(words) && (reports || !self.tells_too_early(words));
+        let looks = only_looks(words) && (fails || !is_early);
         let promises = !looks && self.promises(words);
         for reply in self.answers(client, words) {
             // A refusal promises nothing either.
@@ -182,6 +187,7 @@ impl Closed {
             ]),
             ("sentinel", 2..) => self.sentinel_command(client, words),
             ("shutdown", _) if self.right(client) < Right::Admin => no_permission("shutdown"),
+            ("shutdown", _) if words.is(1, "abort") => Frame::error("ERR No shutdown in progress."),
             ("shutdown", _) => {
                 self.emit(Output::Control(Control::Shutdown));
                 Frame::ok()

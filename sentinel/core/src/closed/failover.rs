@@ -457,6 +457,7 @@ impl Closed {
         self.accounts.forget_hang_up();
         for peer in self.peers.values_mut() {
             peer.opinion.forget();
+            peer.link.ignore_pending(&Purpose::Opinion(None));
         }
         let saved = self.persist(unsaved.and(changed));
         self.tenure

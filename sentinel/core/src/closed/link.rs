@@ -158,6 +158,7 @@ impl Closed {
                     self.refresh_master();
                 }
             }
+            Owner::Host(address) if error == LinkError::Refused => self.host_refused(address),
             Owner::Host(_) => {}
         }
     }

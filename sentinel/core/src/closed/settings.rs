@@ -15,6 +15,8 @@ use thiserror::Error;
 pub use crate::sentinel_conf::directive::PORT;
 use crate::time::millis;
 
+/// The port of the agent beside a data node.
+pub const AGENT_PORT: u16 = 26381;
 /// The option of `SENTINEL SET` for [`MasterSettings::witnesses`], and the field in the reply to `DUKE STATUS`.
 pub const WITNESSES: &str = "witnesses";
 

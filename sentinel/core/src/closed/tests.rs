@@ -1,5 +1,6 @@
 //! One engine, fed by hand: what no story shows.
 
+mod disk;
 mod encryption;
 mod login;
 mod proof;

@@ -215,6 +215,17 @@ impl Ballot {
         self.due = self.due.map(|due| due.max(earliest));
     }
 
+    /// This Duke did not run for so long, or its clock has leapt: that is no time in which it waited for another one. It has not
+    /// heard meanwhile how far that one is.
+    pub(crate) fn forgive(&mut self, now: Time, slept: Duration) {
+        let later = |earliest: Time| earliest.after(slept);
+        self.not_before = self.not_before.map(later);
+        self.not_before_anew = self.not_before_anew.map(later);
+        if self.waits_for_another(now) {
+            self.due = None;
+        }
+    }
+
     /// Whoever was voted for has made its master, and is waited for no longer.
     pub(crate) fn stop_waiting(&mut self) {
         (self.not_before, self.not_before_anew) = (None, None);
@@ -299,6 +310,18 @@ mod tests {
         assert_eq!(ballot.due(), Some(at(1_120)));
         ballot.take_turn(at(200), 1, 3, true);
         assert_eq!(ballot.due(), Some(at(218)));
+    }
+
+    #[test]
+    fn time_that_was_slept_through_is_not_time_given_to_another() {
+        let second = Duration::from_secs(1);
+        for (woke, due) in [(2_300, 3_000), (3_500, 3_500)] {
+            let mut ballot = Ballot::default();
+            ballot.voted(at(0), second, 0);
+            ballot.forgive(at(woke), second * 2);
+            ballot.take_turn(at(woke), 0, 0, false);
+            assert_eq!(ballot.due(), Some(at(due)));
+        }
     }
 
     #[test]

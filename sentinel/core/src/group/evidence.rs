@@ -73,11 +73,12 @@ pub(crate) enum Contact {
 impl Contact {
     /// A connection ended, or never came to stand; `stood` if we had been let in.
     pub(crate) fn after(self, stood: bool, error: LinkError) -> Self {
-        use LinkError::{Closed, Refused, Reset, TimedOut, Unreachable};
+        use LinkError::{Closed, Refused, Reset, Shortage, TimedOut, Unreachable};
         let (by, asked) = (Evidence::ConnectionRefused, None);
         match (self, error) {
             // Whoever takes connections in its place, a proxy or its agent, does not bring it back.
             _ if self.evidence() == Some(Evidence::Exited) => self,
+            (_, Shortage) => self,
             (Self::Usual, _) if !stood => Self::Usual,
             // Also one that was taken and ended before we were let in: it may just have been dying.
             (_, Closed | Reset) => Self::Ended,

@@ -303,6 +303,12 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         }
     }
 
+    /// Whether something was done to a node that has to be finished or undone.
+    pub(crate) fn is_half_way(&self) -> bool {
+        matches!(&self.state, State::HandingOver(it) if it.plan.may_hold() || it.plan.has_demoted())
+            || matches!(self.state, State::Promoting(_))
+    }
+
     /// The next thing to do.
     pub(crate) fn poll(&mut self) -> Option<Step<N>> {
         self.steps.pop_front()

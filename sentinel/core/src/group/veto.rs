@@ -7,7 +7,7 @@
 //! | veto | what was seen | the master is down |
 //! |---|---|---|
 //! | none | | after down-after, or [somewhat sooner](super::latency) |
-//! | `host-answers` | its host takes connections for it | twice down-after later, two seconds at most |
+//! | `host-answers` | its host takes connections for it, or for its agent | twice down-after later, two seconds at most |
 //! | `busy` | it says that a script is running | down-after behind the last time, and at the ceiling |
 //! | `streams-advance` | all its replicas get more and more from it | the same |
 
@@ -54,6 +54,7 @@ pub(crate) struct Vetoes {
     /// When its host and replicas were last asked.
     inquired: Option<Time>,
     host_answers: bool,
+    host_refuses: bool,
     /// How far into its silence it is known to have worked, and how that is known.
     worked: Option<(Duration, Veto)>,
     is_told: bool,
@@ -75,6 +76,16 @@ impl Vetoes {
     /// Its host and replicas are asked now.
     pub(crate) fn inquire(&mut self, now: Time) {
         self.inquired = Some(now);
+    }
+
+    /// Whether its host was knocked at before in this silence, and has refused nothing.
+    pub(crate) fn is_knock_unheard(&self) -> bool {
+        self.inquired.is_some() && !self.host_refuses
+    }
+
+    /// Its host said that nobody listens where it was knocked at.
+    pub(crate) fn note_refusal(&mut self) {
+        self.host_refuses = true;
     }
 
     /// Whether its host took a connection for it.

@@ -116,3 +116,19 @@ fn a_silent_connection_is_renewed_once_it_is_old() {
     assert!(!link.is_stale(at(8_000), second), "it is young");
     assert!(link.is_stale(at(8_001), second));
 }
+
+#[test]
+fn whoever_cannot_be_called_for_want_of_a_socket_is_not_silent() {
+    let second = Duration::from_secs(1);
+    for (error, is_silent) in [(LinkError::Shortage, false), (LinkError::Other, true)] {
+        let mut link = Link::<()>::new(at(0));
+        let mut now = at(0);
+        while now < at(60_000) {
+            link.connecting(now, LinkId(1));
+            link.down(&"peer", now, error, RECONNECT);
+            now = link.deadline().unwrap();
+        }
+        assert_eq!(link.is_silent(now, second), is_silent, "{error:?}");
+        assert!(link.is_silent(now.after(second * 2), second), "{error:?}");
+    }
+}

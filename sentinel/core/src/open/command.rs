@@ -222,6 +222,9 @@ impl Open {
         if (1..words.len()).any(|index| !known(&words.lower(index))) {
             return Reply::Now(Frame::error("ERR syntax error"));
         }
+        if (1..words.len()).any(|index| words.is(index, "abort")) {
+            return Reply::Now(Frame::error("ERR No shutdown in progress."));
+        }
         self.emit(Output::Control(Control::Shutdown));
         Reply::Now(Frame::ok())
     }

@@ -130,7 +130,8 @@ impl Open {
         };
         // An order accepts that the data is lost.
         if cause == Cause::Outage && own.down.is_some_and(|at| self.now.since(at) <= timeout) {
-            group.await_data();
+            // As after `SENTINEL RESET`: only a master tells who its replicas are.
+            group.await_data(own.last_master.is_none() && master.replicas.is_empty());
         }
         group
     }

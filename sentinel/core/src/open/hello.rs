@@ -5,8 +5,6 @@
 
 pub(super) mod repeat;
 
-use std::time::Duration;
-
 use super::{
     Open,
     address::{Address, is_host},
@@ -19,14 +17,9 @@ use crate::{
     group::hello::{CHANNEL, Hello},
     id::LinkId,
     mutation::Mutant,
+    outbox::BACKLOG_PAUSE,
 };
 use duke_resp::Bytes;
-
-/// As long as so much waits for the disk, no hello is added to it.
-const HELD_MAX: usize = 256;
-/// Between two looks at that for a master that just became another one: the others wait to hear of it.
-/// When many fail at once, it is they that the disk is busy with.
-const NEWS_PAUSE: Duration = Duration::from_millis(20);
 
 /// Whether it can be a sentinel's id: stock's have forty hexadecimal digits.
 fn is_id(text: &str) -> bool {
@@ -38,11 +31,14 @@ impl Open {
     pub(crate) fn send_hellos(&mut self, master: &mut Master) {
         let now = self.now;
         let next = again(now, self.periods.publish);
-        if self.outbox.held() > HELD_MAX {
-            // The disk hangs: what is said waits for it, and need not be said twice.
+        if self.outbox.is_backed_up() {
             let switched = master.tenure.switched().map(|at| now.since(at));
             let is_news = switched.is_some_and(|since| since <= self.periods.publish);
-            let next = if is_news { now.after(NEWS_PAUSE) } else { next };
+            let next = if is_news {
+                now.after(BACKLOG_PAUSE)
+            } else {
+                next
+            };
             for server in master.servers_mut() {
                 server.hello_at(server.next_hello.max(next));
             }
@@ -167,9 +163,10 @@ impl Open {
         let newer = hello.config_epoch > master.term.config_epoch
             || (self.broken.is(Mutant::HearOlderMasters)
                 && hello.config_epoch != master.term.config_epoch);
+        // Also in the same epoch: it may know by a name whom this Duke knows by the address.
+        let ip = self.resolve(&hello.master_host);
+        let to = Address::new(&hello.master_host, hello.master_port, ip);
         if newer && hello.config_epoch <= *self.current_epoch {
-            let ip = self.resolve(&hello.master_host);
-            let to = Address::new(&hello.master_host, hello.master_port, ip);
             let witness = self.at_sentinel(master, &hello.id);
             if to.same(&master.server.address) {
                 let made = |term: &mut Term| term.renew(hello.config_epoch);
@@ -187,11 +184,7 @@ impl Open {
             }
         }
         let told_less = hello.config_epoch < master.term.config_epoch;
-        let current = &master.server.address;
-        let told = current.is(&hello.master_host, hello.master_port)
-            || current.ip.is_some()
-                && current.ip == self.lookup(&hello.master_host)
-                && current.port == hello.master_port;
+        let told = to.same(&master.server.address);
         if let Some(witness) = master.sentinels.get_mut(&hello.id) {
             // Two orders of `SENTINEL FAILOVER` may make two masters in one epoch.
             let other = (!told).then(|| Address::new(&hello.master_host, hello.master_port, None));

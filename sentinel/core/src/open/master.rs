@@ -72,8 +72,9 @@ pub(crate) struct Master {
     /// Somebody made it master, or saw that it is: it has an epoch, or replicas were found by it.
     was_made: bool,
     pub(crate) server: Server,
-    /// By their names. Boxed, because a map makes room for eleven values as soon as it has one.
-    pub(crate) replicas: BTreeMap<String, Box<Server>>,
+    /// By their names, and ids: a name may be an address that another one has by now. Boxed, because a map makes room for eleven
+    /// values as soon as it has one.
+    pub(crate) replicas: BTreeMap<(String, u64), Box<Server>>,
     /// By their ids.
     pub(crate) sentinels: BTreeMap<String, Witness>,
     pub(crate) agreement: Agreement,
@@ -211,7 +212,8 @@ impl Master {
     // --- who belongs to it ---
 
     pub(crate) fn add_replica(&mut self, server: Server) {
-        self.replicas.insert(server.name.clone(), server.into());
+        self.replicas
+            .insert((server.name.clone(), server.id), server.into());
     }
 
     /// Takes the replicas that are meant out of the group.

@@ -256,6 +256,7 @@ impl Open {
     pub(super) fn saved(&mut self, sequence: u64) {
         self.outbox.acknowledge(sequence);
         self.settle_saving(sequence, &Frame::ok());
+        self.run_scripts();
         // A candidate's own vote may be on disk now, or the epoch of an order; and clients may be told of a new
         // master.
         let concerned = |master: &Master| master.succession.is_on() || master.listed.is_none();

@@ -30,6 +30,8 @@ pub(crate) struct Job {
     /// How often it was tried.
     pub(crate) attempts: u32,
     pub(crate) state: State,
+    /// It does not run before everything up to this sequence is on disk.
+    needs: u64,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -47,10 +49,15 @@ pub(crate) enum State {
 impl Open {
     /// Has a program run.
     pub(crate) fn schedule(&mut self, words: Vec<String>) {
+        self.schedule_behind(words, 0);
+    }
+
+    fn schedule_behind(&mut self, words: Vec<String>, needs: u64) {
         self.scripts.jobs.push_back(Job {
             words,
             attempts: 0,
             state: State::Waiting(self.now),
+            needs,
         });
         if self.scripts.jobs.len() > QUEUE_MAX {
             let waiting = |job: &Job| matches!(job.state, State::Waiting(_));
@@ -61,7 +68,8 @@ impl Open {
         self.timers.set(Sleeper::Scripts, Some(self.now));
     }
 
-    /// Tells the clients' own program that the master is elsewhere: `from` and `to` are `ip port`.
+    /// Tells the clients' own program that the master is elsewhere: `from` and `to` are `ip port`. Not before that is on disk,
+    /// as no client is told before.
     pub(crate) fn run_reconfig(&mut self, master: &Master, role: &str, from: &str, to: &str) {
         let script = &master.settings.reconfig_script;
         if script.is_empty() {
@@ -75,7 +83,7 @@ impl Open {
                 .flat_map(|at| at.split(' '))
                 .map(str::to_owned),
         );
-        self.schedule(words);
+        self.schedule_behind(words, master.tenure.saved());
     }
 
     pub(crate) fn running(&self) -> usize {
@@ -98,7 +106,9 @@ impl Open {
                 break;
             };
             match &mut job.state {
-                State::Waiting(due) if *due <= now && room > 0 => {
+                State::Waiting(due)
+                    if *due <= now && room > 0 && self.outbox.is_durable(job.needs) =>
+                {
                     room = room.saturating_sub(1);
                     job.attempts = job.attempts.saturating_add(1);
                     job.state = State::Running {

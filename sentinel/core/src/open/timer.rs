@@ -59,6 +59,8 @@ impl Turns {
 /// Somebody who waits.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Sleeper {
+    /// Those whose commands wait for the end of a move.
+    Clients,
     Master(String),
     Peer(u64),
     Scripts,

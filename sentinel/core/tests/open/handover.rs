@@ -287,3 +287,21 @@ fn is_undone(link: &str, millis: u64) {
     let named = format!("{:?}", pool.stage.answers().last());
     assert!(named.contains("10.0.0.1"), "{named}");
 }
+
+#[test]
+fn a_master_is_not_forgotten_while_it_holds_writes() {
+    for command in ["RESET pool", "REMOVE pool", "SET pool auth-pass secret"] {
+        let mut pool = Pool::new(PLAIN);
+        (pool.offset, pool.last) = (9, 20);
+        pool.stage.ask("UNSUBSCRIBE");
+        pool.pass(100);
+        assert_eq!(pool.told, ["PAUSE"], "{command}");
+        pool.stage.answers();
+        pool.stage.ask(&format!("SENTINEL {command}"));
+        pool.pass(300);
+        assert_eq!(pool.told, ["PAUSE", "UNPAUSE"], "{command}");
+        let answers = pool.stage.answers();
+        let is_done = matches!(&answers[..], [one] if one.as_error().is_none());
+        assert!(is_done, "{command}: {answers:?}");
+    }
+}

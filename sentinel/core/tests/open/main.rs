@@ -14,8 +14,10 @@ mod disk;
 mod handover;
 mod identity;
 mod login;
+mod name;
 mod pace;
 mod promotion;
+mod refusal;
 mod role;
 mod stage;
 

@@ -206,6 +206,39 @@ fn an_empty_server_waits_for_a_master_with_data_until_failover_timeout() {
 }
 
 #[test]
+fn an_empty_server_waits_also_where_its_replicas_are_forgotten() {
+    let head = POND.split("sentinel known-replica").next().unwrap();
+    let epochs = "sentinel config-epoch pond 4\nsentinel current-epoch 4\n";
+    let mut stage = Stage::new(&format!(
+        "{head}{epochs}sentinel failover-timeout pond 10000\n"
+    ));
+    stage.written();
+    let says = empty_replica().as_text().unwrap().to_vec();
+    let says = Frame::bulk(
+        String::from_utf8(says)
+            .unwrap()
+            .replace("10.0.0.1", "10.0.0.9"),
+    );
+    let link = stage.command_link(6379, &says);
+    assert!(!is_promoted_within(&mut stage, link, &says, 10_000));
+    assert!(is_promoted_within(&mut stage, link, &says, 5_000));
+}
+
+#[test]
+fn the_script_of_clients_hears_of_a_master_when_that_is_on_disk() {
+    let script = "sentinel client-reconfig-script pond /bin/true\n";
+    let mut stage = Stage::new(&format!("{POND}{script}"));
+    stage.written();
+    let hello = format!("10.0.1.2,26379,{},1,pond,10.0.0.2,6380,1", "2".repeat(40));
+    stage.ask(&format!("PUBLISH __sentinel__:hello {hello}"));
+    stage.pass(100);
+    let has_run = |stage: &Stage| format!("{:?}", stage.wanted).contains("RunScript");
+    assert!(!has_run(&stage));
+    stage.written();
+    assert!(has_run(&stage));
+}
+
+#[test]
 fn an_order_promotes_an_empty_replica_at_once() {
     let says = empty_replica();
     let (mut stage, link) = beside(&says);

@@ -36,7 +36,8 @@ const LIMITS: Limits = Limits {
     clients_max: 12,
     reserved: 16,
     buffer_bytes_max: 4096,
-    held_max: 256,
+    // As in a real Duke, more than hellos alone can fill.
+    held_max: 320,
 };
 
 /// One Duke.
@@ -216,7 +217,7 @@ impl World {
     }
 
     /// A Duke's clock jumps ahead.
-    pub(super) fn jump(&mut self, duke: usize, millis: u64) {
+    pub(crate) fn jump(&mut self, duke: usize, millis: u64) {
         self.oracle.jumped(duke, millis);
         self.dukes[duke].clock.ahead_millis += millis;
         self.reckon(duke);

@@ -1,7 +1,7 @@
 //! What the operator tells the Dukes of each other, and of the data nodes.
 //!
 //! It looks which lists they hold, and remembers nothing of them itself: the newest list of Dukes is told to all until
-//! they hold it, and the next one is made only from one that is in force.
+//! they hold it, and the next one is made only from one that is in force, and most of whose Dukes it reaches.
 
 use std::collections::BTreeSet;
 
@@ -104,7 +104,9 @@ impl World {
         let (version, members) = (newest.version(), self.successors(newest, wanted));
         let quorum = self.quorum(wanted.len());
         let held = (version, newest.members().clone(), quorum);
-        if !newest.is_in_force() || held.1 == members {
+        let rosters = self.rosters();
+        let reached = rosters.filter(|(duke, _, _)| held.1.contains_key(self.name_of(*duke)));
+        if !newest.is_in_force() || held.1 == members || reached.count() < newest.majority() {
             return [held.clone(), held];
         }
         let next = Version::of(version.generation, version.number + 1, &members);

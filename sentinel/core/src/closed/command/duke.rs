@@ -261,7 +261,9 @@ impl Closed {
         ];
         let caught_up = durable.caught_up.iter();
         let caught_up = caught_up.map(|(node, run_id)| format!("{run_id}@{node}"));
-        Frame::Array(said.into_iter().chain(caught_up).map(Frame::bulk).collect())
+        let durability = self.master_settings().durability.as_str().to_owned();
+        let all = said.into_iter().chain(caught_up).chain([durability]);
+        Frame::Array(all.map(Frame::bulk).collect())
     }
 
     /// `DUKE STATUS`: one reply with everything the operator wants to know.

@@ -12,6 +12,7 @@ use crate::{
         roster::RosterReport,
     },
     mutation::Mutant,
+    outbox::BACKLOG_PAUSE,
 };
 
 /// Between two hellos to each other Duke. Sentinel: publish-period, two seconds.
@@ -69,6 +70,15 @@ impl Closed {
         if !self.durable.memory {
             return;
         }
+        // A master that this Duke promoted stands by votes that are on disk, whatever becomes of this Duke. So the others
+        // are told while this one is still writing it down.
+        let is_news = self.tenure.is_own()
+            && self.outbox.is_last(self.tenure.saved())
+            && self.is_durable(self.peers.roster_saved);
+        if !is_news && self.outbox.is_backed_up() {
+            let next = self.now.after(BACKLOG_PAUSE);
+            return self.peers.skip_hellos(self.now, next);
+        }
         let due = self
             .peers
             .take_hello_turns(self.now, self.now.beat(HELLO_PERIOD));
@@ -92,12 +102,6 @@ impl Closed {
             roster: self.durable.roster.report(self.durable.current_epoch),
         };
         let text = hello.print();
-
-        // A master that this Duke promoted stands by votes that are on disk, whatever becomes of this Duke. So the others
-        // are told while this one is still writing it down.
-        let is_news = self.tenure.is_own()
-            && self.outbox.is_last(self.tenure.saved())
-            && self.is_durable(self.peers.roster_saved);
         let purpose = if is_news {
             Purpose::News
         } else {

@@ -5,7 +5,11 @@ use std::{net::SocketAddr, time::Duration};
 use duke_resp::Frame;
 
 use crate::{
-    closed::{Closed, epoch, link::purpose::Purpose},
+    closed::{
+        Closed, epoch,
+        link::purpose::Purpose,
+        settings::{Durability, MasterSettings},
+    },
     group::roster::RosterReport,
     mutation::Mutant,
     output::{Control, Output},
@@ -26,6 +30,8 @@ pub(crate) struct Recollection {
     pub(crate) roster: RosterReport,
     /// The data nodes' processes that it knows to have caught up.
     pub(crate) caught_up: Vec<(SocketAddr, String)>,
+    /// Whether it is [bounded](Durability::Bounded) what may be lost, which no Duke's configuration file says.
+    pub(crate) is_bounded: bool,
 }
 
 impl Closed {
@@ -67,6 +73,7 @@ impl Closed {
             let (run_id, node) = word.split_once('@')?;
             Some((node.parse().ok()?, run_id.to_owned()))
         };
+        let bounded = Durability::Bounded.as_str();
         let read = (|| {
             Some(Recollection {
                 generation: number(2)?,
@@ -80,6 +87,9 @@ impl Closed {
                     epoch: 0,
                 },
                 caught_up: (10..items.len()).filter_map(process).collect(),
+                is_bounded: (10..items.len())
+                    .filter_map(text)
+                    .any(|word| word == bounded),
             })
         })();
 
@@ -125,9 +135,16 @@ impl Closed {
         let epoch = highest(|past| past.current_epoch).max(highest(|past| past.leader_epoch));
         let configured = (newest.generation, newest.config_epoch);
         let caught_up = told.iter().flat_map(|past| past.caught_up.iter().cloned());
-        let unsaved = self
-            .durable
-            .change(|state| state.recover(configured, epoch, caught_up));
+        let bounded = MasterSettings {
+            durability: Durability::Bounded,
+            ..self.master_settings()
+        };
+        let unsaved = self.durable.change(|state| {
+            state.recover(configured, epoch, caught_up);
+            if told.iter().any(|past| past.is_bounded) {
+                state.override_settings(bounded);
+            }
+        });
         self.history.forget();
         if let Some(master) = newest.master {
             self.adopt(master, unsaved);

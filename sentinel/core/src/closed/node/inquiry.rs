@@ -6,7 +6,7 @@ use duke_resp::Frame;
 
 use super::Node;
 use crate::{
-    closed::{Closed, link::Owner},
+    closed::{Closed, link::Owner, settings::AGENT_PORT},
     group::{
         evidence::Contact,
         veto::{Patience, Veto, streamed},
@@ -124,16 +124,27 @@ impl Closed {
         let knocks = may_be_stalled && !master.vetoes.has_host_answered();
         let news = master.vetoes.news(now.since(since), patience);
         if is_due {
+            // Clients that go on coming fill the queue of a server that stands still. Its agent has one of its own.
+            let agent = SocketAddr::new(address.ip(), AGENT_PORT);
+            let agent = master.vetoes.is_knock_unheard().then_some(agent);
             master.vetoes.inquire(now);
-            if knocks {
+            for door in agent.into_iter().chain([reached]).filter(|_| knocks) {
                 self.links
-                    .knock(&mut self.outbox, Owner::Host(address), reached);
+                    .knock(&mut self.outbox, Owner::Host(address), door);
             }
             let replicas = self.nodes.values_mut().filter(|it| it.replicates(address));
             replicas.for_each(|node| node.refresh_at(now));
         }
         if let Some(veto) = news {
             self.publish_master("+veto", veto.remark());
+        }
+    }
+
+    /// A node's host refused the connection by which it was knocked at.
+    pub(crate) fn host_refused(&mut self, address: SocketAddr) {
+        let is_awaited = |node: &&mut Node| node.suspected().is_some();
+        if let Some(node) = self.nodes.get_mut(&address).filter(is_awaited) {
+            node.vetoes.note_refusal();
         }
     }
 

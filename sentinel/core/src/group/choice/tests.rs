@@ -273,7 +273,7 @@ fn a_master_that_came_back_with_little_is_no_heir_although_the_lost_one_follows_
 }
 
 #[test]
-fn an_open_group_waits_for_who_may_have_been_promoted_but_not_for_who_never_said_what_it_is() {
+fn a_group_waits_for_who_may_have_been_promoted_but_not_for_who_never_said_what_it_is() {
     let replica = server("slave", "a", 9);
     let known = Info {
         run_id: "r".to_owned(),
@@ -284,7 +284,10 @@ fn an_open_group_waits_for_who_may_have_been_promoted_but_not_for_who_never_said
         let (at, mut unheard) = node(2, info, useless);
         unheard.is_fresh = false;
         let [master, other] = [0, 1].map(|at| node(at, &replica, Data::Sure));
-        assert_eq!(choose(STOCK, &[master, other, (at, unheard)]), chosen);
+        for order in [STOCK, MADE_WAY] {
+            let nodes = [master, other, (at, unheard)];
+            assert_eq!(choose(order, &nodes), chosen, "{order:?}");
+        }
     }
 }
 
@@ -297,7 +300,7 @@ fn an_empty_copy_of_a_stranger_is_no_successor_of_a_master_with_keys() {
             .map(|(at, info)| node(at, info, Data::Sure));
         nodes[0].1.is_down = true;
         let mut group = group(STOCK, &nodes);
-        group.await_data();
+        group.await_data(false);
         assert_eq!(group.best(), expected, "{history}");
     }
 }

@@ -79,9 +79,10 @@ impl<'a, N: Ord> GroupView<'a, N> {
     }
 
     /// Keeps nodes from being chosen that are empty and no whole copy of the master, if anybody was seen with keys: who comes
-    /// back with them would copy the empty one. For groups that know no history of their data.
-    pub(crate) fn await_data(&mut self) {
-        let has_keys = self.nodes.values().any(|said| said.info.keys > 0);
+    /// back with them would copy the empty one. The same if the group `is_forgotten`, and anybody may have some. For groups that
+    /// know no history of their data.
+    pub(crate) fn await_data(&mut self, is_forgotten: bool) {
+        let has_keys = is_forgotten || self.nodes.values().any(|said| said.info.keys > 0);
         if !has_keys || self.broken.is(Mutant::PromoteHalfSynced) {
             return;
         }

@@ -13,28 +13,26 @@ use crate::{
 /// What is known of hosts' names.
 #[derive(Debug, Default)]
 pub(crate) struct Resolver {
-    /// The last address of each name; none if it never had one.
-    names: BTreeMap<String, Option<IpAddr>>,
+    /// The last address of each name that ever had one.
+    names: BTreeMap<String, IpAddr>,
     /// The names that are being looked up.
     asked: BTreeSet<String>,
+    /// The answer that has just come, while commands go on that have waited for one.
+    news: Option<(String, Option<IpAddr>)>,
 }
 
 impl Resolver {
-    /// Whether a name was looked up, with or without success.
-    pub(crate) fn has_answered(&self, host: &str) -> bool {
-        self.names.contains_key(host)
-    }
-
-    /// Forgets what a name meant.
-    pub(crate) fn forget(&mut self, host: &str) {
-        self.names.remove(host);
+    /// Whether a name has an address, if that was found out in this very moment.
+    pub(crate) fn has_address_now(&self, host: &str) -> Option<bool> {
+        let (_, address) = self.news.as_ref().filter(|(name, _)| name == host)?;
+        Some(address.is_some())
     }
 }
 
 impl Open {
     /// The address a host had last; none if it has none, or was never looked up.
     pub(crate) fn lookup(&self, host: &str) -> Option<IpAddr> {
-        crate::sentinel_conf::ip(host).or_else(|| self.resolver.names.get(host).copied().flatten())
+        crate::sentinel_conf::ip(host).or_else(|| self.resolver.names.get(host).copied())
     }
 
     /// The same, and has the name looked up again where names may stand at all.
@@ -51,7 +49,7 @@ impl Open {
 
     pub(in crate::open) fn name_resolved(&mut self, host: &str, address: Option<IpAddr>) {
         self.resolver.asked.remove(host);
-        if address.is_some() || !self.resolver.names.contains_key(host) {
+        if let Some(address) = address {
             self.resolver.names.insert(host.to_owned(), address);
         }
         let mut stale = Vec::new();
@@ -80,6 +78,8 @@ impl Open {
         for link in stale {
             self.disconnect(link);
         }
+        self.resolver.news = Some((host.to_owned(), address));
         self.resume();
+        self.resolver.news = None;
     }
 }

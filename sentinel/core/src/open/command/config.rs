@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use duke_resp::Frame;
 
-use super::{Reply, set::control_character};
+use super::{Reply, set::unwritable};
 use crate::{
     open::Open,
     output::{Control, LogLevel, Output},
@@ -63,7 +63,7 @@ impl Open {
     }
 
     fn config_set(&mut self, words: Words<'_>) -> Reply {
-        if let Some(refusal) = control_character(words, "CONFIG SET") {
+        if let Some(refusal) = unwritable(words, "CONFIG SET") {
             return Reply::Now(refusal);
         }
         let pairs = match config_pairs(words) {

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use duke_resp::Frame;
 
+use super::Reply;
 use crate::{
     group::succession::Cause,
-    open::{Open, master::Master},
+    open::{Open, master::Master, timer::Sleeper},
     pattern::matches,
     words::{Words, no_master},
 };
@@ -14,6 +15,8 @@ use crate::{
 /// How long a coordinated failover lets clients write on behind the answer to its order. Stock needs a tick of 100 ms or
 /// more for each step up to there, and who orders one may count on a last write, as Valkey's tests do.
 const NOTICE: Duration = Duration::from_millis(100);
+/// Between two looks at a command that waits for the end of a move.
+const LOOK_AGAIN: Duration = Duration::from_millis(10);
 
 impl Open {
     pub(super) fn failover_command(&mut self, words: Words<'_>) -> Frame {
@@ -63,8 +66,27 @@ impl Open {
         Frame::ok()
     }
 
-    pub(super) fn reset_command(&mut self, words: Words<'_>) -> Frame {
+    /// Whether a command that would end the connections of these masters has to wait, and is looked at again soon: one of them
+    /// would be left holding its clients' writes, or without a master.
+    pub(super) fn waits_for_move(&mut self, is_meant: impl Fn(&str) -> bool) -> bool {
+        let is_half_way = |master: &Master| {
+            let cut = master.tenure.cut();
+            master.succession.is_half_way() || cut.is_some_and(|cut| cut.until >= self.now)
+        };
+        let mut masters = self.masters.values();
+        let waits = masters.any(|master| is_half_way(master) && is_meant(&master.name));
+        if waits {
+            let next = self.now.after(LOOK_AGAIN);
+            self.timers.set(Sleeper::Clients, Some(next));
+        }
+        waits
+    }
+
+    pub(super) fn reset_command(&mut self, words: Words<'_>) -> Reply {
         let pattern = words.text(2).as_bytes();
+        if self.waits_for_move(|name| matches(pattern, name.as_bytes())) {
+            return Reply::AskAgain;
+        }
         let meant = self
             .masters
             .keys()
@@ -73,6 +95,6 @@ impl Open {
         for name in &names {
             self.with(name, Self::reset);
         }
-        Frame::number(names.len())
+        Reply::Now(Frame::number(names.len()))
     }
 }

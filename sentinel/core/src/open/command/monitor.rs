@@ -2,7 +2,7 @@
 
 use duke_resp::Frame;
 
-use super::{Reply, set::control_character};
+use super::{Reply, set::unwritable};
 use crate::{
     group::tenure::Origin,
     open::Open,
@@ -17,7 +17,7 @@ fn refused(text: &'static str) -> Reply {
 
 impl Open {
     pub(super) fn monitor_command(&mut self, words: Words<'_>) -> Reply {
-        if let Some(refusal) = control_character(words, "MONITOR") {
+        if let Some(refusal) = unwritable(words, "MONITOR") {
             return Reply::Now(refusal);
         }
         let (name, host) = (words.text(2), words.text(3));
@@ -38,13 +38,12 @@ impl Open {
             return refused("ERR Invalid port number.");
         };
         if sentinel_conf::ip(host).is_none() {
-            if !self.resolver.has_answered(host) {
+            // What it meant before may be another group's master by now.
+            let Some(has_address) = self.resolver.has_address_now(host) else {
                 self.resolve(host);
                 return Reply::AskAgain;
-            }
-            if self.lookup(host).is_none() {
-                // Asked anew the next time.
-                self.resolver.forget(host);
+            };
+            if !has_address {
                 return refused("ERR Can't resolve instance hostname.");
             }
         }
@@ -77,6 +76,9 @@ impl Open {
     }
 
     pub(super) fn remove_command(&mut self, name: &str) -> Reply {
+        if self.waits_for_move(|master| master == name) {
+            return Reply::AskAgain;
+        }
         let Some(master) = self.unwatch(name) else {
             return Reply::Now(no_master());
         };

@@ -44,7 +44,7 @@ impl Open {
             "flushconfig" => return Reply::WhenSaved(self.save()),
             "monitor" => return self.monitor_command(words),
             "remove" => return self.remove_command(&name),
-            "reset" => self.reset_command(words),
+            "reset" => return self.reset_command(words),
             "set" => return self.set_command(words),
             // Whoever cannot write can neither vote nor lead.
             "ckquorum" if !self.knows_disk() => return Reply::AskAgain,

@@ -9,15 +9,20 @@ use crate::{
     words::{Words, no_master},
 };
 
-/// Valkey: characters that could begin a new line of the file are refused.
-pub(super) fn control_character(words: Words<'_>, command: &str) -> Option<Frame> {
-    let index = words
-        .0
-        .iter()
-        .position(|word| word.iter().any(u8::is_ascii_control))?;
-    Some(Frame::error(format!(
-        "ERR Invalid argument at index {index} for SENTINEL {command}: control characters are not allowed"
-    )))
+/// The refusal of words that cannot be written down: those that are no text, and as Valkey those with characters that could begin
+/// a new line of the file.
+pub(super) fn unwritable(words: Words<'_>, command: &str) -> Option<Frame> {
+    words.0.iter().enumerate().find_map(|(index, word)| {
+        let why = if word.iter().any(u8::is_ascii_control) {
+            "control characters are not allowed"
+        } else {
+            str::from_utf8(word).err()?;
+            "it has to be UTF-8"
+        };
+        Some(Frame::error(format!(
+            "ERR Invalid argument at index {index} for SENTINEL {command}: {why}"
+        )))
+    })
 }
 
 /// How an option ended.
@@ -34,14 +39,14 @@ fn invalid(option: &str, value: &str) -> Frame {
 
 impl Open {
     pub(super) fn set_command(&mut self, words: Words<'_>) -> Reply {
-        if let Some(refusal) = control_character(words, "SET") {
+        if let Some(refusal) = unwritable(words, "SET") {
             return Reply::Now(refusal);
         }
         let name = words.text(2).to_owned();
         if !self.masters.contains_key(&name) {
             return Reply::Now(no_master());
         }
-        if self.asks_for_files(words) {
+        if self.waits_for_move(|master| master == name) || self.asks_for_files(words) {
             return Reply::AskAgain;
         }
         let refusal = self.with(&name, |open, master| open.set_all(master, words));
