@@ -6,7 +6,12 @@
 //! two steps therefore leaves something that the next pass goes on from. A request that was not
 //! accepted is repeated with growing pauses, whatever the answer was.
 
-use std::{collections::BTreeMap, net::SocketAddr, time::Instant};
+use std::{
+    collections::BTreeMap,
+    net::SocketAddr,
+    sync::{Mutex, PoisonError},
+    time::Instant,
+};
 
 use futures::future::join_all;
 use kube::Client;
@@ -84,6 +89,8 @@ pub struct Executor<'a> {
     pub credentials: Option<&'a Credentials>,
     /// Those that are kept to them.
     pub connections: &'a Pool,
+    /// Since when a change of master waits to be followed, if one does.
+    pub switched: &'a Mutex<Option<Instant>>,
 }
 
 impl std::fmt::Debug for Executor<'_> {
@@ -97,7 +104,7 @@ impl Executor<'_> {
     ///
     /// Requests to the API server go one after the other, and those that have to wait are left out.
     /// Orders to servers that stand next to each other go to all servers at once, so that one that
-    /// does not answer delays nobody else.
+    /// does not answer delays nobody else. A change of master waits for one object at most: the others are left to the next pass.
     pub async fn execute<'s>(
         &self,
         steps: &'s [Step],
@@ -105,11 +112,14 @@ impl Executor<'_> {
         at: Instant,
     ) -> Execution<'s> {
         forget_refusals(memory, steps);
-        let mut execution = Execution::default();
+        let (mut execution, begun) = (Execution::default(), Instant::now());
         let mut lacks_mounts = false;
         // A former master that keeps its label keeps others from theirs, and from nothing else.
         let mut keeps_label = false;
         for batch in steps.chunk_by(|one, next| may_overlap(one) && may_overlap(next)) {
+            if batch.iter().any(|step| self.is_overtaken(step)) {
+                break;
+            }
             let mut holds = true;
             if let [step] = batch
                 && (has_to_wait(step, memory, at)
@@ -127,7 +137,7 @@ impl Executor<'_> {
             }
             for (step, outcome) in self.execute_batch(batch, memory).await {
                 lacks_mounts |= outcome.is_err() && makes_files(step);
-                record_outcome(memory, step, outcome.as_ref().err(), at);
+                record_outcome(memory, step, outcome.as_ref().err(), at + begun.elapsed());
                 let name = step.action.name();
                 let counted = if outcome.is_ok() {
                     Outcome::Success
@@ -154,6 +164,12 @@ impl Executor<'_> {
             }
         }
         execution
+    }
+
+    /// Whether a step would keep clients from a new master: a webhook may hold each write of an object for seconds.
+    fn is_overtaken(&self, step: &Step) -> bool {
+        let switched = self.switched.lock().unwrap_or_else(PoisonError::into_inner);
+        switched.is_some() && step.action.object().is_some() && !step.action.leads_clients()
     }
 
     /// Takes steps of different servers at once, those of one server in order.

@@ -18,6 +18,7 @@ use kube::{
     runtime::{
         WatchStreamExt as _,
         reflector::{self, ObjectRef, Store},
+        utils::Backoff,
         watcher,
     },
 };
@@ -33,6 +34,22 @@ const WATCH_SECONDS: u32 = 30;
 /// How long an object that we created may be missing from the watch before we believe that it is
 /// gone again.
 const UNSEEN_LIMIT: Duration = Duration::from_secs(5);
+
+/// The pauses before a watch that was lost is made anew: a second or two, however long the API server is away. The operator is at
+/// work again as soon as that is back, and must not go by what was before for long.
+struct WatchPauses;
+
+impl Iterator for WatchPauses {
+    type Item = Duration;
+
+    fn next(&mut self) -> Option<Duration> {
+        Some(Duration::from_millis(rand::random_range(1_000..2_000)))
+    }
+}
+
+impl Backoff for WatchPauses {
+    fn reset(&mut self) {}
+}
 
 /// What the server returned for a write of ours.
 struct OwnWrite<K> {
@@ -109,7 +126,7 @@ where
         };
         let watched = cache.clone();
         let stream = watcher(api, config.timeout(WATCH_SECONDS))
-            .default_backoff()
+            .backoff(WatchPauses)
             .filter_map(move |event| {
                 watched
                     .refused
@@ -392,6 +409,22 @@ mod tests {
         }
         let again = tokio::time::timeout(Duration::from_mins(1), handle.next_request());
         assert!(again.await.unwrap().is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_watch_is_made_anew_within_seconds_after_an_outage_of_any_length() {
+        let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
+        let api = Api::<ConfigMap>::all(Client::new(service, "tea"));
+        let (_cache, stream) = Cache::watch(api, watcher::Config::default());
+        tokio::spawn(stream.for_each(|_| std::future::ready(())));
+        let list = br#"{ "metadata": { "resourceVersion": "1" }, "items": [] }"#;
+        let (_, respond) = handle.next_request().await.unwrap();
+        respond.send_response(Response::new(Body::from(list.to_vec())));
+        for _ in 0..100 {
+            let again = tokio::time::timeout(Duration::from_secs(3), handle.next_request());
+            let (_, respond) = again.await.unwrap().unwrap();
+            respond.send_error("connection refused");
+        }
     }
 
     /// A body that need not end.

@@ -75,6 +75,8 @@ pub struct Drift {
     pub repairs: u32,
     /// When it was put back last.
     pub repaired: Instant,
+    /// Whether the API server has yet to accept that.
+    pub is_pending: bool,
 }
 
 impl Drift {
@@ -311,8 +313,12 @@ impl Memory {
             field: None,
             repairs: 0,
             repaired: now,
+            is_pending: false,
         });
         drift.field = Some(field);
+        if drift.is_pending {
+            return true;
+        }
         let passed = now.saturating_duration_since(drift.repaired);
         if drift.is_contested() && passed < drift.truce() {
             return false;
@@ -322,14 +328,22 @@ impl Memory {
         } else {
             drift.repairs.saturating_add(1)
         };
-        drift.repaired = now;
+        (drift.repaired, drift.is_pending) = (now, true);
         true
+    }
+
+    /// Notes that the API server has accepted an object with this hash.
+    pub fn note_written(&mut self, id: ObjectId, hash: &str) {
+        if let Some(drift) = self.drifts.get_mut(&id) {
+            drift.is_pending = false;
+        }
+        self.written.insert(id, hash.to_owned());
     }
 
     /// Notes that an object is as it was written.
     pub fn is_as_written(&mut self, id: &ObjectId, now: Instant) {
         if let Some(drift) = self.drifts.get_mut(id) {
-            drift.field = None;
+            (drift.field, drift.is_pending) = (None, false);
             if now.saturating_duration_since(drift.repaired) >= LONGEST_TRUCE {
                 self.drifts.remove(id);
             }
@@ -393,7 +407,8 @@ mod tests {
         let repaired: Vec<u64> = (0..4000)
             .filter(|second| {
                 let now = begun + Duration::from_secs(*second);
-                memory.may_repair(&id, "spec.type".to_owned(), now)
+                let may = memory.may_repair(&id, "spec.type".to_owned(), now);
+                may.then(|| memory.note_written(id.clone(), "a")).is_some()
             })
             .collect();
         assert_eq!(

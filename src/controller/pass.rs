@@ -372,6 +372,7 @@ impl Pass<'_> {
             uid: self.pipeline.metadata.uid.as_deref().unwrap_or_default(),
             credentials,
             connections: &self.group.connections,
+            switched: &self.group.switched,
         }
     }
 

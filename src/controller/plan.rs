@@ -440,6 +440,8 @@ fn instruct_dukes(
 }
 
 /// Follows a switch at once: slices, labels, status, and nothing else.
+///
+/// Unless a Duke has told of a later master than the status, that is left to a whole pass: labels may be ahead of the status.
 #[must_use]
 pub fn announce(
     wanted: &Requirements,
@@ -448,9 +450,13 @@ pub fn announce(
     memory: &mut Memory,
 ) -> Plan {
     let now = Situation::of(wanted, seen);
-    let slices = renderer.render_slices(&roles::endpoints(&now));
-    let mut steps = objects::changes(slices, seen, memory).slices;
-    steps.extend(roles::label(&now));
+    let recorded = situation::positive(seen.status.epoch);
+    let mut steps = Vec::new();
+    if now.agreed.is_some_and(|agreed| agreed.epoch > recorded) {
+        let slices = renderer.render_slices(&roles::endpoints(&now));
+        steps = objects::changes(slices, seen, memory).slices;
+        steps.extend(roles::label(&now));
+    }
     Plan {
         steps,
         status: status::announced(&now, memory),

@@ -257,6 +257,21 @@ async fn what_somebody_changed_is_put_back_once() {
 }
 
 #[tokio::test]
+async fn what_could_not_be_put_back_is_tried_again() {
+    let api = cluster(&json!({}));
+    settle(&operator(&api), &api).await;
+    let path = "/api/v1/namespaces/tea/services/pipeline-oolong";
+    let wanted = api.objects()[path]["spec"].clone();
+    api.edit(path, |object| object["spec"]["type"] = json!("NodePort"));
+    let context = operator(&api);
+    api.fail(api.requests().len(), Fault::Refused);
+    pass(&key(), &context).await.unwrap_err();
+    group(&context.groups, &key()).memory().refusals.clear();
+    settle(&context, &api).await;
+    assert_eq!(api.objects()[path]["spec"], wanted);
+}
+
+#[tokio::test]
 async fn what_the_server_writes_differently_is_not_fought_over() {
     let api = cluster(&json!({}));
     settle(&operator(&api), &api).await;
@@ -283,6 +298,7 @@ fn executor(context: &Context) -> Executor<'_> {
         uid: "7a1e",
         credentials: None,
         connections: Box::leak(Box::default()),
+        switched: Box::leak(Box::default()),
     }
 }
 

@@ -43,6 +43,9 @@ const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_
 /// How long a connection may take before it counts as failed.
 const CONNECT_LIMIT: Duration = Duration::from_secs(2);
 
+/// From one PING on a subscription to the next: nothing else would tell of a Duke that has lost its end without a word.
+const PING_PERIOD: Duration = Duration::from_secs(30);
+
 /// What a listener reports.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DukeEvent {
@@ -213,10 +216,19 @@ async fn listen(
     began();
     // Whatever happened while nobody listened has to be looked at once.
     wake(DukeEvent::Other);
-    let messages = subscription.on_message();
+    let (mut sink, messages) = subscription.split();
     let channels = messages.map(|message| message.get_channel_name().to_owned());
-    pass_on(channels, wake).await;
-    Ok(())
+    let pings = async {
+        loop {
+            tokio::time::sleep(PING_PERIOD).await;
+            let answer = tokio::time::timeout(limit, sink.ping::<redis::Value>()).await;
+            answer.map_err(silent)?.map_err(|error| ours(&error))?;
+        }
+    };
+    tokio::select! {
+        () = pass_on(channels, wake) => Ok(()),
+        lost = pings => lost,
+    }
 }
 
 /// Wakes the controller for each event that is published on these channels, until there are no more.
@@ -299,8 +311,15 @@ mod tests {
         assert_eq!(woken.recv().await, Some((7, DukeEvent::Switched)));
 
         drop(stream);
-        let _again = accept(&server).await;
+        let mut again = accept(&server).await;
         assert_eq!(woken.recv().await, Some((7, DukeEvent::Other)));
+
+        // One on which nothing is answered any more is given up.
+        tokio::time::pause();
+        let mut said = String::new();
+        let ended = tokio::time::timeout(PING_PERIOD * 100, again.read_to_string(&mut said));
+        ended.await.unwrap().unwrap();
+        assert!(said.contains("PING"), "{said}");
         listeners.retain(|_| false);
     }
 

@@ -283,7 +283,7 @@ fn version(info: &Info) -> String {
 fn followers(info: &Info) -> Vec<Follower> {
     (0..info.number("connected_slaves"))
         .map(|index| info.text(&format!("slave{index}")).to_owned())
-        .filter(|line| !line.is_empty())
+        .take_while(|line| !line.is_empty())
         .map(|line| {
             let fields: BTreeMap<&str, &str> = line
                 .split(',')

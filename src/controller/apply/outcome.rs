@@ -107,7 +107,7 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
             }
         }
         Action::Apply(object) | Action::Create(object) if error.is_none() => {
-            memory.written.insert(object.id(), object.hash().to_owned());
+            memory.note_written(object.id(), object.hash());
         }
         Action::Adopt { .. }
         | Action::Apply(_)

@@ -13,7 +13,7 @@ use k8s_openapi::api::apps::v1::Deployment;
 
 use super::{
     scale,
-    situation::Situation,
+    situation::{Situation, majority},
     step::{Action, Step},
 };
 use crate::{
@@ -41,7 +41,7 @@ impl Membership {
         let members = members(now);
         let count = u32::try_from(members.len()).unwrap_or(u32::MAX);
         let is_begun = now.newest.is_some();
-        let enough = super::situation::majority(now.wanted.dukes);
+        let enough = majority(now.wanted.dukes);
         (is_begun || members.len() >= enough).then(|| Self {
             quorum: now.wanted.quorum_of(count),
             members,
@@ -86,12 +86,17 @@ impl Membership {
     }
 
     /// The list of Dukes after the newest one; the same, as long as that is not in force or is as wanted.
+    ///
+    /// Nor is there a next one while too few can be told to bring it into force. Whoever took it would vote with none of those
+    /// who are out of the operator's reach, and another operator might tell these another one.
     fn next(&self, now: &Situation<'_>, newest: &DukeReport) -> Roster {
         let next = successors(&self.members, &newest.members);
         let changes = newest.members.iter().any(|one| !next.contains(one))
             || next.len() != newest.members.len();
-        if !(changes && newest.in_force) {
-            return roster(now, &newest.version, &newest.members);
+        let held = roster(now, &newest.version, &newest.members);
+        let reached = now.answering().filter(|(_, report)| held.names(report));
+        if !(changes && newest.in_force) || reached.count() < majority(newest.size()) {
+            return held;
         }
         let version = Version {
             number: newest.version.number.saturating_add(1),

@@ -14,7 +14,7 @@ use crate::{
     api::names::Names,
     controller::{
         drift,
-        memory::Memory,
+        memory::{Drift, Memory},
         object::{Kind, Object, ObjectId},
         observe::Observation,
     },
@@ -140,15 +140,13 @@ fn difference(wanted: &Object, live: &Object, memory: &mut Memory, now: Instant)
     }
     memory.written.insert(id.clone(), wanted.hash().to_owned());
     let version = (live.resource_version().to_owned(), wanted.hash().to_owned());
-    let is_contested = memory
-        .drifts
-        .get(&id)
-        .is_some_and(|drift| drift.is_contested() && drift.field.is_some());
-    if memory.verified.get(&id) == Some(&version) && !is_contested {
+    let is_open =
+        |drift: &Drift| drift.is_pending || (drift.is_contested() && drift.field.is_some());
+    if memory.verified.get(&id) == Some(&version) && !memory.drifts.get(&id).is_some_and(is_open) {
         return None;
     }
-    // Whatever comes of it, this version is compared once: what the API server itself writes
-    // differently from what was asked for must not be written again and again.
+    // This version is put back once: what the API server itself writes differently from what was asked for must not be
+    // written again and again.
     memory.verified.insert(id.clone(), version);
     let (Ok(wanted), Ok(live)) = (wanted.to_value(), live.to_value()) else {
         return None;
@@ -295,7 +293,9 @@ mod tests {
             assert_eq!(why.as_deref(), Some("is rendered otherwise now"));
             memory.written.insert(one.id(), "a".to_owned());
         }
-        let often = (0..20).filter(|_| difference(&one, &other, &mut memory, now).is_some());
+        let often = (0..20).filter_map(|_| {
+            difference(&one, &other, &mut memory, now).map(|_| memory.note_written(one.id(), "a"))
+        });
         assert_eq!(often.count(), 3, "somebody else writes it");
     }
 

@@ -36,3 +36,28 @@ async fn an_operator_that_ends_begins_no_pass_that_it_would_have_to_break_off() 
     pass(&key(), &context).await.unwrap();
     assert_eq!(api.requests(), [""; 0]);
 }
+
+#[tokio::test]
+async fn a_switch_waits_for_no_object_that_is_still_to_be_written() {
+    let api = cluster(&json!({}));
+    let (context, key) = (operator(&api), key());
+    let group = group(&context.groups, &key);
+    let mut passing = pin!(pass(&key, &context));
+    let begun = async {
+        while api.requests().is_empty() {
+            tokio::task::yield_now().await;
+        }
+        *group.switched() = Some(Instant::now());
+        while group.switched().is_some() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = begun => {}
+        ended = &mut passing => panic!("{ended:?}"),
+    }
+    assert!(api.objects().len() < OBJECTS / 2, "{:?}", api.requests());
+    passing.await.unwrap();
+    assert!(api.objects().len() > OBJECTS);
+}

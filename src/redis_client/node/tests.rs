@@ -12,6 +12,12 @@ fn report(text: &str) -> NodeReport {
 }
 
 #[test]
+fn a_server_that_boasts_of_replicas_holds_nobody_up() {
+    let text = format!("connected_slaves:{}\r\nslave0:ip=10.0.0.2\r\n", u64::MAX);
+    assert_eq!(followers(&Info::parse(&text)).len(), 1);
+}
+
+#[test]
 fn a_fresh_node_is_blank() {
     let node = report(
         "role:slave\r\nmaster_host:127.0.0.1\r\nmaster_port:1\r\nmaster_link_status:down\r\n",

@@ -27,6 +27,18 @@ fn told(scene: &mut Scene) -> (FailoverKind, String) {
 }
 
 #[test]
+fn labels_that_are_ahead_of_the_status_are_not_put_back_in_haste() {
+    assert_ne!(changed().announce(), [""; 0]);
+    // The status could not be written, and no Duke that knows better answers in time.
+    let mut scene = Scene::settled(3, 3);
+    scene.pod(0).facts.role = Some("replica".to_owned());
+    scene.pod(1).facts.role = Some("master".to_owned());
+    assert_eq!(scene.announce(), [""; 0]);
+    (0..3).for_each(|index| scene.mute_duke(index));
+    assert_eq!(scene.announce(), [""; 0]);
+}
+
+#[test]
 fn an_order_is_told_with_its_reason_as_long_as_it_can_be_the_cause() {
     let mut scene = changed();
     scene.memory.accepted_move = Some(AcceptedMove {

@@ -35,6 +35,16 @@ fn a_replaced_duke_takes_the_place_of_the_old_one_in_one_step() {
     );
 }
 
+/// The two that live may be in touch with each other, and elect a leader as long as they hold the same list.
+#[test]
+fn no_list_is_begun_that_too_few_can_be_told_of() {
+    let mut scene = Scene::settled(3, 3);
+    scene.seen.dukes.remove(2);
+    scene.seen.dukes.push(duke_pod(3));
+    scene.mute_duke(0);
+    assert_eq!(told(&mut scene, "TellRoster"), [""; 0]);
+}
+
 /// As after a power cut: they remember the group, and cannot find each other.
 #[test]
 fn dukes_that_all_have_other_addresses_are_told_them() {

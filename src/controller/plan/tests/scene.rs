@@ -439,6 +439,17 @@ impl Scene {
         plan(&self.wanted, &self.seen, &renderer, &mut self.memory)
     }
 
+    /// The steps by which a switch is followed at once, one line each.
+    pub(super) fn announce(&mut self) -> Vec<String> {
+        let (wanted, seen) = (&self.wanted, &self.seen);
+        lines(&super::super::announce(
+            wanted,
+            seen,
+            &MasterSlice,
+            &mut self.memory,
+        ))
+    }
+
     /// Makes the plan for a spec that was refused.
     pub(super) fn refuse(&mut self) -> Plan {
         self.halt(Halt::BadSpec("spec.pipeline.replicas: 1 at least"))
