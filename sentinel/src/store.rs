@@ -1,13 +1,12 @@
-//! Duke's memory on disk: one small file, replaced as a whole.
+//! Duke's memory on disk: one file, written as a whole.
 //!
 //! Decides when a state counts as durable, and nothing about what it says. Writes beside the event
-//! loop, so a slow disk delays only what waits for it. A crash at any moment leaves the old file or
-//! the new one: the text goes to a second file in the same folder, is flushed, takes the place of
-//! the old one, and then the folder is flushed. Only after that is a state acknowledged.
+//! loop, so a slow disk delays only what waits for it. A crash at any moment leaves the old state or
+//! the new one, in a file that people write, too (`rewrite`), as in one that is Duke's alone (`mirror`).
 //!
-//! Every file ends in a seal (a checksum over all before it). A Duke that forgot a vote may vote
-//! twice, so a file that was cut short or changed is a fatal error and never read as "no memory".
+//! A Duke that forgot a vote may vote twice, so a damaged file is a fatal error and never read as "no memory".
 
+mod mirror;
 mod rewrite;
 
 use std::fs;
@@ -23,13 +22,13 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 use tracing::{error, info, warn};
 
+use self::mirror::Mirror;
 pub(crate) use self::rewrite::{Rewriter, recover};
 
 /// How long to wait after a failed write, the first time and at most.
 const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 /// From here on a write is worth a word: votes wait for it, and masters for votes.
 const SLOW: Duration = Duration::from_millis(500);
-const SEAL: &str = "# seal ";
 
 /// Why the state file cannot be used.
 #[derive(Debug, Error)]
@@ -71,7 +70,7 @@ pub enum StoreError {
 ///
 /// # Errors
 ///
-/// A file that exists and is not exactly what was written, or a folder that does not exist.
+/// A file that exists and has no whole copy of a state, or a folder that does not exist.
 pub fn load(path: &Path) -> Result<Option<String>, StoreError> {
     let folder = folder(path);
     if !folder.is_dir() {
@@ -80,7 +79,7 @@ pub fn load(path: &Path) -> Result<Option<String>, StoreError> {
         });
     }
     match fs::read(path) {
-        Ok(bytes) => unseal(&bytes)
+        Ok(bytes) => mirror::read(&bytes)
             .map(Some)
             .map_err(|reason| StoreError::Damaged {
                 path: path.to_owned(),
@@ -108,7 +107,7 @@ pub enum Written {
 pub enum Form {
     /// As it is: a file that people write, too.
     Plain,
-    /// With a seal, which tells a damaged file from a whole one.
+    /// Twice, and with seals that tell a damaged copy from a whole one.
     Sealed,
 }
 
@@ -150,6 +149,7 @@ async fn run(
 ) {
     let mut pause = None;
     let rewriter = Arc::new(Rewriter::new(&path));
+    let mut mirror = None;
     loop {
         // After a failure a newer state is tried at once, the same one after a pause.
         match pause {
@@ -165,10 +165,12 @@ async fn run(
             continue;
         };
         let (target, rewriter) = (path.clone(), Arc::clone(&rewriter));
+        // After a failure nothing is known of the file.
+        let known = mirror.take();
         let begun = Instant::now();
         let written = spawn_blocking(move || match form {
-            Form::Plain => rewriter.write(&sentinel_conf::encode(&text)),
-            Form::Sealed => rewrite::replace(&target, seal(&text).as_bytes()),
+            Form::Plain => rewriter.write(&sentinel_conf::encode(&text)).map(|()| None),
+            Form::Sealed => Mirror::write(known, &target, &text).map(Some),
         })
         .await;
         if begun.elapsed() >= SLOW {
@@ -176,7 +178,8 @@ async fn run(
             warn!(path = %path.display(), %millis, "the disk is slow; elections wait for it");
         }
         match written.unwrap_or_else(|panicked| Err(io::Error::other(panicked))) {
-            Ok(()) => {
+            Ok(known) => {
+                mirror = known;
                 if pause.take().is_some() {
                     info!(path = %path.display(), "wrote the state file again");
                 }
@@ -207,30 +210,7 @@ fn folder(path: &Path) -> &Path {
     }
 }
 
-fn seal(text: &str) -> String {
-    let end = if text.is_empty() || text.ends_with('\n') {
-        ""
-    } else {
-        "\n"
-    };
-    let body = format!("{text}{end}");
-    let sum = checksum(body.as_bytes());
-    format!("{body}{SEAL}{sum:08x}\n")
-}
-
-fn unseal(bytes: &[u8]) -> Result<String, &'static str> {
-    let text = std::str::from_utf8(bytes).map_err(|_| "it is not text")?;
-    let line = text.strip_suffix('\n').ok_or("its end is missing")?;
-    let start = line.rfind('\n').map_or(0, |end| end + 1);
-    let (body, last) = line.split_at(start);
-    let sum = last.strip_prefix(SEAL).ok_or("its end is missing")?;
-    if sum != format!("{:08x}", checksum(body.as_bytes())) {
-        return Err("its checksum does not match");
-    }
-    Ok(body.to_owned())
-}
-
-/// CRC-32 as in gzip; bit by bit, since a state has a few hundred bytes.
+/// CRC-32 as in gzip; bit by bit, since a state has a few kilobytes.
 fn checksum(bytes: &[u8]) -> u32 {
     !bytes.iter().fold(u32::MAX, |sum, byte| {
         (0..8).fold(sum ^ u32::from(*byte), |sum, _| {
@@ -246,7 +226,6 @@ fn checksum(bytes: &[u8]) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rewrite::replace;
 
     pub(super) struct Folder(PathBuf);
 
@@ -277,7 +256,7 @@ mod tests {
     fn what_was_written_is_read_back() {
         let folder = Folder::new("written");
         assert_eq!(load(&folder.state()).unwrap(), None);
-        let write = |text: &str| replace(&folder.state(), seal(text).as_bytes()).unwrap();
+        let write = |text: &str| Mirror::write(None, &folder.state(), text).unwrap();
         write("sentinel myid a\nsentinel current-epoch 3");
         write("sentinel current-epoch 4\n");
         assert_eq!(
@@ -289,13 +268,10 @@ mod tests {
     #[test]
     fn a_file_cut_anywhere_or_changed_is_refused() {
         let folder = Folder::new("cut");
-        let whole = seal("sentinel myid a\nsentinel current-epoch 12\n");
+        Mirror::write(None, &folder.state(), "sentinel current-epoch 12\n").unwrap();
+        let whole = fs::read_to_string(folder.state()).unwrap();
         for end in 0..whole.len() {
-            fs::write(folder.state(), &whole[..end]).unwrap();
-            assert!(
-                matches!(load(&folder.state()), Err(StoreError::Damaged { .. })),
-                "{end}"
-            );
+            assert!(mirror::read(&whole.as_bytes()[..end]).is_err(), "{end}");
         }
         fs::write(folder.state(), whole.replace("12", "13")).unwrap();
         let text = load(&folder.state()).unwrap_err().to_string();

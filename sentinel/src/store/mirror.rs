@@ -1,0 +1,158 @@
+//! A file that holds a state twice, so that a new one is durable after a single flush.
+//!
+//! Each half is whole blocks long, and has the state, the number of its write and a checksum. A new state overwrites one half
+//! and is flushed; no folder and no length changes. Then it is copied to the other half without a
+//! flush. That one takes the next state, so the half that is sure to be on disk is never touched.
+//!
+//! The newest half that is whole counts. A torn write, of which nothing was promised yet, leaves the state before it; damage to
+//! one half leaves the same state in the other. Only damage to the flushed half together with a power cut, before the system has
+//! written the copy, brings a former state back unnoticed.
+
+use std::fs::OpenOptions;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
+use super::{checksum, rewrite::replace};
+
+/// A torn write spoils nothing outside of its blocks of this size.
+const BLOCK: usize = 4096;
+/// What the last two lines of a half begin with.
+const NUMBER: &str = "# write ";
+const SEAL: &str = "# seal ";
+/// The length of the last line.
+const SEAL_BYTES: usize = SEAL.len() + 9;
+/// Room for both of them.
+const TRAILER_BYTES: usize = 64;
+
+/// The file as this process has written it last.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Mirror {
+    /// The length of each half, in bytes.
+    half: usize,
+    /// How often it was overwritten.
+    writes: u64,
+}
+
+impl Mirror {
+    /// Returns when `text` is on disk. A file that is not `known`, or does not take it, is replaced by a new one.
+    pub(super) fn write(known: Option<Self>, path: &Path, text: &str) -> io::Result<Self> {
+        let half = (text.len() + TRAILER_BYTES).next_multiple_of(BLOCK);
+        if let Some(known) = known.filter(|known| half <= known.half) {
+            let next = Self {
+                writes: known.writes + 1,
+                ..known
+            };
+            if next.overwrite(path, text).is_ok() {
+                return Ok(next);
+            }
+        }
+        let new = Self { half, writes: 0 };
+        replace(path, new.seal(text).repeat(2).as_bytes())?;
+        Ok(new)
+    }
+
+    fn overwrite(self, path: &Path, text: &str) -> io::Result<()> {
+        let file = OpenOptions::new().write(true).open(path)?;
+        let half = u64::try_from(self.half).map_err(io::Error::other)?;
+        let (sealed, first) = (self.seal(text), self.writes % 2 * half);
+        file.write_all_at(sealed.as_bytes(), first)?;
+        file.sync_data()?;
+        file.write_all_at(sealed.as_bytes(), half - first)
+    }
+
+    /// One half with this text.
+    fn seal(self, text: &str) -> String {
+        let lines = format!("{text}\n{NUMBER}{}", self.writes);
+        let padding = " ".repeat(self.half - lines.len() - 1 - SEAL_BYTES);
+        let body = format!("{lines}{padding}\n");
+        let seal = seal_of(body.as_bytes());
+        body + &seal
+    }
+}
+
+/// The state that counts in a file, or what is wrong with that.
+pub(super) fn read(bytes: &[u8]) -> Result<String, &'static str> {
+    if bytes.is_empty() || !bytes.len().is_multiple_of(2 * BLOCK) {
+        return Err("its length is not as it was written");
+    }
+    let newest = bytes.chunks(bytes.len() / 2).filter_map(unseal).max();
+    let (_, text) = newest.ok_or("its checksums do not match")?;
+    Ok(text.to_owned())
+}
+
+/// The number and the text of a half, if it is whole.
+fn unseal(half: &[u8]) -> Option<(u64, &str)> {
+    let (body, seal) = half.split_last_chunk::<SEAL_BYTES>()?;
+    let is_whole = seal == seal_of(body).as_bytes();
+    let body = str::from_utf8(body).ok().filter(|_| is_whole)?;
+    let (text, number) = body.trim_end().rsplit_once('\n')?;
+    Some((number.strip_prefix(NUMBER)?.parse().ok()?, text))
+}
+
+fn seal_of(body: &[u8]) -> String {
+    format!("{SEAL}{:08x}\n", checksum(body))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::MetadataExt as _;
+
+    use super::*;
+    use crate::store::tests::Folder;
+
+    /// The file after each of these states, and which file that is.
+    fn files<const N: usize>(name: &str, texts: [&str; N]) -> [(Vec<u8>, u64); N] {
+        let (folder, mut known) = (Folder::new(name), None);
+        let path = folder.state();
+        texts.map(|text| {
+            known = Some(Mirror::write(known, &path, text).unwrap());
+            let bytes = fs::read(&path).unwrap();
+            assert_eq!(read(&bytes).unwrap(), text);
+            (bytes, fs::metadata(&path).unwrap().ino())
+        })
+    }
+
+    #[test]
+    fn the_new_state_counts_as_soon_as_one_half_of_it_is_whole() {
+        let [(old, _), (new, _)] = files("torn", ["epoch 9\n", "epoch 10\n"]);
+        for written in (0..=2 * BLOCK).step_by(64) {
+            let expected = if written < BLOCK {
+                "epoch 9\n"
+            } else {
+                "epoch 10\n"
+            };
+            let mut torn = [&new[..written], &old[written..]].concat();
+            assert_eq!(read(&torn).unwrap(), expected, "{written}");
+            torn.rotate_left(BLOCK);
+            assert_eq!(read(&torn).unwrap(), expected, "{written}");
+        }
+    }
+
+    #[test]
+    fn damage_to_either_half_brings_no_former_state_back() {
+        let [_, (whole, _)] = files("rot", ["epoch 9\n", "epoch 10\n"]);
+        for at in [7, BLOCK + 7] {
+            let mut damaged = whole.clone();
+            damaged[at] ^= 1;
+            assert_eq!(read(&damaged).unwrap(), "epoch 10\n");
+        }
+    }
+
+    #[test]
+    fn only_a_state_that_outgrows_the_file_takes_a_new_one() {
+        let [fits, long] = [BLOCK - TRAILER_BYTES, BLOCK].map(|bytes| "x".repeat(bytes));
+        let [a, b, c, d] = files("grown", ["", &fits, &long, ""]).map(|(_, file)| file);
+        assert!(a == b && b != c && c == d);
+    }
+
+    #[test]
+    fn a_file_that_was_removed_is_made_anew() {
+        let folder = Folder::new("removed");
+        let known = Mirror::write(None, &folder.state(), "a").unwrap();
+        fs::remove_file(folder.state()).unwrap();
+        Mirror::write(Some(known), &folder.state(), "b").unwrap();
+        assert_eq!(read(&fs::read(folder.state()).unwrap()).unwrap(), "b");
+    }
+}
