@@ -7,7 +7,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, IsTerminal as _, Write, stdout};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -22,7 +22,9 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Layer, Registry, fmt, reload};
 
 /// Lines that may wait to be written.
-const LINES_MAX: usize = 4096;
+const LINES_MAX: usize = 8192;
+/// How long a line waits for others. Whoever collects the log is woken once, after a failover, and not for each of its steps.
+const GATHERING: Duration = Duration::from_millis(20);
 /// How long the end of the process waits for the last lines.
 const END_PATIENCE: Duration = Duration::from_secs(1);
 
@@ -45,8 +47,9 @@ pub(crate) fn start(file: Option<LogFile>, level: Option<LogLevel>) {
     let (filter, handle) = reload::Layer::new(filter(level));
     let (is_file, for_people) = (file.is_some(), stdout().is_terminal());
     let queue = match file {
-        Some(file) => Queue::start(file),
-        None => Queue::start(stdout()),
+        Some(file) => Queue::start(file, Duration::ZERO),
+        None if is_collected() => Queue::start(stdout(), GATHERING),
+        None => Queue::start(stdout(), Duration::ZERO),
     };
     // Without a thread nothing can be logged; Duke runs all the same.
     let Ok(queue) = queue else {
@@ -74,7 +77,18 @@ pub(crate) fn start(file: Option<LogFile>, level: Option<LogLevel>) {
     if begun.is_ok() {
         drop(LEVEL.set(handle));
         drop(QUEUE.set(queue));
+        let report = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |panic| {
+            finish();
+            report(panic);
+        }));
     }
+}
+
+/// Whether standard output leads to another process, as in a container or below systemd.
+fn is_collected() -> bool {
+    let kind = fs::metadata("/dev/stdout").map(|found| found.file_type());
+    kind.is_ok_and(|kind| kind.is_fifo() || kind.is_socket())
 }
 
 /// Logs this much from now on.
@@ -149,13 +163,13 @@ struct Queue {
 }
 
 impl Queue {
-    fn start(into: impl Write + Send + 'static) -> io::Result<Self> {
+    fn start(into: impl Write + Send + 'static, gathering: Duration) -> io::Result<Self> {
         let (lines, waiting) = sync_channel(LINES_MAX);
         let dropped = Arc::new(AtomicU64::new(0));
         let lost = Arc::clone(&dropped);
         std::thread::Builder::new()
             .name("log".to_owned())
-            .spawn(move || write(into, &waiting, &lost))?;
+            .spawn(move || write(into, gathering, &waiting, &lost))?;
         Ok(Self { lines, dropped })
     }
 
@@ -191,17 +205,27 @@ impl<'a> MakeWriter<'a> for Queue {
 }
 
 /// Writes until nobody can log any more. A log that cannot be written is nobody's business.
-fn write(mut into: impl Write, waiting: &Receiver<Piece>, lost: &AtomicU64) {
-    for piece in waiting {
-        match piece {
-            Piece::Line(line) => drop(into.write_all(&line)),
-            Piece::Mark(_reached) => drop(into.flush()),
+fn write(mut into: impl Write, gathering: Duration, waiting: &Receiver<Piece>, lost: &AtomicU64) {
+    while let Ok(first) = waiting.recv() {
+        if matches!(first, Piece::Line(_)) {
+            std::thread::sleep(gathering);
+        }
+        let (mut text, mut marks) = (Vec::new(), Vec::new());
+        for piece in [first]
+            .into_iter()
+            .chain(waiting.try_iter().take(LINES_MAX))
+        {
+            match piece {
+                Piece::Line(line) => text.extend(line),
+                Piece::Mark(mark) => marks.push(mark),
+            }
         }
         let lines = lost.swap(0, Ordering::Relaxed);
         if lines > 0 {
-            let told = format!("{lines} lines were not logged: the log is slow\n");
-            drop(into.write_all(told.as_bytes()));
+            text.extend(format!("{lines} lines were not logged: the log is slow\n").bytes());
         }
+        drop(into.write_all(&text).and_then(|()| into.flush()));
+        drop(marks);
     }
 }
 
@@ -234,12 +258,16 @@ mod tests {
     fn a_log_that_hangs_holds_up_nobody_and_says_what_it_lost() {
         let (allow, allowed) = sync_channel(LINES_MAX * 2);
         let (sender, written) = std::sync::mpsc::channel();
-        let mut queue = Queue::start(Slow {
-            allowed,
-            written: sender,
-        })
+        let mut queue = Queue::start(
+            Slow {
+                allowed,
+                written: sender,
+            },
+            GATHERING,
+        )
         .unwrap();
-        let all = LINES_MAX + 100;
+        // As many as are being written, as many that wait, and more.
+        let all = 2 * LINES_MAX + 100;
         for line in 0..all {
             queue.write_all(format!("{line}").as_bytes()).unwrap();
         }
@@ -249,7 +277,7 @@ mod tests {
         }
         drop(queue);
         let text: Vec<String> = written.into_iter().collect();
-        assert_eq!(text.first().map(String::as_str), Some("0"));
+        assert!(text.concat().starts_with("0123"));
         assert!(text.concat().contains("lines were not logged"));
     }
 
@@ -271,10 +299,13 @@ mod tests {
     fn the_end_waits_for_the_last_line() {
         let (allow, allowed) = sync_channel(8);
         let (sender, written) = std::sync::mpsc::channel();
-        let mut queue = Queue::start(Slow {
-            allowed,
-            written: sender,
-        })
+        let mut queue = Queue::start(
+            Slow {
+                allowed,
+                written: sender,
+            },
+            GATHERING,
+        )
         .unwrap();
         queue.write_all(b"last").unwrap();
         allow.send(()).unwrap();
