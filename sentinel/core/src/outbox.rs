@@ -29,9 +29,10 @@ pub(crate) const BACKLOG_PAUSE: Duration = Duration::from_millis(20);
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     free: VecDeque<Output>,
+    /// In the order of the sequences that they need.
     held: VecDeque<Held>,
-    /// How many of them keep their place on one connection; none of these is zero.
-    behind: BTreeMap<Connection, usize>,
+    /// Those of them that keep their place, on each connection that has any.
+    behind: BTreeMap<Connection, Backlog>,
     /// The newest state, until it is taken: it replaces any older one.
     state: Option<String>,
     /// Of the newest state.
@@ -53,38 +54,54 @@ struct Held {
     keeps_place: bool,
 }
 
+/// What waits on one connection.
+#[derive(Debug, Default)]
+struct Backlog {
+    count: usize,
+    /// The sequence that the last of it needs.
+    needed: u64,
+}
+
 impl Outbox {
     /// Adds what must wait for the disk, if anything is still to be written.
     pub(crate) fn hold(&mut self, output: Output) {
         if self.held.is_empty() && self.is_durable(self.sequence) {
             return self.overtake(output);
         }
-        for connection in connections(&output) {
-            let count = self.behind.entry(connection).or_default();
-            *count = count.saturating_add(1);
-        }
-        self.push(output, true);
+        self.hold_until(self.sequence, output);
     }
 
     /// Adds what must wait for the disk, and nothing else for it.
     pub(crate) fn hold_apart(&mut self, output: Output) {
-        self.push(output, false);
-    }
-
-    fn push(&mut self, output: Output, keeps_place: bool) {
         self.held.push_back(Held {
             needed: self.sequence,
             output,
-            keeps_place,
+            keeps_place: false,
         });
     }
 
-    /// Adds what need not wait, behind what was said on the same connection before.
+    fn hold_until(&mut self, needed: u64, output: Output) {
+        for connection in connections(&output) {
+            let backlog = self.behind.entry(connection).or_default();
+            (backlog.count, backlog.needed) = (backlog.count.saturating_add(1), needed);
+        }
+        let place = self.held.partition_point(|held| held.needed <= needed);
+        self.held.insert(
+            place,
+            Held {
+                needed,
+                output,
+                keeps_place: true,
+            },
+        );
+    }
+
+    /// Adds what need not wait, behind what was said on the same connection before, and not for any later state.
     pub(crate) fn free(&mut self, output: Output) {
-        if connections(&output).any(|ours| self.behind.contains_key(&ours)) {
-            self.hold(output);
-        } else {
-            self.overtake(output);
+        let backlogs = connections(&output).filter_map(|ours| self.behind.get(&ours));
+        match backlogs.map(|backlog| backlog.needed).max() {
+            Some(needed) => self.hold_until(needed, output),
+            None => self.overtake(output),
         }
     }
 
@@ -234,7 +251,7 @@ impl Outbox {
     /// What was held for a connection waits no longer.
     fn leave(&mut self, output: &Output) {
         for connection in connections(output) {
-            if let Some(count) = self.behind.get_mut(&connection) {
+            if let Some(Backlog { count, .. }) = self.behind.get_mut(&connection) {
                 *count = count.saturating_sub(1);
                 if *count == 0 {
                     self.behind.remove(&connection);
@@ -331,6 +348,21 @@ mod tests {
         outbox.acknowledge(1);
         assert_eq!(outbox.next(), Some(request(7, 1)));
         assert_eq!(outbox.next(), Some(request(7, 2)));
+    }
+
+    #[test]
+    fn what_only_keeps_its_place_does_not_wait_for_a_later_state() {
+        let mut outbox = Outbox::default();
+        outbox.persist("first".into());
+        outbox.hold(request(7, 1));
+        outbox.persist("second".into());
+        outbox.hold(request(8, 2));
+        outbox.free(request(7, 3));
+        assert!(matches!(outbox.next(), Some(Output::Persist { .. })));
+        outbox.acknowledge(1);
+        assert_eq!(outbox.next(), Some(request(7, 1)));
+        assert_eq!(outbox.next(), Some(request(7, 3)));
+        assert_eq!(outbox.next(), None);
     }
 
     #[test]

@@ -37,6 +37,15 @@ impl Hello {
     }
 }
 
+/// Whether the texts of two hellos differ in nothing but the sender's current epoch.
+pub(crate) fn is_same_but_for_epoch(one: &[u8], other: &[u8]) -> bool {
+    fn rest(text: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
+        let fields = text.splitn(5, |byte| *byte == b',').enumerate();
+        fields.filter(|(index, _)| *index != 3)
+    }
+    one == other || rest(one).eq(rest(other))
+}
+
 impl fmt::Display for Hello {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
@@ -55,6 +64,19 @@ impl fmt::Display for Hello {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_current_epoch_may_differ_in_a_repetition() {
+        let fields = [
+            "10.0.0.4", "26379", "c", "7", "lake", "10.0.0.1", "6379", "6",
+        ];
+        for index in 0..fields.len() {
+            let mut other = fields;
+            other[index] = "12";
+            let [one, other] = [fields, other].map(|it| it.join(",").into_bytes());
+            assert_eq!(is_same_but_for_epoch(&one, &other), index == 3);
+        }
+    }
 
     #[test]
     fn a_hello_has_eight_fields() {

@@ -3,7 +3,7 @@
 pub(super) mod name;
 
 use std::{
-    fmt::{self, Display},
+    borrow::Cow,
     net::{IpAddr, SocketAddr},
 };
 
@@ -61,15 +61,13 @@ impl Address {
         }
     }
 
-    /// As the file has it: `host port`.
-    pub(crate) fn written(&self, by_name: bool) -> impl Display {
-        fmt::from_fn(move |formatter| {
-            match self.ip {
-                Some(ip) if !by_name => write!(formatter, "{ip}")?,
-                _ => formatter.write_str(&self.host)?,
-            }
-            write!(formatter, " {}", self.port)
-        })
+    /// The host as the file has it. An address stays as it was said.
+    pub(crate) fn written(&self, by_name: bool) -> Cow<'_, str> {
+        if by_name || !self.is_name() {
+            self.host.as_str().into()
+        } else {
+            self.shown(false).into()
+        }
     }
 
     /// `ip:port`, with brackets around what has colons itself.

@@ -11,7 +11,10 @@ use duke_resp::Bytes;
 
 use super::{Open, address::Address, link::purpose::Purpose, timer::Sleeper};
 use crate::{
-    group::evidence::{Opinion, mark},
+    group::{
+        evidence::{Opinion, mark},
+        hello::is_same_but_for_epoch,
+    },
     link::Link,
     time::Time,
 };
@@ -195,7 +198,7 @@ impl Witness {
         });
     }
 
-    /// Whether this is the hello that was kept, and nothing has changed since.
+    /// Whether this is the hello that was kept, whatever its current epoch, and nothing has changed since.
     pub(crate) fn is_cached(
         &self,
         text: &[u8],
@@ -204,7 +207,7 @@ impl Witness {
         config_epoch: u64,
     ) -> bool {
         self.heard.as_ref().is_some_and(|it| {
-            it.text == text
+            is_same_but_for_epoch(&it.text, text)
                 && it.config_epoch == config_epoch
                 && it.master == *master
                 && it.at == *at

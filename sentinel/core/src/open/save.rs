@@ -1,10 +1,6 @@
 //! What must survive a restart, as lines of sentinel.conf; and whoever waits for them to be written.
 
-use std::{
-    borrow::Cow,
-    fmt::{Arguments, Display, Write as _},
-    time::Duration,
-};
+use std::{borrow::Cow, collections::BTreeMap, fmt::Display, time::Duration};
 
 use duke_resp::Frame;
 
@@ -17,55 +13,41 @@ use crate::{
     words::yes_no,
 };
 
-/// Room for one line, most of the time.
-const LINE_BYTES: usize = 96;
-
 /// What the disk said is believed for so long: it may be full since.
 const DISK_NEWS_LIFE: Duration = Duration::from_secs(10);
 
-/// All lines the engine owns, kind by kind.
-struct Lines(Vec<Owned>);
+/// The value of a master's setting, unless it is the default.
+type Setting = fn(&MasterConf) -> Option<Cow<'_, str>>;
 
-/// The lines of one kind.
-struct Kind {
-    key: &'static str,
-    lines: Vec<String>,
-}
+/// What is configured of a master, or set by command.
+const SETTINGS: [(&str, Setting); 8] = [
+    ("sentinel down-after-milliseconds", |it| {
+        unless(millis(it.down_after), 30_000)
+    }),
+    ("sentinel failover-timeout", |it| {
+        unless(millis(it.failover_timeout), 180_000)
+    }),
+    ("sentinel parallel-syncs", |it| {
+        unless(it.parallel_syncs.into(), 1)
+    }),
+    ("sentinel notification-script", |it| {
+        given(&it.notification_script)
+    }),
+    ("sentinel client-reconfig-script", |it| {
+        given(&it.reconfig_script)
+    }),
+    ("sentinel auth-pass", |it| given(&it.auth_pass)),
+    ("sentinel auth-user", |it| given(&it.auth_user)),
+    ("sentinel master-reboot-down-after-period", |it| {
+        unless(millis(it.reboot_down_after), 0)
+    }),
+];
 
-impl Lines {
-    /// The lines of the next kind; if there are none, the file has none either from now on.
-    fn kind(&mut self, key: &'static str, print: impl FnOnce(&mut Kind)) {
-        let mut kind = Kind {
-            key,
-            lines: Vec::new(),
-        };
-        print(&mut kind);
-        self.0.push(Owned {
-            key: key.to_owned(),
-            lines: kind.lines,
-        });
-    }
-
-    /// At most one line, with this value.
-    fn one(&mut self, key: &'static str, value: Option<impl Display>) {
-        self.kind(key, |kind| {
-            if let Some(value) = value {
-                kind.line(format_args!("{value}"));
-            }
-        });
-    }
-}
-
-impl Kind {
-    fn line(&mut self, words: Arguments<'_>) {
-        let mut line = String::with_capacity(LINE_BYTES);
-        line.push_str(self.key);
-        line.push(' ');
-        // Writing to a String cannot fail.
-        let _ok = line.write_fmt(words);
-        self.lines.push(line);
-    }
-}
+/// Lines that are read, and written by their other names.
+const ALIASES: [&str; 2] = [
+    "sentinel known-slave",
+    "sentinel primary-reboot-down-after-period",
+];
 
 impl Open {
     /// Has the file written before anything emitted from now on leaves; says under which number.
@@ -92,12 +74,9 @@ impl Open {
 
     /// The whole file as it is to be.
     pub(super) fn printed(&self) -> String {
-        let mut lines = Lines(Vec::new());
-        self.print_own(&mut lines);
-        self.print_settings(&mut lines);
-        self.print_state(&mut lines);
-        self.print_announced(&mut lines);
-        let mut owned = lines.0;
+        let mut owned = self.print_own();
+        owned.extend(self.print_masters());
+        owned.extend(self.print_announced());
         for (key, line) in &self.settings.added {
             // Who takes a command away on the command line does so at every start, and may do it once.
             let is_given_again = key.starts_with("sentinel ") || key == "rename-command";
@@ -106,151 +85,109 @@ impl Open {
             }
             owned.push(Owned {
                 key: key.clone(),
-                lines: vec![line.clone()],
+                lines: format!("{line}\n"),
             });
         }
         self.settings.document.rewrite(&owned)
     }
 
-    fn print_own(&self, lines: &mut Lines) {
+    fn print_own(&self) -> Vec<Owned> {
         let (own, server) = (&self.settings.sentinel, &self.settings.server);
-        lines.kind("user", |kind| {
-            if server.aclfile.is_none() {
-                for line in self.users.printed() {
-                    kind.line(format_args!("{line}"));
-                }
+        let mut users = Owned::new("user");
+        if server.aclfile.is_none() {
+            for line in self.users.printed() {
+                users.push(&[], line);
             }
-        });
-        let stands = |key: &str| self.settings.document.has(key);
-        let loglevel = server.loglevel;
-        let told = loglevel != LogLevel::Notice || stands("loglevel");
-        lines.one("loglevel", told.then(|| loglevel.word()));
-        lines.one("requirepass", given(&server.requirepass));
-        lines.one("sentinel myid", Some(&own.id));
-        for (key, value, usual) in [
-            (
+        }
+        let told = |key, value, is_usual: bool| {
+            one(
+                key,
+                (!is_usual || self.settings.document.has(key)).then_some(value),
+            )
+        };
+        let flag = |key, value: bool, usual| told(key, yes_no(value), value == usual);
+        vec![
+            users,
+            told(
+                "loglevel",
+                server.loglevel.word(),
+                server.loglevel == LogLevel::Notice,
+            ),
+            one("requirepass", given(&server.requirepass)),
+            one("sentinel myid", Some(&own.id)),
+            flag(
                 "sentinel deny-scripts-reconfig",
                 own.deny_scripts_reconfig,
                 true,
             ),
-            ("sentinel resolve-hostnames", own.resolve_hostnames, false),
-            ("sentinel announce-hostnames", own.announce_hostnames, false),
-        ] {
-            let told = value != usual || stands(key);
-            lines.one(key, told.then(|| yes_no(value)));
-        }
+            flag("sentinel resolve-hostnames", own.resolve_hostnames, false),
+            flag("sentinel announce-hostnames", own.announce_hostnames, false),
+        ]
     }
 
-    fn print_announced(&self, lines: &mut Lines) {
+    fn print_announced(&self) -> [Owned; 5] {
         let own = &self.settings.sentinel;
         let port = Some(own.announce_port).filter(|port| *port != 0);
-        lines.one("sentinel current-epoch", Some(*self.current_epoch));
-        lines.one("sentinel announce-ip", given(&own.announce_ip));
-        lines.one("sentinel announce-port", port);
-        lines.one("sentinel sentinel-user", given(&own.sentinel_user));
-        lines.one("sentinel sentinel-pass", given(&own.sentinel_pass));
+        [
+            one("sentinel current-epoch", Some(*self.current_epoch)),
+            one("sentinel announce-ip", given(&own.announce_ip)),
+            one("sentinel announce-port", port),
+            one("sentinel sentinel-user", given(&own.sentinel_user)),
+            one("sentinel sentinel-pass", given(&own.sentinel_pass)),
+        ]
     }
 
-    /// What was configured, or set by command, of every master.
-    fn print_settings(&self, lines: &mut Lines) {
+    /// Visits each master once: when many of thousands fail, every vote and every new master waits for this.
+    fn print_masters(&self) -> impl Iterator<Item = Owned> {
         // A name stays a name: its address may be another one after a restart.
         let by_name = self.settings.sentinel.resolve_hostnames;
-        lines.kind("sentinel monitor", |kind| {
-            for master in self.masters.values() {
-                let (at, quorum) = (&master.server.address, master.settings.quorum);
-                let at = at.written(by_name);
-                kind.line(format_args!("{} {at} {quorum}", quote(&master.name)));
-            }
+        let peers = self.peers.iter().map(|(number, peer)| {
+            let (host, port) = (peer.address.written(by_name), peer.address.port);
+            (*number, format!("{host} {port} {}", quote(&peer.id)))
         });
-        self.setting(lines, "sentinel down-after-milliseconds", |settings| {
-            Some(millis(settings.down_after)).filter(|value| *value != 30_000)
-        });
-        self.setting(lines, "sentinel failover-timeout", |settings| {
-            Some(millis(settings.failover_timeout)).filter(|value| *value != 180_000)
-        });
-        self.setting(lines, "sentinel parallel-syncs", |settings| {
-            Some(settings.parallel_syncs).filter(|value| *value != 1)
-        });
-        self.setting(lines, "sentinel notification-script", |settings| {
-            given(&settings.notification_script)
-        });
-        self.setting(lines, "sentinel client-reconfig-script", |settings| {
-            given(&settings.reconfig_script)
-        });
-        self.setting(lines, "sentinel auth-pass", |settings| {
-            given(&settings.auth_pass)
-        });
-        self.setting(lines, "sentinel auth-user", |settings| {
-            given(&settings.auth_user)
-        });
-        let reboot = "sentinel master-reboot-down-after-period";
-        self.setting(lines, reboot, |settings| {
-            Some(millis(settings.reboot_down_after)).filter(|value| *value != 0)
-        });
-        // The same by Valkey's name: it is written by the other one.
-        lines.kind("sentinel primary-reboot-down-after-period", |_| {});
-        lines.kind("sentinel rename-command", |kind| {
-            for master in self.masters.values() {
-                for (old, new) in &master.settings.renames {
-                    let name = quote(&master.name);
-                    kind.line(format_args!("{name} {} {}", quote(old), quote(new)));
+        let peers: BTreeMap<u64, String> = peers.collect();
+        let mut monitors = Owned::new("sentinel monitor");
+        let mut settings = SETTINGS.map(|(key, _)| Owned::new(key));
+        let mut others = [
+            "rename-command",
+            "config-epoch",
+            "leader-epoch",
+            "known-replica",
+            "known-sentinel",
+        ]
+        .map(|key| Owned::new(&format!("sentinel {key}")));
+        let [renames, config_epochs, leader_epochs, replicas, sentinels] = &mut others;
+        for master in self.masters.values() {
+            let (name, at) = (&*quote(&master.name), &master.server.address);
+            let rest = format_args!("{} {}", at.port, master.settings.quorum);
+            monitors.push(&[name, &at.written(by_name)], rest);
+            for (lines, (_, value)) in settings.iter_mut().zip(SETTINGS) {
+                if let Some(value) = value(&master.settings) {
+                    lines.push(&[name], value);
                 }
             }
-        });
-    }
-
-    /// One setting of every master that has it.
-    fn setting<'a, T: Display>(
-        &'a self,
-        lines: &mut Lines,
-        key: &'static str,
-        of: impl Fn(&'a MasterConf) -> Option<T>,
-    ) {
-        lines.kind(key, |kind| {
-            for master in self.masters.values() {
-                if let Some(value) = of(&master.settings) {
-                    kind.line(format_args!("{} {value}", quote(&master.name)));
-                }
+            for (old, new) in &master.settings.renames {
+                renames.push(&[name, &quote(old)], quote(new));
             }
-        });
-    }
-
-    /// What was found out about every master.
-    fn print_state(&self, lines: &mut Lines) {
-        let by_name = self.settings.sentinel.resolve_hostnames;
-        lines.kind("sentinel config-epoch", |kind| {
-            for master in self.masters.values() {
-                let (name, epoch) = (quote(&master.name), master.term.config_epoch);
-                kind.line(format_args!("{name} {epoch}"));
+            config_epochs.push(&[name], master.term.config_epoch);
+            leader_epochs.push(&[name], master.term.leader_epoch);
+            for at in master.replicas.values().map(|server| &server.address) {
+                replicas.push(&[name, &at.written(by_name)], at.port);
             }
-        });
-        lines.kind("sentinel leader-epoch", |kind| {
-            for master in self.masters.values() {
-                let (name, epoch) = (quote(&master.name), master.term.leader_epoch);
-                kind.line(format_args!("{name} {epoch}"));
+            for peer in master
+                .sentinels
+                .values()
+                .filter_map(|it| peers.get(&it.peer))
+            {
+                sentinels.push(&[name], peer);
             }
-        });
-        lines.kind("sentinel known-replica", |kind| {
-            for master in self.masters.values() {
-                for server in master.replicas.values() {
-                    let at = server.address.written(by_name);
-                    kind.line(format_args!("{} {at}", quote(&master.name)));
-                }
-            }
-        });
-        // The same by stock's older name: it is written by the other one.
-        lines.kind("sentinel known-slave", |_| {});
-        lines.kind("sentinel known-sentinel", |kind| {
-            for master in self.masters.values() {
-                for (id, witness) in &master.sentinels {
-                    if let Some(peer) = self.peers.get(&witness.peer) {
-                        let at = peer.address.written(by_name);
-                        let name = quote(&master.name);
-                        kind.line(format_args!("{name} {at} {}", quote(id)));
-                    }
-                }
-            }
-        });
+        }
+        let aliases = ALIASES.map(Owned::new);
+        [monitors]
+            .into_iter()
+            .chain(settings)
+            .chain(others)
+            .chain(aliases)
     }
 
     pub(super) fn saved(&mut self, sequence: u64) {
@@ -283,4 +220,18 @@ impl Open {
 /// A value, if there is one.
 fn given(value: &str) -> Option<Cow<'_, str>> {
     (!value.is_empty()).then(|| quote(value))
+}
+
+/// A number, if it is not the usual one.
+fn unless(value: u64, usual: u64) -> Option<Cow<'static, str>> {
+    (value != usual).then(|| value.to_string().into())
+}
+
+/// At most one line, with this value.
+fn one(key: &str, value: Option<impl Display>) -> Owned {
+    let mut lines = Owned::new(key);
+    if let Some(value) = value {
+        lines.push(&[], value);
+    }
+    lines
 }

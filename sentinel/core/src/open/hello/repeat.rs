@@ -1,4 +1,6 @@
 //! Hellos that say what was said before, which nearly all do: known by their bytes, without being read.
+//!
+//! An election for one master changes the current epoch in the hellos about all others. That is no news if it is known.
 
 use duke_resp::{Bytes, Frame};
 
@@ -27,11 +29,18 @@ impl Open {
     /// Takes a hello that says nothing new, or is our own; false if it must be read.
     pub(crate) fn knows_hello(&mut self, text: &[u8]) -> bool {
         let mut fields = text.split(|byte| *byte == b',').skip(2);
-        let (Some(id), Some(name)) = (fields.next(), fields.nth(1)) else {
+        let (Some(id), Some(epoch), Some(name)) = (fields.next(), fields.next(), fields.next())
+        else {
             return false;
         };
         if id == self.settings.sentinel.id.as_bytes() {
             return true;
+        }
+        let epoch = str::from_utf8(epoch)
+            .ok()
+            .and_then(|it| it.parse::<u64>().ok());
+        if epoch.is_none_or(|epoch| epoch > *self.current_epoch) {
+            return false;
         }
         let (Ok(id), Ok(name)) = (str::from_utf8(id), str::from_utf8(name)) else {
             return false;
