@@ -289,7 +289,7 @@ impl Closed {
         if lapse.late > STALL {
             tracing::warn!(late_ms = millis(lapse.late), "was not run for a while");
             self.tally.count_stall();
-            self.ballot.forgive(now, lapse.whole);
+            self.ballot.forgive(now, lapse);
             // An order that waited for the disk meanwhile may no longer be right when it leaves.
             self.withdraw_pointing();
         }

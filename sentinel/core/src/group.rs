@@ -12,6 +12,7 @@ pub(crate) mod history;
 pub(crate) mod latency;
 pub(crate) mod leadership;
 pub(crate) mod ledger;
+pub(crate) mod rival;
 pub(crate) mod roster;
 pub(crate) mod standing;
 pub(crate) mod steering;

@@ -116,9 +116,16 @@ pub(crate) struct Info {
     pub(crate) hands_over: bool,
     /// It is in the middle of its own `FAILOVER`, takes no writes, and no other role.
     pub(crate) fails_over: bool,
+    /// It has refused to say more since, which waiting does not change.
+    pub(crate) is_withheld: bool,
 }
 
 impl Info {
+    /// Takes an error as the next answer: the right may have been taken from us, or the command renamed.
+    pub(crate) fn record_error(&mut self, error: &[u8]) {
+        self.is_withheld = error.starts_with(b"NOPERM") || error.starts_with(b"ERR");
+    }
+
     /// Its run id counts as not known.
     pub(crate) fn forget_process(&mut self) {
         self.run_id.clear();

@@ -72,6 +72,18 @@ impl Lapse {
             whole: now.since(last),
         }
     }
+
+    /// How much of it is not counted as time in which somebody was waited for, if it is the `nth` of that wait.
+    ///
+    /// The stall may have begun at any time since our last run, so all that time is taken off. After [`PARDONS_MAX`] stalls
+    /// only the delay is: a process that is always late must still come to the end of its patience.
+    pub(crate) fn pardoned(self, nth: u32) -> Duration {
+        if nth > PARDONS_MAX {
+            self.late
+        } else {
+            self.whole
+        }
+    }
 }
 
 /// How far a connection is.
@@ -291,16 +303,9 @@ impl<P> Link<P> {
     }
 
     /// Takes a stall of this process off the peer's silence.
-    ///
-    /// The stall may have begun at any time since our last run, so all that time is taken off. After [`PARDONS_MAX`] stalls
-    /// without an answer only the delay is: a process that is always late must still find a peer silent.
     pub(crate) fn forgive(&mut self, now: Time, lapse: Lapse) {
         self.lapses = self.lapses.saturating_add(1);
-        let lost = if self.lapses > PARDONS_MAX {
-            lapse.late
-        } else {
-            lapse.whole
-        };
+        let lost = lapse.pardoned(self.lapses);
         for since in self.pings.iter_mut().chain(&mut self.waiting) {
             *since = since.after(lost).min(now);
         }

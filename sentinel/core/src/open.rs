@@ -332,7 +332,7 @@ impl Open {
                 for server in master.servers_mut() {
                     server.forgive(now, lapse);
                 }
-                master.ballot.forgive(now, lapse.whole);
+                master.ballot.forgive(now, lapse);
             }
             for (_, peer) in self.peers.iter_mut() {
                 peer.link.forgive(now, lapse);

@@ -6,7 +6,7 @@
 pub(super) mod account;
 mod steering;
 
-use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
+use std::{net::SocketAddr, time::Duration};
 
 use crate::{
     closed::{
@@ -27,7 +27,7 @@ use crate::{
         },
         tenure::Origin,
     },
-    info::{Info, aside::Mark},
+    info::Info,
     input::LinkError,
     mutation::Mutant,
     time::{Time, millis},
@@ -124,6 +124,7 @@ impl Closed {
         let said = NodeView {
             info,
             is_fresh: node.is_known() && !self.has_displaced_master(node),
+            is_linked: node.link.reached().is_some(),
             is_down: node.down.is_some(),
             is_spared: self.is_spared(node),
             kept: self.kept(node, master, whole),
@@ -259,8 +260,10 @@ impl Closed {
 
     fn take_step(&mut self, step: Step<SocketAddr>) {
         match step {
-            Step::AskAll => self.ask_all(),
-            Step::SetAside(epoch) => self.set_aside(epoch),
+            Step::SetAside(node, mark) => {
+                let [host, port] = mark.address();
+                self.give_role(node, [&host, &port], Besides::CUT, Purpose::Part);
+            }
             Step::Ask(node) => self.ask_now(node),
             Step::AskAnew(node) => {
                 self.invalidate_info(node);
@@ -303,46 +306,6 @@ impl Closed {
             Some(node) => self.publish_node(event, node),
             None => self.publish_master(event, ""),
         }
-    }
-
-    /// Asks every node for its offset. A node that is down is not waited for; if it comes back, its old INFO does not count.
-    fn ask_all(&mut self) {
-        // Where a living master is to be moved it is waited for, too: its connection may just have been cut, with
-        // those of all clients.
-        let is_moved = self.succession.cause() != Cause::Outage;
-        let moved = self.durable.master.filter(|_| is_moved);
-        let is_back = self.reign != Reign::Holds;
-        let nodes = self.nodes.values();
-        let answers = nodes.filter(|node| {
-            let returned = is_back && self.durable.master == Some(node.address);
-            node.link.reached().is_some() && (node.down.is_none() || returned)
-        });
-        let asked: BTreeSet<SocketAddr> = answers.map(|node| node.address).chain(moved).collect();
-        for address in self.nodes.select(|_| true) {
-            self.invalidate_info(address);
-            self.ask_now(address);
-        }
-        self.succession.asked(asked);
-    }
-
-    /// Detaches every node that has the group's data, a master in reach included, and cuts its other clients off. That also
-    /// drops any order still on its way from a Duke that has not heard of this election.
-    fn set_aside(&mut self, epoch: u64) {
-        let Some(master) = self.durable.master else {
-            return;
-        };
-        let group = self.group_view(master);
-        let nodes: BTreeSet<SocketAddr> = group.witnesses().map(|(node, _)| node).collect();
-        let [host, port] = Mark::of(epoch).address();
-        let besides = Besides {
-            cut: true,
-            ..Besides::default()
-        };
-        for node in &nodes {
-            self.give_role(*node, [&host, &port], besides, Purpose::Part);
-            self.ask_now(*node);
-        }
-        self.succession.asked(nodes);
     }
 
     /// Asks a node for INFO. A master holds its clients' writes until its heir says that it has everything.

@@ -13,6 +13,7 @@ use crate::{
         assent::{Assent, Belief, Trust},
         evidence::{Opinion, mark},
         ledger::Unsaved,
+        rival::Rival,
         roster::Roster,
     },
     id::LinkId,
@@ -283,17 +284,18 @@ impl Closed {
         self.peers.spread_roster(self.now, saved);
     }
 
-    /// Whether a majority names another master of our own epoch.
-    ///
-    /// Votes never make two masters in one epoch, but a roster that reached only some Dukes can, or two orders of the
-    /// operator. A Duke does not confirm a master that it does not name, so nobody gives orders for a minority, and it follows
-    /// the other master once a majority names that. Without a majority the next election or generation decides.
+    /// Whether a hello names a [rival](crate::group::rival) that this Duke is to go by.
     pub(super) fn is_outvoted(&self, hello: &Hello) -> bool {
         let epoch = hello.configured();
-        let rival = epoch == self.durable.configured() && self.durable.master != Some(hello.master);
+        let differs =
+            epoch == self.durable.configured() && self.durable.master != Some(hello.master);
         let agrees = |peer: &&Peer| peer.names(epoch) == Some(hello.master) && self.is_fresh(peer);
-        let agreeing = self.peers.values().filter(agrees).count();
-        rival && agreeing >= self.durable.roster.majority()
+        let rival = Rival {
+            named_by: self.peers.values().filter(agrees).count(),
+            majority: self.durable.roster.majority(),
+            deadlock: None,
+        };
+        differs && rival.prevails()
     }
 
     /// Whether another Duke's hello is young enough to confirm what we believe.

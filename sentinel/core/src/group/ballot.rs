@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::evidence::Opinion;
-use crate::time::Time;
+use crate::{link::Lapse, time::Time};
 
 /// How much later than planned a candidate or leader may go on. One that was not scheduled for longer cannot know
 /// whether the others have elected another leader meanwhile.
@@ -109,6 +109,8 @@ pub(crate) struct Ballot {
     lost: u32,
     /// Votes given to others in a row.
     given: u32,
+    /// Lapses of this Duke since the last of them.
+    lapses: u32,
     /// The sequence with which this Duke's own last vote is durable.
     own_vote: u64,
     /// The highest epoch in which another member asked for a vote, given or not.
@@ -137,6 +139,7 @@ impl Ballot {
         *self = Self {
             not_before: self.not_before_anew,
             not_before_anew: self.not_before_anew,
+            lapses: self.lapses,
             own_vote: self.own_vote,
             rival: self.rival,
             ..Self::default()
@@ -210,14 +213,16 @@ impl Ballot {
     pub(crate) fn voted(&mut self, now: Time, patience: Duration, chance: u64) {
         let from = now.after(Duration::from_millis(chance));
         let earliest = from.after(growing(patience, self.given));
-        self.given = self.given.saturating_add(1);
+        (self.given, self.lapses) = (self.given.saturating_add(1), 0);
         (self.not_before, self.not_before_anew) = (Some(earliest), Some(from.after(patience)));
         self.due = self.due.map(|due| due.max(earliest));
     }
 
     /// This Duke did not run for so long, or its clock has leapt: that is no time in which it waited for another one. It has not
     /// heard meanwhile how far that one is.
-    pub(crate) fn forgive(&mut self, now: Time, slept: Duration) {
+    pub(crate) fn forgive(&mut self, now: Time, lapse: Lapse) {
+        self.lapses = self.lapses.saturating_add(1);
+        let slept = lapse.pardoned(self.lapses);
         let later = |earliest: Time| earliest.after(slept);
         self.not_before = self.not_before.map(later);
         self.not_before_anew = self.not_before_anew.map(later);
@@ -318,10 +323,27 @@ mod tests {
         for (woke, due) in [(2_300, 3_000), (3_500, 3_500)] {
             let mut ballot = Ballot::default();
             ballot.voted(at(0), second, 0);
-            ballot.forgive(at(woke), second * 2);
+            ballot.forgive(
+                at(woke),
+                Lapse {
+                    late: second,
+                    whole: second * 2,
+                },
+            );
             ballot.take_turn(at(woke), 0, 0, false);
             assert_eq!(ballot.due(), Some(at(due)));
         }
+    }
+
+    #[test]
+    fn a_voter_that_is_always_late_does_not_wait_for_ever() {
+        let mut ballot = Ballot::default();
+        ballot.voted(at(0), Duration::from_secs(1), 0);
+        for last in (0..4_000).step_by(400) {
+            let now = at(last + 400);
+            ballot.forgive(now, Lapse::since(at(last), Some(at(last + 250)), now));
+        }
+        assert!(!ballot.waits_for_another(at(4_000)));
     }
 
     #[test]

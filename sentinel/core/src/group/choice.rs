@@ -181,15 +181,17 @@ impl<N: Copy + Ord> GroupView<'_, N> {
     }
 
     /// Whether the master made way, and somebody who is not down has not been heard: a leader may just have promoted that one,
-    /// which ends its connections. Who never said what it is may never, and is not waited for.
+    /// which ends its connections. Who never said what it is, or refuses to, is not waited for.
     fn may_overlook_heir(&self) -> bool {
         let own = self.nodes.get(&self.master);
         let made_way = match self.order {
             Order::History(reign) => reign.made_way().is_some(),
             Order::Stock(_) => own.is_some_and(|own| own.is_fresh && own.is_replica()),
         };
-        let is_unheard =
-            |said: &NodeView<'_>| !said.is_fresh && !said.is_down && !said.info.run_id.is_empty();
+        let is_unheard = |said: &NodeView<'_>| {
+            let may_tell = !said.info.run_id.is_empty() && !said.info.is_withheld;
+            !said.is_fresh && !said.is_down && may_tell
+        };
         made_way && self.nodes.values().any(is_unheard)
     }
 

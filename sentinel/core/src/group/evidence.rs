@@ -78,13 +78,12 @@ impl Contact {
         match (self, error) {
             // Whoever takes connections in its place, a proxy or its agent, does not bring it back.
             _ if self.evidence() == Some(Evidence::Exited) => self,
-            (_, Shortage) => self,
             (Self::Usual, _) if !stood => Self::Usual,
             // Also one that was taken and ended before we were let in: it may just have been dying.
             (_, Closed | Reset) => Self::Ended,
             (Self::Ended, Refused) => Self::Gone { by, asked },
             // A pod that is gone takes its address with it in the end.
-            (Self::Gone { .. }, Refused | TimedOut | Unreachable) => self,
+            (Self::Gone { .. }, Refused | TimedOut | Unreachable) | (_, Shortage) => self,
             // A time-out, or no way there, is silence.
             _ => Self::Usual,
         }

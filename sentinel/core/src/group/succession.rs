@@ -18,6 +18,7 @@
 pub(crate) mod cut;
 mod notice;
 mod progress;
+mod selection;
 mod step;
 mod switchover;
 pub(crate) mod transaction;
@@ -37,8 +38,10 @@ pub(crate) use self::{
     step::{Setback, Step},
     switchover::POLL,
 };
-use crate::time::Time;
+use crate::{group::choice::GroupView, time::Time};
 
+/// The event by which a leader tells that it looks for a successor.
+pub(crate) const SELECTS: &str = "+failover-state-select-slave";
 /// How long nodes may take to say how much they have, at first.
 pub(crate) const SELECTION_PATIENCE: Duration = Duration::from_millis(200);
 /// How long a replica that lags is waited for after an order that need not be coordinated.
@@ -350,33 +353,17 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     }
 
     /// Leads from now on: elected, or ordered to without an election.
-    pub(crate) fn lead(&mut self, now: Time, cause: Cause, epoch: u64, own: u64) {
+    pub(crate) fn lead(
+        &mut self,
+        now: Time,
+        group: &GroupView<'_, N>,
+        cause: Cause,
+        (epoch, own): (u64, u64),
+    ) {
         self.cause = cause;
         self.publish("+elected-leader", None);
-        self.publish("+failover-state-select-slave", None);
-        self.ask_all(now, epoch, own, 0);
-    }
-
-    fn ask_all(&mut self, now: Time, epoch: u64, own: u64, round: u32) {
-        self.state = State::Selecting(Selection {
-            epoch,
-            own,
-            round,
-            asked: BTreeSet::new(),
-            until: now.after(self.selection),
-        });
-        self.steps.push_back(if round == 0 {
-            Step::AskAll
-        } else {
-            Step::SetAside(epoch)
-        });
-    }
-
-    /// These were asked how much they have.
-    pub(crate) fn asked(&mut self, nodes: BTreeSet<N>) {
-        if let State::Selecting(it) = &mut self.state {
-            it.asked = nodes;
-        }
+        self.publish(SELECTS, None);
+        self.ask_all(now, group, (epoch, own, 0));
     }
 
     /// A node said how much it has, or will not.

@@ -11,7 +11,7 @@ mod steering;
 mod stuck;
 mod switch;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use duke_resp::Frame;
 
@@ -26,7 +26,7 @@ use crate::{
         choice::{GroupView, NodeView, Order, Terms},
         history::Data,
         succession::{
-            Cause, ORDER_PATIENCE, Step, Succession,
+            Cause, ORDER_PATIENCE, SELECTS, Step, Succession,
             cut::Old,
             transaction::{Besides, NOWHERE},
         },
@@ -156,8 +156,9 @@ impl Open {
         let said = NodeView {
             info,
             is_fresh: server.is_known(),
+            is_linked: server.command.up().is_some(),
             // A replica that will not say what it is would be waited for in vain.
-            is_down: server.down.is_some() || (server.refuses_info && server.id != own.id),
+            is_down: server.down.is_some() || (info.is_withheld && server.id != own.id),
             is_spared: master.tenure.is_spared(now, server.id, info, own.down),
             kept: None,
             data: worth(info.offset),
@@ -180,11 +181,11 @@ impl Open {
 
     fn take_step(&mut self, master: &mut Master, step: Step<u64>) {
         match step {
-            Step::AskAll if self.crashes.after_election => {
-                self.emit(Output::Control(Control::Crash(99)));
+            Step::SetAside(node, mark) => {
+                let [host, port] = mark.address();
+                let role = ([host.as_str(), port.as_str()], Besides::CUT);
+                self.order(SendOrder::Behind, master, node, &Purpose::Order, role);
             }
-            // Nobody is set aside here.
-            Step::AskAll | Step::SetAside(_) => self.ask_all(master),
             Step::Ask(id) => self.request_info(master, id),
             Step::AskAnew(id) => self.request_info_anew(master, id),
             Step::Hold {
@@ -214,6 +215,9 @@ impl Open {
                 );
             }
             Step::Follow { node, master: to } => self.follow(master, node, to),
+            Step::Publish(SELECTS, _) if self.crashes.after_election => {
+                self.emit(Output::Control(Control::Crash(99)));
+            }
             Step::Publish(event, Some(id)) => {
                 self.server_event(master, id, event);
             }
@@ -221,21 +225,6 @@ impl Open {
             Step::Withdraw(id) => self.withdraw_from(master, id),
             Step::Replace { by, epoch, old } => self.replace(master, by, epoch, old),
         }
-    }
-
-    /// Every replica is asked how much it has, and the master, if it lives and is to be moved.
-    fn ask_all(&mut self, master: &mut Master) {
-        let is_moved = master.succession.cause() != Cause::Outage;
-        let own = master.server.id;
-        let servers = master.servers().filter(|server| {
-            let is_meant = server.id != own || is_moved;
-            is_meant && server.command.up().is_some() && server.down.is_none()
-        });
-        let asked: BTreeSet<u64> = servers.map(|server| server.id).collect();
-        for id in &asked {
-            self.request_info_anew(master, *id);
-        }
-        master.succession.asked(asked);
     }
 
     /// Has the master hold its clients' writes.

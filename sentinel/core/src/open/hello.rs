@@ -14,7 +14,10 @@ use super::{
     timer::again,
 };
 use crate::{
-    group::hello::{CHANNEL, Hello},
+    group::{
+        hello::{CHANNEL, Hello},
+        rival::{Condition, Deadlock, Rival},
+    },
     id::LinkId,
     mutation::Mutant,
     outbox::BACKLOG_PAUSE,
@@ -24,6 +27,22 @@ use duke_resp::Bytes;
 /// Whether it can be a sentinel's id: stock's have forty hexadecimal digits.
 fn is_id(text: &str) -> bool {
     !text.is_empty() && text.len() <= 64 && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
+}
+
+/// What is seen of the rival of a master that is down.
+fn deadlock(master: &Master, rival: &Address) -> Deadlock {
+    let own = &master.server;
+    let condition = match master.replicas.values().find(|it| it.address.same(rival)) {
+        Some(known) if own.reports_slave && known.reports_slave => Condition::Demoted,
+        _ if own.reports_slave && own.follows(rival) => Condition::Followed,
+        Some(known) if known.down.is_none() => Condition::Up,
+        Some(_) | None => Condition::Down,
+    };
+    let is_first = (&rival.host, rival.port) < (&own.address.host, own.address.port);
+    Deadlock {
+        condition,
+        is_first,
+    }
 }
 
 impl Open {
@@ -198,13 +217,11 @@ impl Open {
         self.join_majority(master);
     }
 
-    /// Resolves two masters of one epoch, which two orders of `SENTINEL FAILOVER` can make, or one beside an election.
-    ///
-    /// No hello says which is the newer. A Duke whose own master is down adopts the other one if a majority names it, itself
-    /// counted in, or if its own master follows it. Otherwise it would stand for elections that nobody else sees a reason for.
+    /// Goes over to a [rival](crate::group::rival) of the master, if one prevails.
     fn join_majority(&mut self, master: &mut Master) {
         let succession = &master.succession;
         let idle = succession.leads().is_none() && succession.following().is_none();
+        // One that is well may have been given by `SENTINEL MONITOR`, and the others not be told yet.
         if master.server.down.is_none() || !idle {
             return;
         }
@@ -216,24 +233,13 @@ impl Open {
             (fresh && epoch == master.term.config_epoch).then_some(address)
         };
         let all: Vec<Address> = master.sentinels.values().filter_map(named).collect();
-        let own = &master.server;
         let agreed = all.iter().find(|one| {
-            let mut replicas = master.replicas.values();
-            let known = replicas.find(|it| it.address.same(one));
-            let is_first = (&one.host, one.port) < (&own.address.host, own.address.port);
-            if own.reports_slave && known.is_some_and(|it| it.reports_slave) {
-                // Each was made the other's replica: neither is right, and they must not be exchanged for
-                // ever. All go to the same one, find it down together, and elect.
-                return is_first;
-            }
-            let others = all.iter().filter(|other| other.same(one)).count();
-            let majority = master.majority();
-            // With this Duke they may be one. Of two that are down the first is gone to, as above.
-            let with_us = others.saturating_add(1) >= majority;
-            let is_up = known.is_some_and(|it| it.down.is_none());
-            others >= majority
-                || (with_us && (is_up || is_first))
-                || (own.reports_slave && own.follows(one))
+            let rival = Rival {
+                named_by: all.iter().filter(|other| other.same(one)).count(),
+                majority: master.majority(),
+                deadlock: Some(deadlock(master, one)),
+            };
+            rival.prevails()
         });
         if let Some(to) = agreed.cloned() {
             let ip = self.resolve(&to.host);

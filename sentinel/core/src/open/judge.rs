@@ -133,7 +133,7 @@ impl Open {
     /// A server answered INFO.
     pub(super) fn info_answered(&mut self, master: &mut Master, id: u64, reply: &Frame) {
         if let Some((server, error)) = master.server_of_mut(id).zip(reply.as_error()) {
-            server.record_info_error(error);
+            server.info.record_error(error);
         }
         let Some(text) = reply.as_text() else { return };
         let Some(update) = master.record_info(self.now, id, text) else {

@@ -54,8 +54,6 @@ pub(crate) struct Server {
     pub(crate) informed: Option<Time>,
     /// When INFO was last answered on any connection.
     pub(crate) info_at: Option<Time>,
-    /// Its last answer to INFO was a refusal that waiting does not change.
-    pub(crate) refuses_info: bool,
     pub(crate) next_info: Time,
     pub(crate) next_hello: Time,
     pub(crate) role_since: Time,
@@ -119,7 +117,6 @@ impl Server {
             info_text: None,
             informed: None,
             info_at: None,
-            refuses_info: false,
             next_info: now,
             next_hello: now,
             role_since: now,
@@ -309,9 +306,8 @@ impl Server {
         as_master: Option<&MasterConf>,
     ) -> Update {
         (self.informed, self.info_at) = (Some(now), Some(now));
-        self.refuses_info = false;
         let mut restarted = false;
-        if self.info_text.as_ref() != Some(text) {
+        if self.info_text.as_ref() != Some(text) || self.info.is_withheld {
             self.info_text = Some(text.clone());
             let known = std::mem::replace(&mut self.info, info::read(text));
             restarted = !known.run_id.is_empty() && known.run_id != self.info.run_id;
@@ -350,11 +346,6 @@ impl Server {
             restarted,
             role_changed,
         }
-    }
-
-    /// Takes an error as its answer to INFO: the right was taken from us, or the command renamed.
-    pub(crate) fn record_info_error(&mut self, error: &[u8]) {
-        self.refuses_info = error.starts_with(b"NOPERM") || error.starts_with(b"ERR");
     }
 
     /// Marks it down or back by its group's settings. Returns the event if that is a change.

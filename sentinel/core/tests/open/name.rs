@@ -54,3 +54,21 @@ fn a_former_master_at_the_address_of_an_earlier_one_does_not_take_its_place_on_t
     stage.ask("SENTINEL REPLICAS pond");
     assert_eq!(stage.answers()[0].as_array().unwrap().len(), 2);
 }
+
+#[test]
+fn a_master_that_is_well_is_kept_although_all_others_name_another_in_its_epoch() {
+    for other in ["10.0.0.9", "unresolved"] {
+        let mut stage = Stage::new(&format!("{HEAD}sentinel monitor pond 10.0.0.1 6379 2\n"));
+        for at in ["2", "3"] {
+            let id = at.repeat(40);
+            stage.ask(&format!(
+                "PUBLISH __sentinel__:hello 10.0.1.{at},26379,{id},0,pond,{other},6379,0"
+            ));
+            stage.written();
+        }
+        stage.answers();
+        stage.ask("SENTINEL GET-MASTER-ADDR-BY-NAME pond");
+        let own = Frame::Array(vec![Frame::bulk("10.0.0.1"), Frame::bulk("6379")]);
+        assert_eq!(stage.answers(), [own], "{other}");
+    }
+}

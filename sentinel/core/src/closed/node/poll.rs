@@ -75,6 +75,9 @@ impl Closed {
 
     /// A node answered INFO.
     pub(crate) fn info_answered(&mut self, address: SocketAddr, reply: &Frame) {
+        if let Some((node, error)) = self.nodes.get_mut(&address).zip(reply.as_error()) {
+            node.info.record_error(error);
+        }
         let Some(text) = reply.as_text() else { return };
         let mut read = info::read(text);
         let by_tls = self.name_master(&mut read);

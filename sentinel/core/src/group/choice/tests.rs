@@ -21,6 +21,7 @@ fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
     let said = NodeView {
         info,
         is_fresh: true,
+        is_linked: true,
         is_down: false,
         is_spared: false,
         kept: None,
@@ -280,7 +281,9 @@ fn a_group_waits_for_who_may_have_been_promoted_but_not_for_who_never_said_what_
         ..replica.clone()
     };
     let unknown = Info::default();
-    for (info, chosen) in [(&known, None), (&unknown, Some(1))] {
+    let mut refusing = known.clone();
+    refusing.record_error(b"NOPERM");
+    for (info, chosen) in [(&known, None), (&unknown, Some(1)), (&refusing, Some(1))] {
         let (at, mut unheard) = node(2, info, useless);
         unheard.is_fresh = false;
         let [master, other] = [0, 1].map(|at| node(at, &replica, Data::Sure));

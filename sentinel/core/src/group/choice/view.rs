@@ -32,11 +32,14 @@ pub(crate) struct Terms {
 }
 
 /// A data node as this Duke sees it now.
+#[expect(clippy::struct_excessive_bools, reason = "each is observed by itself")]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeView<'a> {
     pub(crate) info: &'a Info,
     /// The INFO came on the present connection, after the last event that invalidated earlier ones.
     pub(crate) is_fresh: bool,
+    /// A connection to it stands, on which it can be asked.
+    pub(crate) is_linked: bool,
     pub(crate) is_down: bool,
     /// It did not become master when it was told to, just now.
     pub(crate) is_spared: bool,

@@ -63,7 +63,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         let Candidacy { epoch, own, .. } = *stands;
         match group.electorate.count(now, epoch, own_vote, stands.until) {
             Outcome::Open => {}
-            Outcome::Elected => self.lead(now, self.cause, epoch, own),
+            Outcome::Elected => self.lead(now, group, self.cause, (epoch, own)),
             Outcome::Lost => {
                 self.publish("-failover-abort-not-elected", None);
                 self.retry(false);
@@ -89,7 +89,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         } else if durable && all_said {
             self.choose(now, group, (epoch, own, round));
         } else if timed_out {
-            self.ask_all(now, epoch, own, round);
+            self.ask_all(now, group, (epoch, own, round));
         }
     }
 
@@ -119,7 +119,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             return self.retry(false);
         };
         if is_early {
-            return self.ask_all(now, epoch, own, round.saturating_add(1));
+            return self.ask_all(now, group, (epoch, own, round.saturating_add(1)));
         }
         self.publish("+selected-slave", Some(target));
         let insists = self.cause == Cause::Order && group.terms.insists;
@@ -160,6 +160,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         match next {
             Next::Wait => {}
             Next::AskMaster => self.request([Step::AskAnew(master)]),
+            Next::AskTarget => self.request([Step::Ask(target)]),
             Next::Hold(span) => {
                 let hold = Step::Hold {
                     master,
@@ -219,11 +220,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         old: Option<Old<N>>,
     ) {
         self.publish("+failover-state-send-slaveof-noone", Some(target));
-        let besides = Besides {
-            cut: true,
-            ..Besides::default()
-        };
-        self.begin_promotion(now, group, epoch, (target, besides), old);
+        self.begin_promotion(now, group, epoch, (target, Besides::CUT), old);
     }
 
     fn begin_promotion(

@@ -3,15 +3,14 @@
 use std::time::Duration;
 
 use super::{cut::Old, transaction::Besides};
+use crate::info::aside::Mark;
 
 /// What is to be done next.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Step<N> {
-    /// Ask whoever may be promoted how much it has, and say by [`asked`](super::Succession::asked) who that is.
-    AskAll,
-    /// Have whoever holds the group's data follow nothing from this epoch on, ask them behind that how much they have, and
-    /// say by [`asked`](super::Succession::asked) who they are.
-    SetAside(u64),
+    /// Have this node follow nothing, by an address that bears this mark, and cut its other clients off. That also drops any
+    /// order that is still on its way from a Duke that has not heard of this election.
+    SetAside(N, Mark),
     /// Ask this node what it is.
     Ask(N),
     /// The same, and only what it says from now on counts.

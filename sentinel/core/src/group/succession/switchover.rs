@@ -58,6 +58,8 @@ pub(super) enum Next {
     Wait,
     /// Ask the master anew where its stream ends.
     AskMaster,
+    /// Ask the target how much it has, without waiting for its turn.
+    AskTarget,
     /// Have the master hold its clients' writes for so long, and ask it behind that where its stream ends.
     Hold(Duration),
     /// Have it hold them no longer.
@@ -314,6 +316,7 @@ impl Switchover {
         if pair.master.is_some_and(|master| !self.is_master(master)) {
             return Next::Abandon(Why::Master);
         }
+        let is_news = end.is_none() && pair.master.is_some();
         let end = end.or_else(|| pair.master.map(|master| master.offset));
         self.step = Step::Holding { sent, end };
         let in_time = now <= sent.after(self.half()) || pair.careless;
@@ -322,7 +325,8 @@ impl Switchover {
             return self.demote(now, end, true);
         }
         if now < self.deadline() || pair.careless {
-            return Next::Wait;
+            // The last write has left for the target by now, and may not have when that was asked.
+            return if is_news { Next::AskTarget } else { Next::Wait };
         }
         if end.is_none() || now.after(REST) >= self.limit {
             let why = if end.is_none() {

@@ -53,6 +53,13 @@ impl Courtesy {
 }
 
 impl Besides {
+    /// Clients are cut off, and no more.
+    pub(crate) const CUT: Self = Self {
+        rewrite: false,
+        cut: true,
+        unpause: false,
+    };
+
     /// The same but for this.
     pub(crate) fn without(mut self, what: Courtesy) -> Self {
         match what {

@@ -61,7 +61,10 @@ impl Open {
         }
         let (epoch, unsaved) = self.next_epoch(master);
         let own = self.persist(unsaved);
-        master.succession.lead(self.now, Cause::Order, epoch, own);
+        master.with_succession(|succession, master| {
+            let group = self.group_view(master, Cause::Order);
+            succession.lead(self.now, &group, Cause::Order, (epoch, own));
+        });
         self.carry_out(master);
         Frame::ok()
     }

@@ -69,7 +69,9 @@ fn holding(cause: Cause) -> Switchover {
         Next::Hold(HOLD)
     );
     assert_eq!(advance(&mut plan, 1, None, &near), Next::Wait);
-    assert_eq!(advance(&mut plan, 2, Some(&master(10)), &near), Next::Wait);
+    for next in [Next::AskTarget, Next::Wait] {
+        assert_eq!(advance(&mut plan, 2, Some(&master(10)), &near), next);
+    }
     plan
 }
 
@@ -297,7 +299,7 @@ proptest! {
                     break;
                 }
                 Next::Abandon(_) => break,
-                Next::AskMaster | Next::Hold(_) | Next::Release | Next::Wait => {}
+                Next::AskMaster | Next::AskTarget | Next::Hold(_) | Next::Release | Next::Wait => {}
             }
         }
     }
