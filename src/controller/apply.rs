@@ -69,6 +69,8 @@ pub struct Execution<'a> {
     pub done: Vec<&'a Step>,
     /// Why others were not.
     pub errors: Vec<Error>,
+    /// Whether the rest was left for the sake of a change of master.
+    pub is_overtaken: bool,
 }
 
 /// Carries out the steps of one Pipeline.
@@ -118,6 +120,7 @@ impl Executor<'_> {
         let mut keeps_label = false;
         for batch in steps.chunk_by(|one, next| may_overlap(one) && may_overlap(next)) {
             if batch.iter().any(|step| self.is_overtaken(step)) {
+                execution.is_overtaken = true;
                 break;
             }
             let mut holds = true;

@@ -311,14 +311,18 @@ impl Pass<'_> {
         let executor = self.executor(credentials);
         // The memory is not locked while requests are under way.
         let mut memory = self.group.memory().clone();
-        let Execution { done, errors } = executor
+        let Execution {
+            done,
+            errors,
+            is_overtaken,
+        } = executor
             .execute(&plan.steps, &mut memory, Instant::now())
             .await;
         *self.group.memory() = memory;
         // Each was done whatever became of the others, and of the status.
         report::publish_steps(&self.event_sink(), &done).await;
-        // A seeding has written the status that goes with it.
-        if !plan.records_seed() {
+        // A seeding has written the status that goes with it. That of a plan which was left would tell of what is not done.
+        if !plan.records_seed() && !is_overtaken {
             self.report(&executor, plan).await?;
             for answer in &plan.answers {
                 self.answer(&executor, answer).await?;

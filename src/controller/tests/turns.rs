@@ -58,6 +58,9 @@ async fn a_switch_waits_for_no_object_that_is_still_to_be_written() {
         ended = &mut passing => panic!("{ended:?}"),
     }
     assert!(api.objects().len() < OBJECTS / 2, "{:?}", api.requests());
+    let claims = |object: &Value| !object["status"]["observedGeneration"].is_null();
+    assert!(!api.objects().values().any(claims));
     passing.await.unwrap();
+    assert!(api.objects().values().any(claims));
     assert!(api.objects().len() > OBJECTS);
 }
