@@ -393,7 +393,7 @@ fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
     }
 }
 
-/// The ready pods that the EndpointSlice controller has found for the master's port.
+/// The ready pods that the EndpointSlice controller has found for the master's port, also while they are being deleted.
 fn selected(caches: &Caches, namespace: &str, names: &Names) -> BTreeSet<IpAddr> {
     let service = names.data();
     let found = caches.slices.select(|slice| {
@@ -419,7 +419,8 @@ fn selected(caches: &Caches, namespace: &str, names: &Names) -> BTreeSet<IpAddr>
     endpoints
         .filter(|endpoint| {
             let conditions = endpoint.conditions.as_ref();
-            conditions.is_some_and(|conditions| conditions.ready == Some(true))
+            conditions
+                .is_some_and(|conditions| conditions.serving.or(conditions.ready) == Some(true))
         })
         .flat_map(|endpoint| &endpoint.addresses)
         .filter_map(|address| address.parse().ok())

@@ -98,9 +98,10 @@ pub fn endpoints(now: &Situation<'_>) -> Endpoints {
 /// Whether a master is ready, and Kubernetes' own slices do not lead there yet.
 ///
 /// They follow the labels, of which a new master changes two. Between them the Service would lead to nobody, and for a second
-/// after it, since Kubernetes changes the slices of a Service no more often: who connects then would be refused.
+/// after it, since Kubernetes changes the slices of a Service no more often: who connects then would be refused. That holds
+/// for a pod that is being deleted, too: of two that are deleted at once one may hand over to the other.
 fn is_passed_over(now: &Situation<'_>, master: &PodFacts) -> bool {
-    master.ready && !master.terminating && !master.is_among(&now.seen.selected)
+    master.ready && !master.is_over() && !master.is_among(&now.seen.selected)
 }
 
 fn endpoint(facts: &PodFacts) -> Option<Endpoint> {

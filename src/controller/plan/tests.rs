@@ -139,8 +139,10 @@ fn a_slice_of_ours_leads_to_a_new_master_until_kubernetes_own_do() {
     scene.pod(1).facts.second_ip = Some(second);
     scene.seen.selected = [second].into();
     assert_eq!(slice(&mut scene), nobodys);
-    // A master that does not take connections is in no slice.
     scene.seen.selected.clear();
+    scene.pod(1).facts.terminating = true;
+    assert_eq!(slice(&mut scene), ours);
+    // A master that does not take connections is in no slice.
     scene.pod(1).facts.ready = false;
     assert_eq!(slice(&mut scene), nobodys);
 }

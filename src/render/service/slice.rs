@@ -4,7 +4,8 @@
 //! runs; see [`service`]. The slices that Kubernetes makes from that may lag a second behind
 //! a switch: so long ours leads there, too, and it is empty otherwise.
 //!
-//! A pod that is being deleted is left out at once: its address may soon be somebody else's.
+//! A pod that is being deleted is left out at once: its address may soon be somebody else's. Only a master stays for that
+//! second, marked as Kubernetes would mark it: proxies lead there while they know of no other.
 
 use std::{net::IpAddr, slice};
 
@@ -118,6 +119,12 @@ pub fn slices(
     let make = |name: String, ports: &[(&str, u16)], pods: &[Endpoint]| {
         hash::stamp(endpoint_slice(resolved, family, name, ports, pods))
     };
+    let staying = |pods: &[Endpoint]| -> Vec<Endpoint> {
+        pods.iter()
+            .filter(|pod| !pod.terminating)
+            .cloned()
+            .collect()
+    };
     let exports = resolved.data.exporter.is_some();
     let redis = [
         (service::REDIS, REDIS_PORT),
@@ -135,8 +142,12 @@ pub fn slices(
             spoken,
             master.map_or(&[], slice::from_ref),
         ),
-        duke: make(names.duke_slice(), &[(service::DUKE, DUKE_PORT)], dukes),
-        metrics: exports.then(|| make(names.metrics_slice(), &metrics, data)),
+        duke: make(
+            names.duke_slice(),
+            &[(service::DUKE, DUKE_PORT)],
+            &staying(dukes),
+        ),
+        metrics: exports.then(|| make(names.metrics_slice(), &metrics, &staying(data))),
     }
 }
 
@@ -151,7 +162,7 @@ fn endpoint_slice(
     let labels = metadata.labels.get_or_insert_default();
     labels.insert(label::SERVICE_NAME.to_owned(), resolved.names.data());
     labels.insert(label::SLICE_MANAGER.to_owned(), FIELD_MANAGER.to_owned());
-    let mut pods: Vec<&Endpoint> = pods.iter().filter(|pod| !pod.terminating).collect();
+    let mut pods: Vec<&Endpoint> = pods.iter().collect();
     pods.sort_by(|left, right| left.pod.cmp(&right.pod));
     EndpointSlice {
         address_type: family.as_str().to_owned(),
@@ -180,9 +191,9 @@ fn endpoint(namespace: &str, family: AddressFamily, pod: &Endpoint) -> Option<Sl
     Some(SliceEndpoint {
         addresses: vec![address.to_string()],
         conditions: Some(EndpointConditions {
-            ready: Some(pod.ready),
+            ready: Some(pod.ready && !pod.terminating),
             serving: Some(pod.ready),
-            terminating: Some(false),
+            terminating: Some(pod.terminating),
         }),
         node_name: pod.node.clone(),
         target_ref: Some(ObjectReference {

@@ -116,14 +116,19 @@ fn slices_lead_to_the_master_the_dukes_and_the_exporters() {
 }
 
 #[test]
-fn a_pod_that_is_being_deleted_is_in_no_slice() {
+fn a_pod_that_is_being_deleted_is_in_a_slice_only_as_the_last_resort_of_writers() {
     let resolved = resolved(json!({}));
     let leaving = Endpoint {
         terminating: true,
         ..endpoint("pipeline-shop-0", "10.1.0.1")
     };
-    let made = slices(&resolved, AddressFamily::V4, Some(&leaving), &[], &[]);
-    let value = serde_json::to_value(&made.redis).unwrap();
+    let pods = [leaving];
+    let made = slices(&resolved, AddressFamily::V4, pods.first(), &pods, &[]);
+    assert_eq!(
+        serde_json::to_value(&made.redis).unwrap()["endpoints"][0]["conditions"],
+        json!({ "ready": false, "serving": true, "terminating": true })
+    );
+    let value = serde_json::to_value(&made.duke).unwrap();
     assert_eq!(
         value["endpoints"],
         json!([]),
