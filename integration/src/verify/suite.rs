@@ -230,6 +230,7 @@ pub(super) const SUITES: &[Suite] = &[
     .long(),
     check("switchovers", 40, "testbed switchovers").long(),
     bench("stages", 60, "failover"),
+    bench("deaths", 20, "scale --seconds 0 --rounds 9 --only duke"),
     check("release", 90, "testbed release --twice").long(),
     check(
         "cluster-build",

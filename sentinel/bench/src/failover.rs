@@ -115,11 +115,8 @@ async fn measure(
     fault: Fault,
     down_after: u64,
 ) -> Result<()> {
-    let kinds = Kind::BOTH.iter();
-    let mut seen: Vec<(Kind, Vec<Stages>)> = kinds
-        .filter(|kind| wanted.only.is_none_or(|only| only == **kind))
-        .map(|kind| (*kind, Vec::new()))
-        .collect();
+    let kinds = programs.kinds(&wanted.only);
+    let mut seen: Vec<(Kind, Vec<Stages>)> = kinds.map(|kind| (kind, Vec::new())).collect();
     for number in 0..wanted.rounds {
         for (kind, stages) in &mut seen {
             let name = format!("{fault:?}-{down_after}-{}-{number}", kind.name());

@@ -147,7 +147,7 @@ impl Group {
             let path = conf.display().to_string();
             let program = programs.sentinel(kind);
             let arguments: &[&str] = match kind {
-                Kind::Duke => &[&path],
+                Kind::Duke | Kind::Former => &[&path],
                 Kind::Stock => &[&path, "--sentinel"],
             };
             processes.push(Process::start(program, arguments, &log)?);

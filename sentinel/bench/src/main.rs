@@ -44,6 +44,9 @@ pub(crate) struct Choice {
     /// A built Duke, instead of the one that is built now.
     #[arg(long, global = true)]
     duke: Option<PathBuf>,
+    /// An earlier build of Duke, which takes turns with the others wherever stock is measured.
+    #[arg(long, global = true)]
+    former: Option<PathBuf>,
     /// A folder with a stock server and sentinel, instead of the installed ones.
     #[arg(long, global = true)]
     stock: Option<PathBuf>,
@@ -109,9 +112,9 @@ pub(crate) struct Failover {
     /// Only after this fault; all when not said, the last one only with a down-after of 1000.
     #[arg(long)]
     fault: Vec<Fault>,
-    /// Only with this sentinel.
+    /// Only with this sentinel; may be said more than once.
     #[arg(long)]
-    only: Option<Kind>,
+    only: Vec<Kind>,
     /// A folder that is to be left with all configurations and logs.
     #[arg(long)]
     keep: Option<PathBuf>,
@@ -144,9 +147,9 @@ pub(crate) struct Scale {
     /// When to stop waiting for those that are not replaced, in seconds.
     #[arg(long, default_value_t = 600)]
     patience: u64,
-    /// Only with this sentinel.
+    /// Only with this sentinel; may be said more than once.
     #[arg(long)]
-    only: Option<Kind>,
+    only: Vec<Kind>,
     /// A folder that is to be left with the sentinels' configurations and logs.
     #[arg(long)]
     keep: Option<PathBuf>,

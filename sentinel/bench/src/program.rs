@@ -10,21 +10,20 @@ use clap::ValueEnum;
 
 use crate::{Choice, say};
 
-/// One of the two.
+/// A sentinel that is measured.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(crate) enum Kind {
     Duke,
+    Former,
     Stock,
 }
 
 impl Kind {
-    /// In the order of their turns.
-    pub(crate) const BOTH: [Self; 2] = [Self::Duke, Self::Stock];
-
     /// As tables call it.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Duke => "Duke",
+            Self::Former => "former Duke",
             Self::Stock => "stock",
         }
     }
@@ -34,6 +33,7 @@ impl Kind {
 #[derive(Debug)]
 pub(crate) struct Programs {
     duke: PathBuf,
+    former: Option<PathBuf>,
     stock: PathBuf,
     server: PathBuf,
 }
@@ -58,6 +58,7 @@ impl Programs {
         };
         let programs = Self {
             duke,
+            former: choice.former.clone(),
             stock: stock("sentinel")?,
             server: stock("server")?,
         };
@@ -69,10 +70,21 @@ impl Programs {
         Ok(programs)
     }
 
+    /// Those that there are, in the order of their turns; `only` these, if any are named.
+    pub(crate) fn kinds(&self, only: &[Kind]) -> impl Iterator<Item = Kind> {
+        let all = Kind::value_variants().iter().copied();
+        all.filter(|kind| *kind != Kind::Former || self.former.is_some())
+            .filter(move |kind| only.is_empty() || only.contains(kind))
+    }
+
     /// The sentinel of this kind.
     pub(crate) fn sentinel(&self, kind: Kind) -> &Path {
         match kind {
             Kind::Duke => &self.duke,
+            Kind::Former => self
+                .former
+                .as_ref()
+                .expect("it is among the kinds only if there is one"),
             Kind::Stock => &self.stock,
         }
     }

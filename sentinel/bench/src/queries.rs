@@ -168,7 +168,10 @@ async fn throughput(programs: &Programs, each: Duration, rounds: usize) -> Resul
     ];
     let table = Table::new(&title, &head);
     for (connections, depth) in LOADS {
-        let mut seen = Kind::BOTH.map(|kind| (kind, Vec::new(), Vec::new()));
+        let mut seen: Vec<_> = programs
+            .kinds(&[])
+            .map(|kind| (kind, Vec::new(), Vec::new()))
+            .collect();
         for _ in 0..rounds {
             for (kind, rates, spans) in &mut seen {
                 let single = Single::start(programs, *kind).await?;
@@ -197,7 +200,10 @@ async fn crowd(programs: &Programs, each: Duration, rounds: usize) -> Result<()>
         "The same with {MANY} clients connected, of whom {FEW} ask, one question at a time."
     );
     let table = Table::new(&title, &["sentinel", "answers/s", "p50", "p99", "p99.9"]);
-    let mut seen = Kind::BOTH.map(|kind| (kind, Vec::new(), Vec::new()));
+    let mut seen: Vec<_> = programs
+        .kinds(&[])
+        .map(|kind| (kind, Vec::new(), Vec::new()))
+        .collect();
     for _ in 0..rounds {
         for (kind, rates, spans) in &mut seen {
             let single = Single::start(programs, *kind).await?;
@@ -241,7 +247,7 @@ async fn events(programs: &Programs, rounds: usize) -> Result<()> {
         "last subscriber",
     ];
     let table = Table::new(&title, &head);
-    let mut seen = Kind::BOTH.map(|kind| (kind, Vec::new()));
+    let mut seen: Vec<_> = programs.kinds(&[]).map(|kind| (kind, Vec::new())).collect();
     for _ in 0..rounds {
         for (kind, spans) in &mut seen {
             let single = Single::start(programs, *kind).await?;

@@ -15,12 +15,7 @@ use self::{
     model::Fleet,
     watch::{Setup, Watch},
 };
-use crate::{
-    Scale,
-    program::{Kind, Programs},
-    say,
-    table::Table,
-};
+use crate::{Scale, program::Programs, say, table::Table};
 
 /// Files of a process besides its connections to servers.
 const OTHER_FILES: usize = 1_000;
@@ -55,13 +50,6 @@ pub(crate) async fn run(programs: &Programs, wanted: &Scale) -> Result<()> {
     }
     say("");
     Ok(())
-}
-
-/// Which sentinels are measured.
-fn kinds(wanted: &Scale) -> impl Iterator<Item = Kind> {
-    let only = wanted.only;
-    let chosen = move |kind: &Kind| only.is_none_or(|only| only == *kind);
-    Kind::BOTH.into_iter().filter(chosen)
 }
 
 /// Of the replicas wanted for every master, so many as this host's limit of open files allows. Every
@@ -121,7 +109,7 @@ async fn at_rest(programs: &Programs, wanted: &Scale, chosen: &[usize]) -> Resul
                 continue;
             }
         };
-        for kind in kinds(wanted) {
+        for kind in programs.kinds(&wanted.only) {
             let fleet = Fleet::start(masters, replicas)?;
             let setup = Setup {
                 masters,

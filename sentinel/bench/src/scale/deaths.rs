@@ -60,7 +60,7 @@ pub(super) async fn many_deaths(programs: &Programs, wanted: &Scale) -> Result<(
     ];
     let table = Table::new(&title, &head);
     for _ in 0..wanted.rounds {
-        for kind in super::kinds(wanted) {
+        for kind in programs.kinds(&wanted.only) {
             table.row(&one(programs, wanted, kind).await?);
         }
     }

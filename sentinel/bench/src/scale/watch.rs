@@ -71,7 +71,7 @@ impl Watch {
             fs::write(&conf, configuration(fleet, setup, *own, &ports))?;
             let path = conf.display().to_string();
             let arguments: &[&str] = match kind {
-                Kind::Duke => &[&path],
+                Kind::Duke | Kind::Former => &[&path],
                 Kind::Stock => &[&path, "--sentinel"],
             };
             let log = conf.with_extension("log");

@@ -177,7 +177,9 @@ impl Strike {
         let bed = Bed::alone().await?;
         let group = Group::whole(&bed, self.name, &json!({})).await?;
         group.fill(SOME).await?;
-        let sentinel = group.writes_by_sentinel(200).await?;
+        // A gap is as much longer as a client rests between two writes, and that of a move is a few milliseconds.
+        let per_second = if self.blow == Blow::Order { 1000 } else { 200 };
+        let sentinel = group.writes_by_sentinel(per_second).await?;
         let service = group.writes_by_service(200).await?;
         let newcomers = group.writes_by_service_anew(100).await?;
         let mut times = Vec::new();
