@@ -27,7 +27,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::info;
 
-use self::address::Address;
+use self::address::{Address, Claim};
 pub(crate) use self::late_clients::LateClients;
 use self::listener::{Listener, Tunnels};
 use crate::dukes::Dukes;
@@ -45,6 +45,9 @@ pub(crate) const TIME: Duration = Duration::from_secs(2);
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// The first of these pauses after the server was deposed; each is twice the one before.
 const ASK_SOON: Duration = Duration::from_millis(5);
+/// How long the server's address is tried for. The server may be dying or starting just now, and a child that it has forked
+/// holds its port for a moment.
+const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Passes connections on in the server's place.
 #[derive(Debug)]
@@ -94,48 +97,64 @@ impl Relay {
                 () = monitor.wait_until(Knowledge::is_master) => continue,
                 master = self.successor() => master,
             };
-            let pause = match self.stand_in(master, monitor).await {
-                Ok(tunnels) => {
-                    // They follow the master no more, and must not wait for a server that stands still.
-                    tokio::join!(self.address.give_back(), tunnels.end());
-                    Duration::ZERO
-                }
-                Err(error) => {
-                    info!(%error, "cannot stand in for the server");
-                    self.address.give_back().await;
-                    TIME
-                }
-            };
+            let until = Instant::now() + TIME;
+            match self.stand_in(master, until, monitor).await {
+                // They follow the master no more, and must not wait for a server that stands still.
+                Some(tunnels) => tokio::join!(self.address.give_back(), tunnels.end()).0,
+                None => self.address.give_back().await,
+            }
             self.stands_in.send_replace(false);
-            self.late.send_away_in(pause, monitor).await;
+            let rest = until.saturating_duration_since(Instant::now());
+            self.late.send_away_in(rest, monitor).await;
         }
     }
 
-    /// Passes clients on to `master`, or to whoever takes its place, until proxies have followed.
-    async fn stand_in(&self, master: SocketAddr, monitor: &Monitor) -> Result<Tunnels, LinkError> {
+    /// Passes clients on to `master`, or to whoever takes its place, `until` proxies have followed. Returns the connections
+    /// that are left, or nothing if the server's address could not be had.
+    async fn stand_in(
+        &self,
+        master: SocketAddr,
+        until: Instant,
+        monitor: &Monitor,
+    ) -> Option<Tunnels> {
         let held_back = self.supervisor.hold_back().await;
-        let until = Instant::now() + TIME;
-        let mut claim = self.address.claim(&self.supervisor).await?;
-        let mut listener = Listener::open(&self.address, master).await?;
+        let (claim, mut listener) = self.take_address(master).await?;
         let leads_to = listener.leads_to();
-        claim.send_clients_away().await;
-        self.stands_in.send_replace(true);
-        self.metrics.begin_relay();
-        info!(%master, "passes clients on to the new master");
-        loop {
-            tokio::select! {
-                never = listener.serve(&self.metrics) => never,
-                () = self.follow(&leads_to) => break,
-                () = monitor.wait_until(Knowledge::is_master) => break,
-                () = sleep_until(until) => break,
-                // The Dukes cut all connections of a former master; or it died.
-                () = claim.end() => claim = self.address.claim(&self.supervisor).await?,
-            }
+        let lead = async {
+            claim.send_clients_away().await;
+            self.stands_in.send_replace(true);
+            self.metrics.begin_relay();
+            info!(%master, "passes clients on to the new master");
+            self.follow(&leads_to).await;
+        };
+        tokio::select! {
+            never = listener.serve(&self.metrics) => never,
+            () = lead => {}
+            () = monitor.wait_until(Knowledge::is_master) => {}
+            () = sleep_until(until) => {}
         }
         let tunnels = listener.close();
         // Not before: the server may be waiting for its port.
         drop(held_back);
-        Ok(tunnels)
+        Some(tunnels)
+    }
+
+    /// Listens in the server's place, for clients of `master`.
+    async fn take_address(&self, master: SocketAddr) -> Option<(Claim, Listener)> {
+        let attempt = async || -> Result<_, LinkError> {
+            let claim = self.address.claim(&self.supervisor).await?;
+            Ok((claim, Listener::open(&self.address, master).await?))
+        };
+        let (begun, mut pause) = (Instant::now(), ASK_SOON);
+        while begun.elapsed() < ADDRESS_PATIENCE {
+            match attempt().await {
+                Ok(taken) => return Some(taken),
+                Err(error) => info!(%error, "cannot stand in for the server"),
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(ASK_AGAIN);
+        }
+        None
     }
 
     /// The master that a majority of the Dukes names.

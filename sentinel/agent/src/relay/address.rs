@@ -4,26 +4,26 @@
 //! in the pod find it; who is connected stays. That of a dead one is free, and the supervisor
 //! is kept from starting it again.
 
-use std::future::pending;
 use std::io;
 use std::iter;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
+use super::greeting::is_own;
 use crate::link::{Link, LinkError};
 use crate::settings::{Server, Settings};
 use crate::supervisor::Supervisor;
 
 /// Where a server listens that was not told otherwise.
 const EVERYWHERE: &str = "* -::*";
+/// Who a client is that has named no user.
+const DEFAULT_USER: &str = "default";
 /// How long one order may take, from connecting on.
 const ORDER_PATIENCE: Duration = Duration::from_secs(1);
-/// How long a server may be neither dead nor alive: it has just died, or is just being started.
-const CLAIM_PATIENCE: Duration = Duration::from_secs(1);
 /// From one attempt to the next.
 const RETRY: Duration = Duration::from_millis(10);
 /// The same, when the server refused.
@@ -70,7 +70,7 @@ impl Port {
 pub(super) enum Claim {
     /// The server is dead.
     Dead,
-    /// The server agreed; the connection ends with it.
+    /// The server agreed, on this connection.
     Living(Link),
 }
 
@@ -102,19 +102,11 @@ impl Address {
 
     /// Takes the address, whether the server lives or not.
     pub(super) async fn claim(&self, supervisor: &Supervisor) -> Result<Claim, LinkError> {
-        let begun = Instant::now();
-        loop {
-            if !supervisor.has_server() {
-                return Ok(Claim::Dead);
-            }
-            match self.listen_on(&self.loopback.to_string()).await {
-                Ok(link) => return Ok(Claim::Living(link)),
-                Err(LinkError::Closed | LinkError::Io(_)) if begun.elapsed() < CLAIM_PATIENCE => {
-                    sleep(RETRY).await;
-                }
-                Err(error) => return Err(error),
-            }
+        if !supervisor.has_server() {
+            return Ok(Claim::Dead);
         }
+        let loopback = self.loopback.to_string();
+        self.listen_on(&loopback).await.map(Claim::Living)
     }
 
     /// Has the server listen everywhere, unless it is dead: then it does so when it is started.
@@ -176,25 +168,34 @@ impl Claim {
     /// Cuts off the server's clients, so that they come again and find the agent. The group's own programs stay.
     ///
     /// Who cannot be cut off is told by the server itself that it takes no writes.
-    pub(super) async fn send_clients_away(&mut self) {
-        let Self::Living(link) = self else {
+    pub(super) async fn send_clients_away(self) {
+        let Self::Living(mut link) = self else {
             return;
         };
-        let cut = link.order(&["CLIENT", "KILL", "USER", "default"]);
-        match timeout(ORDER_PATIENCE, cut).await {
-            Ok(Ok(_)) => {}
+        match timeout(ORDER_PATIENCE, cut_off_applications(&mut link)).await {
+            Ok(Ok(())) => {}
             Ok(Err(error)) => debug!(%error, "could not send clients away"),
             Err(_) => debug!("the server did not send its clients away in time"),
         }
     }
+}
 
-    /// Waits until it holds no more.
-    pub(super) async fn end(&mut self) {
-        match self {
-            Self::Dead => pending().await,
-            Self::Living(link) => drop(link.end().await),
+/// Ends the connections of all users but the group's own; first those of the one that most clients are.
+async fn cut_off_applications(link: &mut Link) -> Result<(), LinkError> {
+    link.order(&["CLIENT", "KILL", "USER", DEFAULT_USER])
+        .await?;
+    let listed = link.order(&["ACL", "LIST"]).await?;
+    for line in listed.as_array().unwrap_or_default() {
+        // `user NAME RULE…`
+        let text = line.as_text().and_then(|text| str::from_utf8(text).ok());
+        if let Some(user) = text.and_then(|text| text.split(' ').nth(1))
+            && user != DEFAULT_USER
+            && !is_own(user.as_bytes())
+        {
+            link.ask(&[&["CLIENT", "KILL", "USER", user]]).await?;
         }
     }
+    Ok(())
 }
 
 #[cfg(test)]

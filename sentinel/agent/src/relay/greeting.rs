@@ -26,6 +26,11 @@ pub(super) enum Origin {
     Own,
 }
 
+/// Whether this is the user of one of the group's own programs.
+pub(super) fn is_own(user: &[u8]) -> bool {
+    OWN.contains(&user)
+}
+
 /// Listens until it is clear who comes, by TLS or without; returns also what was said so far.
 ///
 /// # Errors
@@ -122,7 +127,7 @@ fn read(said: &[u8]) -> First {
         }
         _ => None,
     };
-    if user.is_some_and(|user| OWN.contains(&user.as_ref())) {
+    if user.is_some_and(|user| is_own(user)) {
         First::Own
     } else {
         First::Client

@@ -8,7 +8,7 @@ use duke_resp::Frame;
 use crate::duke::Duke;
 use crate::hello::hello;
 use crate::port::free_port;
-use crate::process::{PATIENCE, Pod, Process, ask, send, wait_for};
+use crate::process::{PATIENCE, Pod, Process, answer, ask, send, wait_for};
 
 /// A master with its agent, and the replica that is to take its place.
 struct Scene {
@@ -118,6 +118,51 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
     assert!(is_replica(&mut duke), "who means this server gets to it");
     has_its_address_back(&scene);
     scene.agent.becomes(200, "replica in sync");
+}
+
+#[test]
+fn clients_with_users_of_their_own_come_again_while_they_are_passed_on() {
+    let scene = scene("users", &[]);
+    let user = ["ACL", "SETUSER", "shop", "on", ">secret"];
+    assert_eq!(scene.agent.ask(&user), Some(Frame::ok()));
+    let mut client = TcpStream::connect(scene.agent.server).unwrap();
+    let login = ["AUTH", "shop", "secret"];
+    assert_eq!(ask(&mut client, &login), Some(Frame::ok()));
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.move_master();
+    assert_eq!(client.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
+    assert!(is_passed_on(&scene, "a"), "{}", scene.agent.log());
+}
+
+#[test]
+fn a_port_that_is_not_free_yet_is_waited_for() {
+    let scene = scene("taken", &[]);
+    scene.agent.kill_server();
+    // As a child does that the server has just forked.
+    let holder = TcpListener::bind(scene.agent.server).unwrap();
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.fail_over();
+    wait_for("the agent to try", || scene.agent.log().contains("in use"));
+    drop(holder);
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+}
+
+#[test]
+fn clients_do_not_wait_for_a_former_master_that_cuts_the_agent_off_and_is_busy() {
+    let scene = scene("busy", &[]);
+    let mut inner = TcpStream::connect((Ipv4Addr::LOCALHOST, scene.agent.server.port())).unwrap();
+    ask(&mut inner, &["AUTH", "agent", "secret"]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.move_master();
+    wait_for("the agent to stand in", || {
+        scene.agent.log().contains("passes clients on")
+    });
+    let orders = b"CLIENT KILL TYPE normal\r\nCLIENT PAUSE 60000 ALL\r\n";
+    inner.write_all(orders).unwrap();
+    assert!(answer(PATIENCE, &mut inner).is_some());
+    for key in ["a", "b", "c"] {
+        assert!(is_passed_on(&scene, key), "{}", scene.agent.log());
+    }
 }
 
 #[test]
