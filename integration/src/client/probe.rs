@@ -101,7 +101,7 @@ pub struct Gap {
     /// Whether an attempt failed in it, or the next write went to another master. Else the machine was busy.
     #[serde(default)]
     pub is_outage: bool,
-    /// What became of attempts that failed, and how many milliseconds after the write before.
+    /// What became of attempts that failed, and how many milliseconds after the write before. Repetitions are left out.
     #[serde(default)]
     pub failures: Vec<(u64, String)>,
 }
@@ -244,9 +244,11 @@ impl Ledger {
 
     fn fail(&mut self, error: &anyhow::Error) {
         self.has_failed = true;
-        if let Some(last) = self.last.filter(|_| self.failures.len() < LISTED) {
+        let words = format!("{error:#}");
+        let is_new = self.failures.last().is_none_or(|(_, last)| *last != words);
+        if let Some(last) = self.last.filter(|_| is_new && self.failures.len() < LISTED) {
             let ms = u64::try_from(last.elapsed().as_millis()).unwrap_or(u64::MAX);
-            self.failures.push((ms, format!("{error:#}")));
+            self.failures.push((ms, words));
         }
     }
 

@@ -208,8 +208,8 @@ impl Strike {
                 self.service_p95,
             ),
         ];
-        for (by, report, _) in &clients {
-            self.print(by, report, &outages(report, &times));
+        for (by, report, most) in &clients {
+            self.print(by, report, &outages(report, &times), *most);
         }
         group.has_kept(SOME).await?;
         for (by, report, most) in &clients {
@@ -232,12 +232,12 @@ impl Strike {
         group.end().await
     }
 
-    /// Prints what one client went through as a table of one line, and tells of its longest outage.
-    fn print(&self, by: &str, report: &Report, outages: &[u64]) {
+    /// Prints what one client went through as a table of one line, and tells of outages that were longer than `most`.
+    fn print(&self, by: &str, report: &Report, outages: &[u64], most: u64) {
         let all = report.gaps.iter().filter(|gap| gap.is_outage);
-        if let Some(worst) = all.max_by_key(|gap| gap.ms) {
-            let what = format!("{}: the longest outage by {by}", self.name);
-            figure(&what, format!("{worst:?}"));
+        for long in all.filter(|gap| gap.ms > most).take(MANY) {
+            let what = format!("{}: a long outage by {by}", self.name);
+            figure(&what, format!("{long:?}"));
         }
         let gaps = [0, 50, 95, 99, 100].map(|share| percentile(outages, share).unwrap_or_default());
         let cells = [report.acknowledged, report.lost].into_iter().chain(gaps);
