@@ -19,6 +19,7 @@ mod late_clients;
 mod listener;
 mod tunnel;
 
+use std::future::pending;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +110,7 @@ impl Relay {
         }
     }
 
-    /// Passes clients on to `master`, or to whoever takes its place, `until` proxies have followed. Returns the connections
+    /// Passes clients on to `master`, or to whoever takes its place, `until` their time is over. Returns the connections
     /// that are left, or nothing if the server's address could not be had.
     async fn stand_in(
         &self,
@@ -120,16 +121,17 @@ impl Relay {
         let held_back = self.supervisor.hold_back().await;
         let (claim, mut listener) = self.take_address(master).await?;
         let leads_to = listener.leads_to();
-        let lead = async {
+        let begin = async {
             claim.send_clients_away().await;
             self.stands_in.send_replace(true);
             self.metrics.begin_relay();
             info!(%master, "passes clients on to the new master");
-            self.follow(&leads_to).await;
+            pending::<()>().await;
         };
         tokio::select! {
             never = listener.serve(&self.metrics) => never,
-            () = lead => {}
+            () = begin => {}
+            () = self.follow(&leads_to) => {}
             () = monitor.wait_until(Knowledge::is_master) => {}
             () = sleep_until(until) => {}
         }
