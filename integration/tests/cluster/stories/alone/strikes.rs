@@ -235,7 +235,7 @@ impl Strike {
     /// Prints what one client went through as a table of one line, and tells of outages that were longer than `most`.
     fn print(&self, by: &str, report: &Report, outages: &[u64], most: u64) {
         let all = report.gaps.iter().filter(|gap| gap.is_outage);
-        for long in all.filter(|gap| gap.ms > most).take(MANY) {
+        for long in all.filter(|gap| gap.ms > most) {
             let what = format!("{}: a long outage by {by}", self.name);
             figure(&what, format!("{long:?}"));
         }
