@@ -36,6 +36,13 @@ const KUBERNETES_PROGRAMS: &[&str] = &[
     "k8s.io/kubernetes/cmd/kubelet",
 ];
 
+/// The packages that have all of them, ready-made.
+const KUBERNETES_PACKAGES: [&str; 3] =
+    ["kubernetes-client", "kubernetes-node", "kubernetes-server"];
+
+/// The version of helm, as in its module.
+const HELM: &str = "4.2.0";
+
 /// One module of ours below `integration/go` and what is built in it.
 #[derive(Debug, Clone)]
 struct Recipe {
@@ -47,8 +54,25 @@ struct Recipe {
     programs: &'static [&'static str],
     /// For the linker.
     flags: String,
-    /// The version to install instead, where that is possible.
-    ready_made: Option<String>,
+    /// The packages to install instead where that is possible, each as `NAME=VERSION`.
+    ready_made: Vec<String>,
+}
+
+impl Recipe {
+    /// One that is always built, and has nothing to tell the linker but to leave symbols out.
+    fn simple(
+        folder: &str,
+        packages: &'static [&'static str],
+        programs: &'static [&'static str],
+    ) -> Self {
+        Self {
+            folder: folder.to_owned(),
+            packages,
+            programs,
+            flags: "-s -w".to_owned(),
+            ready_made: Vec::new(),
+        }
+    }
 }
 
 /// Where the programs of a cluster lie.
@@ -122,9 +146,11 @@ pub async fn ensure_programs(kubernetes: &str) -> Result<Programs> {
             "-s -w -X {version}.gitVersion=v{kubernetes} -X {version}.gitMajor=1 \
              -X {version}.gitMinor={minor}"
         ),
-        ready_made: ready_made::is_offered(kubernetes)
-            .await
-            .then(|| kubernetes.to_owned()),
+        ready_made: KUBERNETES_PACKAGES
+            .iter()
+            .filter(|_| kubernetes == KUBERNETES)
+            .map(|package| format!("{package}={kubernetes}"))
+            .collect(),
     };
     // Some are fetched while others are built.
     let (built, etcd, coredns, pause, delay) = tokio::try_join!(
@@ -162,8 +188,11 @@ pub async fn ensure_delay() -> Result<PathBuf> {
 /// # Errors
 /// When there is no Go compiler, or the build fails.
 pub async fn ensure_helm() -> Result<PathBuf> {
-    let folder = simple("helm", &["helm.sh/helm/v4/cmd/helm"], &["helm"]).await?;
-    Ok(folder.join("helm"))
+    let recipe = Recipe {
+        ready_made: vec![format!("kubernetes-helm={HELM}")],
+        ..Recipe::simple("helm", &["helm.sh/helm/v4/cmd/helm"], &["helm"])
+    };
+    Ok(ensure_built(&recipe).await?.join("helm"))
 }
 
 /// Makes sure that the validator of bundles for the Operator Lifecycle Manager is built; returns the program.
@@ -204,15 +233,7 @@ async fn simple(
     packages: &'static [&'static str],
     programs: &'static [&'static str],
 ) -> Result<PathBuf> {
-    let flags = "-s -w".to_owned();
-    ensure_built(&Recipe {
-        folder: folder.to_owned(),
-        packages,
-        programs,
-        flags,
-        ready_made: None,
-    })
-    .await
+    ensure_built(&Recipe::simple(folder, packages, programs)).await
 }
 
 /// Builds a recipe unless its result lies in the cache; returns the folder of the programs.
@@ -228,10 +249,10 @@ async fn ensure_built(recipe: &Recipe) -> Result<PathBuf> {
     if target.is_dir() {
         return Ok(target);
     }
-    let verb = if recipe.ready_made.is_some() {
-        "installing"
-    } else {
+    let verb = if recipe.ready_made.is_empty() {
         "building"
+    } else {
+        "installing or building"
     };
     let what = format!("{verb} {}", recipe.folder);
     progress::step(&what, async {
@@ -254,13 +275,8 @@ async fn ensure_built(recipe: &Recipe) -> Result<PathBuf> {
 
 async fn make(recipe: &Recipe, source: &Path, output: &Path) -> Result<()> {
     clear(output)?;
-    if let Some(version) = &recipe.ready_made {
-        match ready_made::install(version, recipe.programs, output).await {
-            Ok(()) => return Ok(()),
-            Err(error) => progress::say(&format!("builds it instead: {error:#}")),
-        }
-        clear(output)?;
-        clear(&ready_made::workshop(output))?;
+    if ready_made::install(&recipe.ready_made, recipe.programs, output).await? {
+        return Ok(());
     }
     compile(recipe, source, output).await
 }

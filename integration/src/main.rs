@@ -268,7 +268,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::Outages(plan) => return Ok(verdict(Box::pin(nemesis::outages::run(&plan)).await?)),
         Verb::NemesisRun(case) => Box::pin(nemesis::run::run(case)).await?,
         Verb::Release(plan) => Box::pin(release::run(&plan)).await?,
-        Verb::Policy => verify::policy::check(place::workspace(), &place::cache()?)?,
+        Verb::Policy => verify::policy::check(place::workspace(), &place::cache()?).await?,
         Verb::Enter { folder } => cluster::enter(&folder)?,
     }
     Ok(ExitCode::SUCCESS)

@@ -1,41 +1,39 @@
-//! Installs a cluster's Kubernetes from conda-forge, in seconds, where `micromamba` is at hand.
+//! Installs programs from conda-forge, in seconds, where `micromamba` is at hand.
 //!
-//! The version is that of a module below `integration/go`, so that machines without it build the same.
+//! Their versions are those that machines without it build.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use anyhow::{Context, Result, ensure};
 use tokio::process::Command;
 
-use crate::{place, process};
+use crate::{place, process, progress};
 
 const INSTALLER: &str = "micromamba";
-/// The packages that have all of Kubernetes' programs.
-const PACKAGES: [&str; 3] = ["kubernetes-client", "kubernetes-node", "kubernetes-server"];
 
-/// Whether there is a package of this version, as far as is known, and who installs it.
-pub(super) async fn is_offered(version: &str) -> bool {
-    let mut command = Command::new(INSTALLER);
-    version == super::KUBERNETES && process::run(command.arg("--version")).await.is_ok()
-}
-
-/// Where it is done.
-pub(super) fn workshop(output: &Path) -> PathBuf {
-    output.with_extension("install")
-}
-
-/// Leaves the programs in this folder, and nothing else anywhere unless it fails.
-pub(super) async fn install(version: &str, programs: &[&str], output: &Path) -> Result<()> {
-    let work = workshop(output);
+/// Leaves `programs` of these packages (`NAME=VERSION`) in the folder `output`. Says whether that was done; if not, nothing is
+/// left anywhere, and they have to be built.
+pub(super) async fn install(packages: &[String], programs: &[&str], output: &Path) -> Result<bool> {
+    let mut installer = Command::new(INSTALLER);
+    if packages.is_empty() || process::run(installer.arg("--version")).await.is_err() {
+        return Ok(false);
+    }
+    let work = output.with_extension("install");
     super::clear(&work)?;
-    place::folder(work.clone())?;
-    let wanted = PACKAGES.map(|package| format!("{package}={version}"));
+    let unpacked = unpack(packages, programs, &work, output).await;
+    super::clear(&work)?;
+    if let Err(error) = &unpacked {
+        progress::say(&format!("builds it instead: {error:#}"));
+        super::clear(output)?;
+    }
+    Ok(unpacked.is_ok())
+}
+
+async fn unpack(packages: &[String], programs: &[&str], work: &Path, output: &Path) -> Result<()> {
+    place::folder(work.to_owned())?;
     let mut command = Command::new(INSTALLER);
     command
-        .env("HOME", &work)
+        .env("HOME", work)
         .args([
             "create",
             "--yes",
@@ -47,7 +45,7 @@ pub(super) async fn install(version: &str, programs: &[&str], output: &Path) -> 
         .arg(work.join("root"))
         .arg("--prefix")
         .arg(work.join("all"))
-        .args(wanted);
+        .args(packages);
     process::run(&mut command).await?;
     place::folder(output.to_owned())?;
     for program in programs {
@@ -56,5 +54,5 @@ pub(super) async fn install(version: &str, programs: &[&str], output: &Path) -> 
         fs::rename(&from, output.join(program))
             .with_context(|| format!("moving {}", from.display()))?;
     }
-    super::clear(&work)
+    Ok(())
 }

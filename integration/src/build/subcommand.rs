@@ -1,13 +1,12 @@
 //! Installs cargo subcommands that checks and releases need, each at one version, into the cache.
 
-use std::{
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
+use tokio::process::Command;
 
-use crate::progress;
+use super::ready_made;
+use crate::{process, progress};
 
 /// Makes sure that a subcommand such as `cargo-deny` is in the cache folder; returns its program.
 ///
@@ -15,18 +14,23 @@ use crate::progress;
 ///
 /// # Errors
 /// When it cannot be installed.
-pub(crate) fn ensure_subcommand(cache: &Path, name: &str, version: &str) -> Result<PathBuf> {
+pub(crate) async fn ensure_subcommand(cache: &Path, name: &str, version: &str) -> Result<PathBuf> {
     let home = cache.join(format!("{name}-{version}"));
-    let program = home.join("bin").join(name);
+    let folder = home.join("bin");
+    let program = folder.join(name);
+    let install = async {
+        if !ready_made::install(&[format!("{name}={version}")], &[name], &folder).await? {
+            let mut command = Command::new("cargo");
+            process::by_hand(&mut command)
+                .args(["install", name, "--locked", "--quiet"])
+                .args(["--version", version, "--root"])
+                .arg(&home);
+            process::run(&mut command).await?;
+        }
+        anyhow::Ok(())
+    };
     if !program.is_file() {
-        progress::say(&format!("installing {name} {version}, once"));
-        let status = Command::new("cargo")
-            .args(["install", name, "--locked", "--quiet"])
-            .args(["--version", version, "--root"])
-            .arg(&home)
-            .status()
-            .context("starting cargo install")?;
-        ensure!(status.success(), "{name} {version} could not be installed");
+        progress::step(&format!("installing {name} {version}, once"), install).await?;
     }
     Ok(program)
 }

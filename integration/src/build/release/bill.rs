@@ -25,7 +25,7 @@ const PACKAGES: &[(&str, &str)] = &[
 
 /// Writes one bill for each package into `output`.
 pub(super) async fn write(source: &Source, output: &Path) -> Result<()> {
-    let program = build::ensure_subcommand(&place::cache()?, "cargo-cyclonedx", VERSION)?;
+    let program = build::ensure_subcommand(&place::cache()?, "cargo-cyclonedx", VERSION).await?;
     let time = source.time.duration_since(UNIX_EPOCH)?;
     let mut command = Command::new(program);
     process::by_hand(&mut command)
