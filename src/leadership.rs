@@ -19,7 +19,7 @@ mod driver;
 /// The times of the lease.
 ///
 /// At rest the holder writes once per `renew`, a standby reads once per `renew`; a standby takes
-/// over at most `lease + renew` after the holder died, at once when it left properly.
+/// over at most `lease + renew` after the holder died, at once when it left properly: it watches for that.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct LeaseTiming {
     /// How long an unchanged lease stays valid.

@@ -48,6 +48,7 @@ pub async fn run(arguments: Run) -> anyhow::Result<()> {
     let instance = format!("{}_{:08x}", arguments.pod_name, rand::random::<u32>());
     let mut leader = Leader::new(
         requests.clone(),
+        watches.clone(),
         &arguments.pod_namespace,
         &arguments.lease_name,
         instance.clone(),

@@ -1,13 +1,18 @@
 //! Carries the election's moves to the API server.
 
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
+use futures::{Stream, StreamExt as _, future::ready};
 use jiff::Timestamp;
 use k8s_openapi::{
     api::coordination::v1::{Lease, LeaseSpec},
     apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta},
 };
-use kube::{Api, Client, api::PostParams};
+use kube::{
+    Api, Client,
+    api::PostParams,
+    runtime::{WatchStreamExt as _, watcher},
+};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -39,6 +44,8 @@ pub enum LeaseLost {
 /// One replica standing for, and then holding, the lease.
 pub struct Leader {
     api: Api<Lease>,
+    /// The same by the client for watches.
+    watched: Api<Lease>,
     name: String,
     election: Election,
     acquired: Option<Timestamp>,
@@ -55,11 +62,18 @@ impl std::fmt::Debug for Leader {
 }
 
 impl Leader {
-    /// A candidate for the lease `name` in `namespace`.
+    /// A candidate for the lease `name` in `namespace`, with a client for requests and one for watches.
     #[must_use]
-    pub fn new(client: Client, namespace: &str, name: &str, identity: String) -> Self {
+    pub fn new(
+        requests: Client,
+        watches: Client,
+        namespace: &str,
+        name: &str,
+        identity: String,
+    ) -> Self {
         Self {
-            api: Api::namespaced(client, namespace),
+            api: Api::namespaced(requests, namespace),
+            watched: Api::namespaced(watches, namespace),
             name: name.to_owned(),
             election: Election::new(identity, LeaseTiming::DEFAULT),
             acquired: None,
@@ -74,6 +88,7 @@ impl Leader {
             lease = self.name,
             "stood for the lease"
         );
+        let mut releases = pin!(self.releases());
         loop {
             match self.step().await {
                 Ok(pause) => {
@@ -82,7 +97,7 @@ impl Leader {
                         info!(identity = self.election.identity(), "took the lead");
                         return;
                     }
-                    tokio::time::sleep(pause).await;
+                    drop(tokio::time::timeout(pause, releases.next()).await);
                 }
                 Err(error) => {
                     warn!(%error, lease = self.name, "failed to look at the lease");
@@ -90,6 +105,18 @@ impl Leader {
                 }
             }
         }
+    }
+
+    /// Tells each time that the lease is given back: a drain that stops the holder may move masters in the same moment, and
+    /// Services follow only when somebody leads. It is a hint to look early, and nothing is decided by it.
+    fn releases(&self) -> impl Stream<Item = ()> + use<> {
+        let config = watcher::Config::default().fields(&format!("metadata.name={}", self.name));
+        let changes = watcher(self.watched.clone(), config).default_backoff();
+        changes.applied_objects().filter_map(|change| {
+            let lease = change.inspect_err(|error| warn!(%error, "failed to watch the lease"));
+            let is_free = lease.is_ok_and(|lease| Record::from(lease).holder.is_empty());
+            ready(is_free.then_some(()))
+        })
     }
 
     /// Renews until the lease is lost; resolves then, never before.

@@ -45,7 +45,7 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [{{ include "pipelineoperator.name" . }}]
-    verbs: [get, update]
+    verbs: [get, list, watch, update]
   {{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
   # OpenShift lets a pod choose its user only by this.
   - apiGroups: [security.openshift.io]

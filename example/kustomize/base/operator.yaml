@@ -2884,11 +2884,11 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
-  # Reading, taking and renewing it can.
+  # Reading, taking and renewing it can, and watching for it to be given back.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [pipelineoperator]
-    verbs: [get, update]
+    verbs: [get, list, watch, update]
   # OpenShift lets a pod choose its user only by this.
   - apiGroups: [security.openshift.io]
     resources: [securitycontextconstraints]
@@ -3024,3 +3024,19 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+---
+# A drain leaves one replica at work: Services follow a master that it moves only while an operator runs.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: pipelineoperator
+  namespace: default
+  labels:
+    app.kubernetes.io/name: pipelineoperator
+spec:
+  maxUnavailable: 1
+  # One that is not ready keeps no node from being drained.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: pipelineoperator

@@ -22,6 +22,8 @@ replacements:
         fieldPaths: [metadata.namespace]
       - select: { kind: Deployment }
         fieldPaths: [metadata.namespace]
+      - select: { kind: PodDisruptionBudget }
+        fieldPaths: [metadata.namespace]
       - select: { kind: Role, namespace: default }
         fieldPaths: [metadata.namespace]
       - select: { kind: RoleBinding, namespace: default }

@@ -1,6 +1,9 @@
 //! The lease against a model of the API server that stalls, and a rival.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    convert::Infallible,
+    sync::{Arc, Mutex},
+};
 
 use http_body_util::BodyExt as _;
 use hyper::{Method, Request, Response};
@@ -13,7 +16,7 @@ use super::*;
 /// A lease, who asked about it, and whether anybody is answered.
 #[derive(Clone, Debug)]
 struct Model {
-    lease: Arc<Mutex<Option<Value>>>,
+    lease: watch::Sender<Option<Value>>,
     requests: Arc<Mutex<Vec<Method>>>,
     answers: watch::Sender<bool>,
 }
@@ -21,7 +24,7 @@ struct Model {
 impl Model {
     fn new() -> Self {
         Self {
-            lease: Arc::default(),
+            lease: watch::Sender::default(),
             requests: Arc::default(),
             answers: watch::Sender::new(true),
         }
@@ -41,7 +44,27 @@ impl Model {
                 answer.send_response(Response::builder().status(status).body(body).unwrap());
             }
         });
-        Leader::new(Client::new(service, "tea"), "tea", "lease", name.to_owned())
+        let requests = Client::new(service, "tea");
+        Leader::new(requests, self.watches(), "tea", "lease", name.to_owned())
+    }
+
+    /// A client whose lists are empty, and whose watches end with the next change.
+    fn watches(&self) -> Client {
+        let lease = self.lease.clone();
+        let service = tower::service_fn(move |request: Request<Body>| {
+            let mut changes = lease.subscribe();
+            async move {
+                let answer = if request.uri().to_string().contains("watch=true") {
+                    changes.changed().await.unwrap();
+                    json!({ "type": "MODIFIED", "object": *changes.borrow() })
+                } else {
+                    json!({ "metadata": { "resourceVersion": "1" }, "items": [] })
+                };
+                let line = format!("{answer}\n").into_bytes();
+                Ok::<_, Infallible>(Response::new(Body::from(line)))
+            }
+        });
+        Client::new(service, "tea")
     }
 
     fn take(&self, method: &Method, written: Option<Value>) -> (u16, Value) {
@@ -51,7 +74,7 @@ impl Model {
             (code, status)
         };
         self.requests.lock().unwrap().push(method.clone());
-        let mut lease = self.lease.lock().unwrap();
+        let lease = self.lease.borrow().clone();
         let version = |lease: &Option<Value>| {
             let version = lease
                 .as_ref()
@@ -59,16 +82,14 @@ impl Model {
             version.and_then(|version| version.as_str()?.parse::<u64>().ok())
         };
         let Some(mut written) = written else {
-            return lease
-                .clone()
-                .map_or_else(|| refusal(404, "NotFound"), |lease| (200, lease));
+            return lease.map_or_else(|| refusal(404, "NotFound"), |lease| (200, lease));
         };
         if version(&Some(written.clone())) != version(&lease) {
             return refusal(409, "Conflict");
         }
         let next = version(&lease).unwrap_or(0) + 1;
         written["metadata"]["resourceVersion"] = json!(next.to_string());
-        *lease = Some(written.clone());
+        self.lease.send_replace(Some(written.clone()));
         (200, written)
     }
 
@@ -133,4 +154,19 @@ async fn a_lead_that_another_had_is_not_regained() {
     rival.give_back().await;
     assert!(!leader.regain().await);
     leader.stand(|| ()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lease_that_is_given_back_is_taken_at_once() {
+    let model = Model::new();
+    let (mut leader, mut standby) = (model.candidate("me"), model.candidate("standby"));
+    leader.stand(|| ()).await;
+    let LeaseTiming { renew, .. } = LeaseTiming::DEFAULT;
+    let leave = async {
+        drop(tokio::time::timeout(renew * 2 + renew / 4, leader.hold()).await);
+        leader.give_back().await;
+        Instant::now()
+    };
+    let ((), given_back) = tokio::join!(standby.stand(|| ()), leave);
+    assert_eq!(given_back.elapsed(), Duration::ZERO);
 }

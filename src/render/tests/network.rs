@@ -105,8 +105,9 @@ fn the_operators_pods_carry_the_label_by_which_they_are_let_in() {
         fs::read_to_string(path).unwrap()
     };
     let manifest = read("example/operator.yaml");
-    let deployment = manifest.split("\n---\n").last().unwrap();
-    let deployment: Value = serde_saphyr::from_str(deployment).unwrap();
+    let mut documents = manifest.split("\n---\n");
+    let deployment = documents.find(|it| it.contains("\nkind: Deployment\n"));
+    let deployment: Value = serde_saphyr::from_str(deployment.unwrap()).unwrap();
     assert_eq!(
         deployment["spec"]["template"]["metadata"]["labels"][key],
         name
