@@ -17,6 +17,7 @@ use tracing::{info, warn};
 use crate::lineage;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
+use crate::relay::Relay;
 
 use self::passwords::Passwords;
 
@@ -44,6 +45,8 @@ pub struct Endpoints {
     pub passwords: Arc<Passwords>,
     /// Where the server's data comes from, if that is noted.
     pub lineage: Option<Arc<lineage::Keeper>>,
+    /// Who stands in for the server, if anybody can.
+    pub relay: Option<Arc<Relay>>,
     /// Whether the last answer to `/ready` was no.
     pub denied: AtomicBool,
 }
@@ -105,6 +108,9 @@ impl Endpoints {
     }
 
     async fn ready(&self) -> Page {
+        if self.relay.as_deref().is_some_and(Relay::is_lingering) {
+            return Page::line(StatusCode::OK, "passes clients on to the master");
+        }
         let begun = Instant::now();
         let mut verdict = self.look(AGE, PATIENCE).await;
         while verdict.is_err() && self.denied.load(Ordering::Relaxed) {
@@ -147,6 +153,7 @@ mod tests {
             metrics: Arc::default(),
             passwords: Arc::new(Passwords::new(server.users.clone())),
             lineage: None,
+            relay: None,
             denied: AtomicBool::new(true),
         };
         Scene { endpoints }

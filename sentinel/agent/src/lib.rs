@@ -18,7 +18,7 @@ mod link;
 pub mod metrics;
 pub mod monitor;
 pub mod readiness;
-mod relay;
+pub mod relay;
 mod run;
 pub mod settings;
 #[cfg(test)]

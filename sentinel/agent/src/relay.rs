@@ -12,6 +12,10 @@
 //!
 //! When the time is over each connection ends between two requests, and its client comes again by
 //! itself, to the new master.
+//!
+//! Proxies follow that soon only while an operator works, and a drain may take the operator, too. A pod that is being stopped
+//! would leave clients with nobody to come to. So it goes on round by round as long as clients come again, and says that it is
+//! ready meanwhile: proxies lead to a pod that is being deleted only on that condition.
 
 mod address;
 mod greeting;
@@ -21,7 +25,7 @@ mod tunnel;
 
 use std::future::pending;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -42,6 +46,10 @@ use crate::supervisor::Supervisor;
 /// How long proxies may lead clients here. Kubernetes changes a Service's addresses once a second, and
 /// proxies take a second more at most.
 pub(crate) const TIME: Duration = Duration::from_secs(2);
+/// How long clients that were sent away are given to come again, when the pod is being stopped.
+const ROUND: Duration = Duration::from_secs(1);
+/// How long that goes on at most: for another operator to take over from one that died, and for proxies to follow.
+const LINGER_MAX: Duration = Duration::from_secs(15);
 /// From one question for the master to the next, while connections are passed on or a successor is awaited.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// The first of these pauses after the server was deposed; each is twice the one before.
@@ -52,7 +60,7 @@ const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Passes connections on in the server's place.
 #[derive(Debug)]
-pub(crate) struct Relay {
+pub struct Relay {
     address: Address,
     dukes: Dukes,
     /// Those that cannot be passed on.
@@ -61,6 +69,8 @@ pub(crate) struct Relay {
     metrics: Arc<Metrics>,
     /// Whether it stands in now.
     stands_in: watch::Sender<bool>,
+    /// Until when it may do so, once the pod is being stopped.
+    lingers_until: OnceLock<Instant>,
 }
 
 impl Relay {
@@ -78,7 +88,19 @@ impl Relay {
             supervisor: Arc::clone(supervisor),
             metrics: Arc::clone(metrics),
             stands_in: watch::Sender::new(false),
+            lingers_until: OnceLock::new(),
         })
+    }
+
+    /// The pod is being stopped, and has to be done by the `deadline`: clients are passed on for as long as each [`ROUND`] has one.
+    pub(crate) fn linger(&self, deadline: Instant) {
+        let latest = Instant::now() + LINGER_MAX;
+        self.lingers_until.get_or_init(|| deadline.min(latest));
+    }
+
+    /// Whether it stands in for a server that is being stopped.
+    pub(crate) fn is_lingering(&self) -> bool {
+        *self.stands_in.borrow() && self.lingers_until.get().is_some()
     }
 
     /// Waits until it stands in for the server, or does no more.
@@ -129,16 +151,30 @@ impl Relay {
             pending::<()>().await;
         };
         tokio::select! {
-            never = listener.serve(&self.metrics) => never,
+            () = self.serve(&mut listener, until) => {}
             () = begin => {}
             () = self.follow(&leads_to) => {}
             () = monitor.wait_until(Knowledge::is_master) => {}
-            () = sleep_until(until) => {}
         }
         let tunnels = listener.close();
         // Not before: the server may be waiting for its port.
         drop(held_back);
         Some(tunnels)
+    }
+
+    /// Passes connections on `until` then, and for another round while it lingers and the last one had clients.
+    async fn serve(&self, listener: &mut Listener, mut until: Instant) {
+        loop {
+            tokio::select! {
+                never = listener.serve(&self.metrics) => never,
+                () = sleep_until(until) => {}
+            }
+            until = Instant::now() + ROUND;
+            let has_time = self.lingers_until.get().is_some_and(|end| until <= *end);
+            if !has_time || !listener.end_round() {
+                return;
+            }
+        }
     }
 
     /// Listens in the server's place, for clients of `master`.

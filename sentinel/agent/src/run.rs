@@ -135,11 +135,13 @@ impl Agent {
         tokio::spawn(Users::new(&settings).run());
         let passwords = Arc::new(Passwords::new(users.clone()));
         let lineage = Keeper::new(&settings).map(Arc::new);
+        let relay = Relay::new(&settings, dukes.clone(), &supervisor, &metrics).map(Arc::new);
         let endpoints = Endpoints {
             monitor: Arc::clone(&monitor),
             metrics: Arc::clone(&metrics),
             passwords: Arc::clone(&passwords),
             lineage: lineage.clone(),
+            relay: relay.clone(),
             denied: AtomicBool::new(true),
         };
         let address = SocketAddr::new(settings.announce_ip, settings.port);
@@ -150,7 +152,6 @@ impl Agent {
             let watching = Arc::clone(&monitor);
             tokio::spawn(async move { lineage.run(&watching).await });
         }
-        let relay = Relay::new(&settings, dukes.clone(), &supervisor, &metrics).map(Arc::new);
         let watching = Arc::clone(&monitor);
         if let Some(relay) = relay.clone() {
             tokio::spawn(async move { relay.run(&watching).await });
@@ -194,6 +195,9 @@ impl Agent {
     async fn prepare_to_stop(&self) {
         let mut handover = Handover::new(&self.monitor, &self.dukes, self.settings.grace_period);
         let deadline = handover.deadline();
+        if let Some(relay) = &self.relay {
+            relay.linger(deadline);
+        }
         let (script_ends, mut script_has_ended) = watch::channel(false);
         let script = async {
             if let Some(script) = &self.settings.shutdown {

@@ -77,6 +77,7 @@ fn start() -> io::Result<SocketAddr> {
         metrics: Arc::default(),
         passwords: Arc::new(Passwords::new(PathBuf::new())),
         lineage: None,
+        relay: None,
         denied: AtomicBool::new(false),
     };
     let agent = thread::Builder::new().name(THREAD.to_owned());

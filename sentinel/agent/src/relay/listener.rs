@@ -2,7 +2,10 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::mem;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -15,11 +18,9 @@ use tracing::{debug, warn};
 
 use super::address::{Address, Port};
 use super::greeting::{self, Origin};
-use super::tunnel;
+use super::tunnel::{self, LAST_ANSWER};
 use crate::metrics::Metrics;
 
-/// How long requests that are under way in the end are waited for.
-const LAST_ANSWER: Duration = Duration::from_secs(1);
 /// Connections that are passed on at a time, if the process may have so many open files.
 const CONNECTIONS_MAX: u64 = 400;
 /// Open files for each: two that it needs, and as many left for the kubelet's questions and the Dukes'.
@@ -35,12 +36,15 @@ pub(super) struct Listener {
     listeners: Vec<(TcpListener, Port)>,
     /// How many connections may be passed on at a time.
     places: usize,
+    /// Whether a client of the data has come in this round.
+    had_client: Arc<AtomicBool>,
     tunnels: Tunnels,
 }
 
 /// The connections that are passed on.
 #[derive(Debug)]
 pub(super) struct Tunnels {
+    /// For those of the present round.
     is_over: watch::Sender<bool>,
     /// To whom clients are led. Their connections end when that changes, or is known to nobody any more.
     master: watch::Sender<SocketAddr>,
@@ -57,6 +61,7 @@ impl Listener {
         Ok(Self {
             listeners,
             places: places(),
+            had_client: Arc::default(),
             tunnels: Tunnels {
                 is_over: watch::Sender::new(false),
                 master: watch::Sender::new(master),
@@ -84,9 +89,11 @@ impl Listener {
                 Ok(_) if tasks.len() >= self.places => {}
                 Ok((stream, _)) => {
                     let (master, is_over) = (master.subscribe(), is_over.subscribe());
+                    let had_client = Arc::clone(&self.had_client);
                     metrics.relay_connection();
                     tasks.spawn(async move {
-                        if let Err(error) = pass_on(stream, port, master, is_over).await {
+                        let passed = pass_on(stream, port, master, is_over, &had_client);
+                        if let Err(error) = passed.await {
                             debug!(%error, "a connection that was passed on ended badly");
                         }
                     });
@@ -110,6 +117,14 @@ impl Listener {
             next.map_or(Poll::Pending, Poll::Ready)
         })
         .await
+    }
+
+    /// Has all connections end, each when nobody waits for an answer on it: only a new one shows where proxies lead by now.
+    /// Returns whether a client has come since that was done last.
+    pub(super) fn end_round(&mut self) -> bool {
+        let ended = mem::replace(&mut self.tunnels.is_over, watch::Sender::new(false));
+        ended.send_replace(true);
+        self.had_client.swap(false, Ordering::Relaxed)
     }
 
     /// Listens no more.
@@ -136,6 +151,7 @@ async fn pass_on(
     port: Port,
     mut master: watch::Receiver<SocketAddr>,
     mut is_over: watch::Receiver<bool>,
+    had_client: &AtomicBool,
 ) -> io::Result<()> {
     client.set_nodelay(true)?;
     let (origin, said) = tokio::select! {
@@ -143,6 +159,7 @@ async fn pass_on(
         // Who has not said anything yet loses nothing by coming again.
         _ = is_over.wait_for(|over| *over) => return Ok(()),
     };
+    had_client.fetch_or(origin == Origin::Client, Ordering::Relaxed);
     let address = match origin {
         Origin::Client => port.to(*master.borrow_and_update()),
         Origin::Own => port.inner,

@@ -7,6 +7,8 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, sp
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+/// How long requests that are under way in the end are waited for.
+pub(super) const LAST_ANSWER: Duration = Duration::from_secs(1);
 /// Bytes that are read at a time, in each direction.
 const CHUNK: usize = 4096;
 /// How long a server that has answered may say nothing until it is taken to have answered everything.
@@ -22,7 +24,7 @@ enum Last {
 }
 
 /// Carries what both sides say until they end. Once it `is_over` the client is heard no more, and it ends when
-/// what was said before is answered: whatever comes later is still the client's to say to somebody else.
+/// what was said before is answered, or [`LAST_ANSWER`] later: whatever else comes is still the client's to say to somebody else.
 ///
 /// # Errors
 ///
@@ -41,7 +43,7 @@ pub(super) async fn carry(
             ended = pump(client, to_server, [Last::Waits; 2], &last) => ended,
             // Also when whoever could say so is gone.
             () = async { drop(is_over.wait_for(|over| *over).await) } => {
-                quiet(last.subscribe()).await;
+                drop(timeout(LAST_ANSWER, quiet(last.subscribe())).await);
                 Err(io::ErrorKind::ConnectionAborted.into())
             }
         }
@@ -127,6 +129,14 @@ mod tests {
         scene.server.write_all(b"value").await.unwrap();
         assert_eq!(heard(&mut scene.client, 5).await, "value");
         assert!(scene.carried.await.unwrap().is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn half_a_request_is_not_waited_for_long() {
+        let scene = scene("SET a");
+        scene.over.send_replace(true);
+        let ended = timeout(LAST_ANSWER * 2, scene.carried).await;
+        assert!(ended.unwrap().unwrap().is_ok());
     }
 
     #[tokio::test(start_paused = true)]

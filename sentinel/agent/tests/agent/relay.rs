@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::time::{Duration, Instant};
 
 use duke_resp::Frame;
 
@@ -192,6 +193,40 @@ fn a_server_that_is_stopped_goes_while_its_clients_are_passed_on() {
     });
     wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
     scene.agent.ends_with(0);
+}
+
+#[test]
+fn a_pod_that_is_stopped_passes_clients_on_for_as_long_as_they_come_again() {
+    let mut scene = scene("lingers", &[]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.agent.signal("TERM");
+    wait_for("the server to be gone", || {
+        scene.agent.children().is_empty()
+    });
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    for round in 0..3 {
+        let mut client = TcpStream::connect(scene.agent.server).unwrap();
+        let written = ask(&mut client, &["SET", "b", "1"]);
+        assert_eq!(written, Some(Frame::ok()), "{round}");
+        assert_eq!(scene.agent.get("/ready").0, 200, "proxies lead here");
+        client.set_read_timeout(Some(PATIENCE)).unwrap();
+        assert_eq!(client.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
+    }
+    scene.agent.ends_with(0);
+}
+
+#[test]
+fn clients_that_never_stop_coming_keep_no_pod_beyond_its_grace_period() {
+    let mut scene = scene("bounded", &["--grace-period", "8"]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    let begun = Instant::now();
+    scene.agent.signal("TERM");
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    wait_for("the agent to end", || {
+        scene.agent.ask(&["SET", "b", "1"]);
+        scene.agent.exit_code().is_some()
+    });
+    assert!(begun.elapsed() < Duration::from_secs(8));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Those who look after a group are away: all Dukes, or the API server.
+//! Those who look after a group are away: all Dukes, the API server, or the operator.
 
 use std::time::Duration;
 
@@ -65,5 +65,33 @@ async fn a_master_is_replaced_while_there_is_no_api_server() -> Result<()> {
     let report = writer.stop().await?;
     figure("without an API server: no write for, ms", report.gap_ms);
     ensure!(report.gap_ms < PAUSE, "no write for {} ms", report.gap_ms);
+    group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
+async fn clients_of_the_service_outlast_a_deleted_master_and_an_operator_that_is_late() -> Result<()>
+{
+    let bed = Bed::alone().await?;
+    let group = Group::whole(&bed, "late-operator", &json!({})).await?;
+    let master = group.settled().await?;
+    let writers = [
+        group.writes_by_service(200).await?,
+        group.writes_by_service_anew(100).await?,
+    ];
+    bed.scale_operator(0).await?;
+    let deleted = group.scene.delete_pod(&master.name, false).await;
+    // The absence is the fault here: longer than the agent's first two seconds, and than two probes that fail.
+    sleep(Duration::from_secs(6)).await;
+    bed.scale_operator(2).await?;
+    deleted?;
+    group.has_another_master(&master.name).await?;
+    group.settled().await?;
+    for writer in writers {
+        let report = writer.stop().await?;
+        figure("a late operator: no write for, ms", report.gap_ms);
+        ensure!(report.gap_ms < PAUSE, "no write for {} ms", report.gap_ms);
+        nothing_lost("a client of the Service", &report)?;
+    }
     group.end().await
 }
