@@ -36,11 +36,12 @@ pub(crate) struct Kept {
 }
 
 impl Kept {
-    fn read(group: Group, text: &str) -> Self {
+    /// Nothing, if the file tells of no group any more.
+    fn read(group: Group, text: &str) -> Option<Self> {
         match group {
-            Group::Closed => {
-                Self::of(&Durable::read(text).expect("the engine reads what it wrote"))
-            }
+            Group::Closed => Some(Self::of(
+                &Durable::read(text).expect("the engine reads what it wrote"),
+            )),
             Group::Open => {
                 Self::of_conf(&Conf::read(text, &[]).expect("the engine reads what it wrote"))
             }
@@ -61,10 +62,10 @@ impl Kept {
         }
     }
 
-    fn of_conf(conf: &Conf) -> Self {
-        let master = &conf.masters[MASTER];
+    fn of_conf(conf: &Conf) -> Option<Self> {
+        let master = conf.masters.get(MASTER)?;
         let ip = master.place.host.parse().ok();
-        Self {
+        Some(Self {
             memory: true,
             generation: 0,
             current_epoch: conf.sentinel.current_epoch,
@@ -74,7 +75,7 @@ impl Kept {
             master: ip.map(|ip| SocketAddr::new(ip, master.place.port)),
             dukes: master.sentinels.len() + 1,
             list: Version::default(),
-        }
+        })
     }
 
     /// Whether the file excludes any vote in `epoch` but that for `candidate`.
@@ -165,8 +166,7 @@ impl Disk {
     }
 
     fn keep(&mut self, text: String) {
-        let kept = Kept::read(self.group, &text);
-        self.kept = Some((text, kept));
+        self.kept = Kept::read(self.group, &text).map(|kept| (text, kept));
     }
 }
 

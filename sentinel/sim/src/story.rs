@@ -1,21 +1,25 @@
-//! Stories of a closed group: scripts, with what came of them.
+//! Stories of a group: scripts, with what came of them.
 //!
 //! Every file below `tests/stories` is a row of blocks: commands, a line `----`, and what happened. The world behind
 //! them is the swarm's, its oracle included, but nothing happens by chance. `UPDATE=1 cargo test -p duke-sim --lib story`
-//! rewrites what happened, to be read before it is committed.
+//! rewrites what happened, to be read before it is committed. With `STORY=WORD` only those are played that have it in their names.
 //!
 //! ```text
 //! group dukes=3 nodes=3     a group that has settled, with n1 as its master; fresh …: one that was only started
+//! open dukes=3 nodes=3      the same of an open group, whose Dukes have found each other and the replicas
 //! seed n1 | feed            the operator gives the group a beginning with n1; or only tells the Dukes of each other
 //! run 2s | until WORDS      time passes; so long, or until something is told that has these words in it
 //! kill n1 | empty n1        a process dies; with its disk
 //! start n1                  it is started again
 //! freeze n1 | thaw n1       a process is not run
 //! cut d1 n1 n2 | heal       nothing passes between the first and the others; all cuts end
+//! reset d1 n1 n2            the connections between the first and the others end, with what was on its way
+//! lag 30ms d1               packets to and from a host take so much longer
 //! write n1 3                a client writes so often
 //! loading n1 | loaded n1    a node that was just started reads a large data set, or has read it
 //! rename n1                 a node names its history anew, as a master does when its first replica comes
 //! snapshot n1               a node keeps its data as a snapshot, which knows its history, and takes one now
+//! trim n1                   a node's backlog is gone: whoever comes to follow it needs a whole copy
 //! withhold n1 | give n1     a node gives nobody a whole copy
 //! fill n1 | room n1         a node's disk is full: as master it refuses writes, and PING
 //! reject n1 d1 | allow n1   a firewall refuses somebody's connections to a node that lives
@@ -28,6 +32,7 @@
 //! leap 2s d1                a Duke's clock is so much further at once
 //! break d1 | mend d1        a Duke's disk writes nothing
 //! operator d1 WORDS…        somebody asks a Duke; others: peer, agent, anyone. Of the answer only what is named behind |
+//! order d1 [WORD]           somebody orders a failover at a Duke of an open group, and does not wait for the answer
 //! show                      who is what
 //! ```
 //!
@@ -41,9 +46,13 @@ use duke_resp::Frame;
 use crate::{
     fault::Kind,
     mutant::Mutation,
+    options::Group,
     queue::{MILLI, Micros, SECOND},
     world::World,
 };
+
+/// Where they are.
+const STORIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stories");
 
 /// What repeats what another line tells.
 const REPEATED: [&str; 12] = [
@@ -75,14 +84,20 @@ impl Story {
             panic!("a story begins with its group, not with {words:?}");
         };
         let count = |word: &str| word.split_once('=').unwrap().1.parse().unwrap();
+        let (group, prelude): (Group, &[&str]) = match *verb {
+            "fresh" => (Group::Closed, &[]),
+            "group" => (Group::Closed, &["seed n1", "run 3s"]),
+            // Replicas are found by the master's second INFO.
+            "open" => (Group::Open, &["run 15s"]),
+            _ => panic!("a story begins with its group, not with '{verb}'"),
+        };
         let mut story = Self {
-            world: World::scripted(count(dukes), count(nodes), mutation),
+            world: World::scripted(group, count(dukes), count(nodes), mutation),
             told: 0,
             names: vec![("127.0.0.1:1".to_owned(), "nobody".to_owned())],
         };
-        if *verb == "group" {
-            story.obey("seed n1");
-            story.obey("run 3s");
+        for line in prelude {
+            story.obey(line);
             story.told = story.world.log().len();
         }
         story
@@ -109,6 +124,16 @@ impl Story {
                     world.spoil(Kind::Cut, hosts);
                 }
             }
+            ["reset", one, others @ ..] => {
+                for other in others {
+                    world.reset_between(host(world, one), host(world, other));
+                }
+            }
+            ["lag", time, hosts @ ..] => {
+                for name in hosts {
+                    world.delay_packets(host(world, name), time_of(time));
+                }
+            }
             ["heal"] => world.restore("heal", 0),
             ["write", node, count] => world.write(host(world, node), count.parse().unwrap()),
             ["point", node, master] => {
@@ -133,6 +158,7 @@ impl Story {
             ["priority", priority, node] => {
                 world.rank(host(world, node), priority.parse().unwrap());
             }
+            ["order", duke, how @ ..] => world.order_unanswered(host(world, duke), how),
             ["show"] => world.show(),
             [who @ ("operator" | "peer" | "agent" | "anyone"), duke, ..] => {
                 let question = line.splitn(3, ' ').nth(2).unwrap();
@@ -237,6 +263,7 @@ fn befall(world: &mut World, verb: &str, host: usize) {
         "loaded" => world.load(host, true),
         "snapshot" => world.snapshot(host),
         "fill" | "room" => world.fill(host, verb == "fill"),
+        "trim" => world.trim_backlog(host),
         "rename" => world.rename(host),
         "promote" => world.point(host, None),
         "start" | "thaw" | "mend" | "give" | "unlock" => world.restore(verb, host),
@@ -318,31 +345,38 @@ fn play(text: &str, mutation: Option<Mutation>) -> String {
     blocks.join("\n\n") + "\n"
 }
 
-/// Every story by its name.
+/// Every story by its name. Those of open groups are in a folder of their own.
 fn stories() -> Vec<(String, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stories");
-    let files = fs::read_dir(folder).unwrap();
-    let mut files: Vec<_> = files.map(|file| file.unwrap().path()).collect();
-    files.sort();
-    let read = |file: &Path| {
-        let name = file.file_stem().unwrap().to_string_lossy().into_owned();
-        (name, fs::read_to_string(file).unwrap())
-    };
-    files.iter().map(|file| read(file)).collect()
+    let mut stories = Vec::new();
+    for folder in ["", "open/"] {
+        for file in fs::read_dir(Path::new(STORIES).join(folder)).unwrap() {
+            let file = file.unwrap().path();
+            if file.is_file() {
+                let name = file.file_stem().unwrap().to_string_lossy();
+                let text = fs::read_to_string(&file).unwrap();
+                stories.push((format!("{folder}{name}"), text));
+            }
+        }
+    }
+    stories.sort();
+    stories
 }
 
 #[test]
 fn every_story_goes_as_it_is_told() {
     let mut wrong = String::new();
-    for (name, told) in stories() {
+    let only = std::env::var("STORY").unwrap_or_default();
+    let mut stories = stories();
+    stories.retain(|(name, _)| name.contains(&only));
+    assert!(!stories.is_empty(), "no story has '{only}' in its name");
+    for (name, told) in stories {
         let happened = play(&told, None);
         assert_eq!(happened, play(&told, None), "{name} twice");
         if told == happened {
             continue;
         }
         if std::env::var_os("UPDATE").is_some() {
-            let file = format!("{}/tests/stories/{name}.txt", env!("CARGO_MANIFEST_DIR"));
-            fs::write(file, &happened).unwrap();
+            fs::write(format!("{STORIES}/{name}.txt"), &happened).unwrap();
             continue;
         }
         let lines = told.lines().zip(happened.lines());

@@ -1,7 +1,7 @@
 //! An open group's Duke by hand: one engine, fed with what happens, in virtual time.
 //!
-//! What needs a whole group is told with real processes (`sentinel/tests/open`); here stand the
-//! promises that only show when the disk is slow or fails.
+//! What needs a whole group is a story of the simulator, or told with real processes (`sentinel/tests/open`). Here stands what
+//! no model server would say, and what only shows in the very words and their order.
 
 #![expect(
     clippy::unwrap_used,
@@ -11,7 +11,6 @@
 
 mod directory;
 mod disk;
-mod handover;
 mod identity;
 mod login;
 mod name;

@@ -99,22 +99,6 @@ fn lost_and_found(stage: &mut Stage, link: LinkId, says: &Frame) -> LinkId {
 }
 
 #[test]
-fn who_obeyed_is_master() {
-    let (mut stage, link) = ordered();
-    lost_and_found(&mut stage, link, &master("a"));
-    let told = format!("{:?}", stage.answers());
-    assert!(told.contains("pond 10.0.0.1 6379 10.0.0.2 6380"), "{told}");
-}
-
-#[test]
-fn who_never_heard_is_told_again() {
-    let (mut stage, link) = ordered();
-    let link = lost_and_found(&mut stage, link, &replica("a"));
-    assert!(order(&stage, link));
-    assert_eq!(stage.answers(), [], "nothing has changed yet");
-}
-
-#[test]
 fn who_restarted_meanwhile_is_not_taken() {
     let (mut stage, link) = ordered();
     let link = lost_and_found(&mut stage, link, &master("b"));
@@ -236,15 +220,6 @@ fn the_script_of_clients_hears_of_a_master_when_that_is_on_disk() {
     assert!(!has_run(&stage));
     stage.written();
     assert!(has_run(&stage));
-}
-
-#[test]
-fn an_order_promotes_an_empty_replica_at_once() {
-    let says = empty_replica();
-    let (mut stage, link) = beside(&says);
-    assert!(!is_promoted_within(&mut stage, link, &says, 3_000));
-    stage.ask("SENTINEL FAILOVER pond");
-    assert!(is_promoted_within(&mut stage, link, &says, 500));
 }
 
 #[test]

@@ -14,10 +14,11 @@ use super::{
     operator::OPERATOR,
 };
 use crate::{
+    disk::MASTER,
     fault::{Fault, Kind, Undo},
     mutant::Mutation,
     network::Host,
-    options::Options,
+    options::{Group, Options},
     queue::{Micros, SECOND},
     server::{Change, Persistence, Role},
 };
@@ -29,8 +30,14 @@ const PATIENCE: Micros = 5 * SECOND;
 
 impl World {
     /// A group in which nothing happens by chance.
-    pub(crate) fn scripted(dukes: usize, nodes: usize, mutation: Option<Mutation>) -> Self {
+    pub(crate) fn scripted(
+        group: Group,
+        dukes: usize,
+        nodes: usize,
+        mutation: Option<Mutation>,
+    ) -> Self {
         let options = Options {
+            group,
             clients: 0,
             down_after: 1_000,
             hands_over: true,
@@ -121,6 +128,27 @@ impl World {
         self.examine(false, None);
     }
 
+    /// All connections between two hosts end.
+    pub(crate) fn reset_between(&mut self, one: Host, other: Host) {
+        let all = self.network.connections();
+        let between = all.filter(|it| it.ends == [one, other] || it.ends == [other, one]);
+        for id in between.map(|it| it.id).collect::<Vec<_>>() {
+            self.reset_connection(id);
+        }
+        self.examine(true, None);
+    }
+
+    /// A host's packets take so much longer from now on.
+    pub(crate) fn delay_packets(&mut self, host: Host, time: Micros) {
+        self.network.lag[host] = time;
+    }
+
+    /// A node can give nobody just what that one lacks.
+    pub(crate) fn trim_backlog(&mut self, host: Host) {
+        let node = self.node(host);
+        self.nodes[node].backlog_from = u64::MAX;
+    }
+
     /// A Duke's disk takes so long from now on.
     pub(crate) fn slow_down(&mut self, duke: usize, time: Micros) {
         self.dukes[duke].slow = time;
@@ -205,7 +233,7 @@ impl World {
         let orders = words
             .iter()
             .any(|word| matches!(*word, "FAILOVER" | "HANDOVER" | "SWITCHOVER"));
-        if orders && user.is_some() {
+        if orders && (user.is_some() || self.is_open()) {
             self.oracle.ordered_failover(duke);
         }
         if words.ends_with(&["durability", "bounded"]) {
@@ -221,6 +249,16 @@ impl World {
         self.dukes[duke].callers.asking = None;
         self.give(duke, Happening::Left { client });
         answers.into_iter().next()
+    }
+
+    /// Somebody orders a failover with these further words, and goes away.
+    pub(crate) fn order_unanswered(&mut self, duke: usize, how: &[&str]) {
+        self.oracle.ordered_failover(duke);
+        self.ask(
+            duke,
+            None,
+            &[&["SENTINEL", "FAILOVER", MASTER], how].concat(),
+        );
     }
 
     /// A client writes so often at a node.
