@@ -28,7 +28,12 @@ impl Server {
         self.role = Role::Master;
         self.whole = true;
         self.has_parted = false;
-        (self.before, self.joined) = (Some(self.place), None);
+        // It went by its master's name from the moment that it was in touch, whether anything was written since or not.
+        let branch = self.joined.take().unwrap_or(self.place.branch);
+        self.before = Some(Place {
+            branch,
+            ..self.place
+        });
         self.place.branch = history.branch(Some(self.place), self.place.offset);
         self.changed();
         true

@@ -7,7 +7,7 @@ mod clock;
 mod link;
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     net::SocketAddr,
 };
 
@@ -64,6 +64,8 @@ pub(super) struct Duke {
     finished: Option<u64>,
     /// INFO asked for since it leads, where and when.
     infos: Vec<(RequestId, LinkId, Micros)>,
+    /// In an open group, the last INFO that each node was asked for while another one was held for the master.
+    asked_as_replica: BTreeMap<Host, RequestId>,
     /// Questions for the group's past, and who was asked.
     recoveries: Vec<(RequestId, Host)>,
     /// Logins that were not answered yet, and on which connections they were accepted.
@@ -107,6 +109,7 @@ impl Duke {
             waiting: VecDeque::new(),
             finished: None,
             infos: Vec::new(),
+            asked_as_replica: BTreeMap::new(),
             recoveries: Vec::new(),
             logins: Vec::new(),
             admitted: Vec::new(),
@@ -198,6 +201,7 @@ impl World {
         one.waiting.clear();
         one.finished = None;
         one.infos.clear();
+        one.asked_as_replica.clear();
         one.recoveries.clear();
         one.logins.clear();
         one.admitted.clear();

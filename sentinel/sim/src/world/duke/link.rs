@@ -9,7 +9,7 @@ use crate::{
     network::{ConnectionId, Host, Kind, Segment, Side},
     options::Group,
     oracle::Order,
-    server::nowhere,
+    server::{Witness, nowhere},
     world::{Message, World},
 };
 
@@ -38,7 +38,11 @@ impl World {
         let Some(to) = self.network.get(id).map(|connection| connection.ends[1]) else {
             return;
         };
-        match words.first().map_or(&b""[..], |word| word) {
+        let command = words.first().map_or(&b""[..], |word| word);
+        if command == b"INFO" && self.is_open() && !self.holds_for_master(duke, to) {
+            self.dukes[duke].asked_as_replica.insert(to, request);
+        }
+        match command {
             b"INFO" if self.oracle.leads(duke) => {
                 let infos = &mut self.dukes[duke].infos;
                 // A leader may have put its question again because it does not go by the first one's answer: one of a
@@ -113,7 +117,7 @@ impl World {
             }
             Segment::Data(Message::Reply(request, reply, witness)) => {
                 self.note_login(duke, request, &reply);
-                if let Some(witness) = witness {
+                if let Some(witness) = witness.filter(|it| !self.is_overtaken(duke, it, request)) {
                     let infos = &self.dukes[duke].infos;
                     let asked = infos.iter().find(|(asked, _, _)| *asked == request);
                     let asked = asked.map(|(_, _, at)| *at);
@@ -130,6 +134,17 @@ impl World {
             }
             Segment::Data(_) => {}
         }
+    }
+
+    /// Whether a node was asked before the Duke heard that it is master: the Duke does not go by that answer.
+    fn is_overtaken(&self, duke: usize, witness: &Witness, request: RequestId) -> bool {
+        let last = self.dukes[duke].asked_as_replica.get(&witness.node);
+        last.is_some_and(|last| request <= *last) && self.holds_for_master(duke, witness.node)
+    }
+
+    fn holds_for_master(&self, duke: usize, node: Host) -> bool {
+        let view = self.dukes[duke].view();
+        view.is_some_and(|view| view.master == Some(self.address_of(node)))
     }
 
     /// Remembers on which connections a Duke's login was accepted.
