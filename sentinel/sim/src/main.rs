@@ -49,6 +49,9 @@ enum Verb {
         /// The first one.
         #[arg(long, value_parser = seed, default_value = "0")]
         from: u64,
+        /// Of these only those in which the master is moved by order, only Dukes have trouble, and no write may be lost.
+        #[arg(long)]
+        planned: bool,
         /// On so many threads; all cores when not said.
         #[arg(long)]
         threads: Option<usize>,
@@ -134,12 +137,14 @@ fn main() -> Result<ExitCode> {
         Verb::Swarm {
             seeds,
             from,
+            planned,
             threads,
             mutant,
             kind,
         } => {
             let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-            let options = |seed| kind.options(seed, mutant);
+            let is_meant = |options: &Options| !planned || options.must_keep_all();
+            let options = |seed| Some(kind.options(seed, mutant)).filter(is_meant);
             swarm(from, seeds, threads.unwrap_or(cores).max(1), options)
         }
         Verb::Enumerate(enumerate) => enumerate.run(),
@@ -225,7 +230,7 @@ fn swarm(
     from: u64,
     seeds: u64,
     threads: usize,
-    options: impl Fn(u64) -> Options + Sync,
+    options: impl Fn(u64) -> Option<Options> + Sync,
 ) -> Result<ExitCode> {
     let begin = clock();
     let next = AtomicU64::new(from);
@@ -260,7 +265,7 @@ fn swarm(
 fn work(
     next: &AtomicU64,
     end: u64,
-    options: impl Fn(u64) -> Options,
+    options: impl Fn(u64) -> Option<Options>,
     tally: &Mutex<Tally>,
 ) -> Result<()> {
     loop {
@@ -268,7 +273,10 @@ fn work(
         if seed >= end {
             return Ok(());
         }
-        let verdict = run(&options(seed), false);
+        let Some(options) = options(seed) else {
+            continue;
+        };
+        let verdict = run(&options, false);
         let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
         tally.add(&verdict);
         let done = tally.passed + tally.failed;

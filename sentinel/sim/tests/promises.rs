@@ -74,12 +74,17 @@ fn fresh_seeds_pass() {
 }
 
 #[test]
-fn every_broken_rule_is_noticed() {
-    let all = GROUPS.into_iter().flat_map(|group| {
-        let mutations = Mutation::of(group).iter();
-        mutations.map(move |mutation| (group, *mutation))
-    });
-    for (group, mutation) in all {
+fn every_broken_rule_of_closed_groups_is_noticed() {
+    every_broken_rule_is_noticed(Group::Closed);
+}
+
+#[test]
+fn every_broken_rule_of_open_groups_is_noticed() {
+    every_broken_rule_is_noticed(Group::Open);
+}
+
+fn every_broken_rule_is_noticed(group: Group) {
+    for &mutation in Mutation::of(group) {
         let mut seeds = TELLING_SEEDS.into_iter().chain(0..MUTANT_SEEDS);
         let caught = seeds.any(|seed| run(&with(group, seed, mutation), false).broken.is_some());
         let name = format!("{mutation} of the {group:?} group");
