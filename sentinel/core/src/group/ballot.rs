@@ -3,6 +3,8 @@
 //! A vote is given once per epoch, and durable before it is said. A candidate's own vote counts once it is durable, and
 //! nobody leads without it.
 
+pub(crate) mod epoch;
+
 use std::time::Duration;
 
 use super::evidence::Opinion;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Open, master::Master};
 use crate::{
     group::{
-        ballot::{Electorate, Voter},
+        ballot::{Electorate, Voter, epoch::Horizon},
         leadership::{Leadership, Pace, Prospect, Turn, VoteRequest},
         ledger::Unsaved,
         succession::{Cause, SELECTION_PATIENCE},
@@ -17,8 +17,8 @@ use crate::{
 /// How long a candidate waits for votes in the first election after an outage. A stock voter writes its file twice before it
 /// answers.
 const ELECTION_PATIENCE: Duration = Duration::from_secs(1);
-/// How far ahead of ours an epoch may be that anybody may tell of.
-const EPOCH_JUMP_MAX: u64 = 1 << 32;
+/// How far ahead of ours an epoch may be that one sentinel alone tells of. Stock's count on for all their masters, for years.
+const EPOCH_STEP: u64 = 1 << 32;
 
 impl Open {
     pub(super) fn leadership<'a>(&'a mut self, master: &'a mut Master) -> Leadership<'a, u64> {
@@ -121,10 +121,17 @@ impl Open {
         }
     }
 
-    /// Takes an epoch somebody told of; false if it is beyond reason.
-    pub(super) fn hear_epoch(&mut self, epoch: u64) -> bool {
+    /// Takes an epoch somebody told of who watches this master; false if it is beyond reason.
+    pub(super) fn hear_epoch(&mut self, master: &Master, epoch: u64) -> bool {
         let current = *self.current_epoch;
-        if epoch > current.saturating_add(EPOCH_JUMP_MAX) {
+        let horizon = Horizon {
+            known: current,
+            step: EPOCH_STEP,
+            majority: master.majority(),
+            broken: self.broken,
+        };
+        let up = master.sentinels.values().filter(|it| it.down.is_none());
+        if epoch > current && !horizon.includes(epoch, up.map(|it| it.current_epoch)) {
             tracing::warn!(epoch, current, "refused an epoch beyond reason");
             return false;
         }
@@ -148,7 +155,7 @@ impl Open {
             let leader = master.term.leader.clone().unwrap_or_else(|| "*".to_owned());
             (leader, master.term.leader_epoch)
         };
-        if !self.hear_epoch(epoch) {
+        if !self.hear_epoch(master, epoch) {
             return answer(master);
         }
         let request = VoteRequest {

@@ -176,7 +176,10 @@ impl Open {
         let ip = self.resolve(&hello.host);
         let address = Address::new(&hello.host, hello.port, ip);
         self.discover_sentinel(master, &hello.id, &address);
-        if !self.hear_epoch(hello.current_epoch) {
+        if let Some(witness) = master.sentinels.get_mut(&hello.id) {
+            witness.record_epoch(hello.current_epoch);
+        }
+        if !self.hear_epoch(master, hello.current_epoch) {
             return;
         }
         let newer = hello.config_epoch > master.term.config_epoch

@@ -145,6 +145,8 @@ pub(crate) struct Witness {
     /// Its last hello, if it may be said again without being read.
     heard: Option<Heard>,
     pub(crate) next_hello: Time,
+    /// The current epoch in its last hello that was read, believed or not.
+    pub(crate) current_epoch: u64,
     /// The config epoch it believes in, by its last hello, if it named the same master as we do.
     pub(crate) believes: Option<u64>,
     /// The config epoch and the master it named in its last hello, if that is another one than ours.
@@ -160,6 +162,7 @@ impl Witness {
             last_hello: now,
             heard: None,
             next_hello: now,
+            current_epoch: 0,
             believes: None,
             differs: None,
         }
@@ -173,6 +176,11 @@ impl Witness {
     /// The next hello is sent to it then.
     pub(crate) fn hello_at(&mut self, time: Time) {
         self.next_hello = time;
+    }
+
+    /// It said hello in this epoch.
+    pub(crate) fn record_epoch(&mut self, epoch: u64) {
+        self.current_epoch = epoch;
     }
 
     /// It said hello, and named a master of this epoch: ours, or an `other` one.

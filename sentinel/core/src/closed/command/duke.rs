@@ -11,11 +11,13 @@ use crate::{
     closed::{
         Closed,
         durable::Durable,
-        epoch,
         session::Right,
         settings::{Durability, Encryption, WITNESSES},
     },
-    group::roster::{Members, Version},
+    group::{
+        ballot::epoch,
+        roster::{Members, Version},
+    },
     id::ClientId,
     info::Role,
     output::{Control, Output},

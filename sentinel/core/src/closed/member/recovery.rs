@@ -6,11 +6,12 @@ use duke_resp::Frame;
 
 use crate::{
     closed::{
-        Closed, epoch,
+        Closed,
+        epoch::STEP,
         link::purpose::Purpose,
         settings::{Durability, MasterSettings},
     },
-    group::roster::RosterReport,
+    group::{ballot::epoch, roster::RosterReport},
     mutation::Mutant,
     output::{Control, Output},
 };
@@ -120,7 +121,9 @@ impl Closed {
         if !told.iter().any(|past| past.roster.in_force == version) {
             return;
         }
-        let told = epoch::reasonable(told, needed, |past| (past.generation, past.current_epoch));
+        let told = epoch::reasonable(told, needed, STEP, |past| {
+            (past.generation, past.current_epoch)
+        });
         if told.len() < needed {
             return;
         }
