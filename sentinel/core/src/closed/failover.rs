@@ -121,11 +121,13 @@ impl Closed {
                 None => whole,
             },
         };
+        let is_displaced = self.has_displaced_master(node);
         let said = NodeView {
             info,
-            is_fresh: node.is_known() && !self.has_displaced_master(node),
+            is_fresh: node.is_known() && !is_displaced,
             is_linked: node.link.reached().is_some(),
             is_down: node.down.is_some(),
+            is_absent: is_displaced || node.is_absent(self.now, self.patience()),
             is_spared: self.is_spared(node),
             kept: self.kept(node, master, whole),
             data,

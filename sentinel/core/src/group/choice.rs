@@ -82,6 +82,11 @@ impl NodeView<'_> {
         matches!(self.info.role, Role::Replica { .. })
     }
 
+    /// Whether it has yet to say what it is now. Who never said that, or refuses to, is not waited for.
+    fn owes_word(&self) -> bool {
+        !self.is_fresh && !self.info.run_id.is_empty() && !self.info.is_withheld
+    }
+
     fn is_ready(&self) -> bool {
         self.is_fresh && !self.info.loading
     }
@@ -181,17 +186,14 @@ impl<N: Copy + Ord> GroupView<'_, N> {
     }
 
     /// Whether the master made way, and somebody who is not down has not been heard: a leader may just have promoted that one,
-    /// which ends its connections. Who never said what it is, or refuses to, is not waited for.
+    /// which ends its connections.
     fn may_overlook_heir(&self) -> bool {
         let own = self.nodes.get(&self.master);
         let made_way = match self.order {
             Order::History(reign) => reign.made_way().is_some(),
             Order::Stock(_) => own.is_some_and(|own| own.is_fresh && own.is_replica()),
         };
-        let is_unheard = |said: &NodeView<'_>| {
-            let may_tell = !said.info.run_id.is_empty() && !said.info.is_withheld;
-            !said.is_fresh && !said.is_down && may_tell
-        };
+        let is_unheard = |said: &NodeView<'_>| said.owes_word() && !said.is_down;
         made_way && self.nodes.values().any(is_unheard)
     }
 

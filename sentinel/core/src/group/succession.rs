@@ -113,6 +113,8 @@ struct Selection<N> {
     /// In each but the first one whoever has the group's data was set [aside](crate::info::aside) before.
     round: u32,
     asked: BTreeSet<N>,
+    /// When they were asked.
+    since: Time,
     until: Time,
 }
 

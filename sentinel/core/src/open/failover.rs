@@ -121,7 +121,7 @@ impl Open {
                 hold: hold.min(half),
                 catch_up,
                 promotion: PROMOTION_PATIENCE.min(timeout),
-                insists: !own.is_making_way(self.now),
+                insists: !own.has_just_stepped_down(self.now),
                 holds: false,
                 proves: true,
             },
@@ -159,6 +159,7 @@ impl Open {
             is_linked: server.command.up().is_some(),
             // A replica that will not say what it is would be waited for in vain.
             is_down: server.down.is_some() || (info.is_withheld && server.id != own.id),
+            is_absent: server.command.is_silent(now, master.settings.down_after),
             is_spared: master.tenure.is_spared(now, server.id, info, own.down),
             kept: None,
             data: worth(info.offset),

@@ -177,10 +177,10 @@ impl Server {
         self.info.role == Role::Master && (other.follows(&self.address) || shares)
     }
 
-    /// Whether it has just been told to follow nothing: by a leader who may be about to promote another one, and whom no
-    /// election has excluded.
-    pub(crate) fn is_making_way(&self, now: Time) -> bool {
-        self.info.role.is_blank() && self.down.is_none() && now.since(self.role_since) < MOVE
+    /// Whether it has just been made a replica: by a leader who may yet promote another one or give it its role back, and whom
+    /// no election has excluded.
+    pub(crate) fn has_just_stepped_down(&self, now: Time) -> bool {
+        self.reports_slave && self.down.is_none() && now.since(self.role_since) < MOVE
     }
 
     /// Whether it was master before the present one, and may not know that it is none any more.

@@ -32,6 +32,11 @@ impl Node {
         }
     }
 
+    /// Whether it has been silent for longer than that, or its process is gone.
+    pub(crate) fn is_absent(&self, now: Time, patience: Patience) -> bool {
+        self.contact.is_gone() || self.link.is_silent(now, self.allowance(patience))
+    }
+
     /// For how long it is waited for in its present silence, or was.
     pub(crate) fn waited(&self, patience: Patience) -> Duration {
         match self.vetoes.allowance(patience) {

@@ -23,6 +23,7 @@ fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
         is_fresh: true,
         is_linked: true,
         is_down: false,
+        is_absent: false,
         is_spared: false,
         kept: None,
         data: data(info.offset),

@@ -41,6 +41,8 @@ pub(crate) struct NodeView<'a> {
     /// A connection to it stands, on which it can be asked.
     pub(crate) is_linked: bool,
     pub(crate) is_down: bool,
+    /// It is silent, or its process is known to be gone. A master that is down for its role alone is neither.
+    pub(crate) is_absent: bool,
     /// It did not become master when it was told to, just now.
     pub(crate) is_spared: bool,
     /// What it has kept of all that it confirmed, if it lost nothing of that.
@@ -79,6 +81,13 @@ impl<'a, N: Ord> GroupView<'a, N> {
     pub(crate) fn has_unheard_claim(&self) -> bool {
         let mut others = self.nodes.iter().filter(|(node, _)| **node != self.master);
         others.any(|(_, said)| !said.is_fresh && !said.is_down && said.data.obstacle().is_none())
+    }
+
+    /// Whether the master, which was a replica by its last word, is about to say what it is now. A leader before this one may have
+    /// given it its role back, which ends its connections.
+    pub(crate) fn may_be_master_again(&self) -> bool {
+        let master = self.nodes.get(&self.master);
+        master.is_some_and(|it| it.is_replica() && it.owes_word() && !it.is_absent)
     }
 
     /// Keeps nodes from being chosen that are empty and no whole copy of the master, if anybody was seen with keys: who comes

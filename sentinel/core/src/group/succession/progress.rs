@@ -1,6 +1,6 @@
 //! How a succession goes on: by what the group looks like, and by what nodes answer.
 
-use std::fmt::Debug;
+use std::{fmt::Debug, time::Duration};
 
 use duke_resp::Frame;
 
@@ -22,6 +22,8 @@ use crate::{
 
 /// How often nodes are set aside in one election: whoever turns up later than that is not waited for.
 const ROUNDS: u32 = 3;
+/// How long a master that may have its role back is given to say so: a new connection, a login and a question, if it is far away.
+const MASTER_PATIENCE: Duration = Duration::from_secs(1);
 
 impl<N: Copy + Debug + Ord> Succession<N> {
     /// Goes on as far as it can go now.
@@ -80,7 +82,9 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         // Who was set aside had just said how much it has: it may have more than the others, and is waited for until it is
         // found down.
         let is_there = |node: &N| group.nodes.get(node).is_some_and(|said| !said.is_down);
-        let waits = (round > 0 && it.asked.iter().any(is_there)) || group.has_unheard_claim();
+        let waits = (round > 0 && it.asked.iter().any(is_there))
+            || group.has_unheard_claim()
+            || (group.may_be_master_again() && now.since(it.since) < MASTER_PATIENCE);
         let all_said = !waits && (it.asked.is_empty() || timed_out);
         if now.since(it.until) > LAPSE || (timed_out && !durable && group.disk_fails) {
             self.give_up(Why::Lapse);

@@ -30,6 +30,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             own,
             round,
             asked,
+            since: now,
             until: now.after(self.selection),
         }));
     }

@@ -34,7 +34,9 @@ impl Open {
 
     /// Why no failover can begin now, if none can.
     fn failover_fault(&self, master: &Master) -> Option<Frame> {
-        if master.succession.is_on() || master.server.is_making_way(self.now) {
+        let is_being_moved =
+            master.server.is_known() && master.server.has_just_stepped_down(self.now);
+        if master.succession.is_on() || is_being_moved {
             return Some(Frame::error("INPROG Failover already in progress"));
         }
         let nobody = self.group_view(master, Cause::Order).best().is_none();
