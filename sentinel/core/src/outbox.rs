@@ -33,6 +33,8 @@ pub(crate) struct Outbox {
     held: VecDeque<Held>,
     /// Those of them that keep their place, on each connection that has any.
     behind: BTreeMap<Connection, Backlog>,
+    /// Clients that wait to be told of a master, each with the sequence that it waits for.
+    seekers: BTreeMap<ClientId, u64>,
     /// The newest state, until it is taken: it replaces any older one.
     state: Option<String>,
     /// Of the newest state.
@@ -69,6 +71,21 @@ impl Outbox {
             return self.overtake(output);
         }
         self.hold_until(self.sequence, output);
+    }
+
+    /// Adds an answer that names a master which is not on disk yet. If the disk fails the client is cut off instead, since it
+    /// might wait for ever: not every library asks another Duke after an error, and all do when they are cut off.
+    pub(crate) fn hold_master(&mut self, client: ClientId, reply: Frame) {
+        if self.failing {
+            return self.cut_off(client);
+        }
+        self.seekers.insert(client, self.sequence);
+        self.hold(Output::Answer { client, reply });
+    }
+
+    fn cut_off(&mut self, client: ClientId) {
+        self.forget(client);
+        self.overtake(Output::Close { client });
     }
 
     /// Adds what must wait for the disk, and nothing else for it.
@@ -139,11 +156,15 @@ impl Outbox {
     pub(crate) fn acknowledge(&mut self, sequence: u64) {
         self.durable = self.durable.max(sequence.min(self.sequence));
         (self.writing, self.failing) = (false, false);
+        self.seekers.retain(|_, needed| *needed > self.durable);
     }
 
     /// A state could not be written. Returns whether the attempt before it had succeeded.
     pub(crate) fn fail(&mut self) -> bool {
         self.writing = false;
+        for client in std::mem::take(&mut self.seekers).into_keys() {
+            self.cut_off(client);
+        }
         !std::mem::replace(&mut self.failing, true)
     }
 
@@ -177,6 +198,7 @@ impl Outbox {
 
     /// A client is gone: its answers wait no longer.
     pub(crate) fn forget(&mut self, client: ClientId) {
+        self.seekers.remove(&client);
         if self.is_owed(client) {
             let own = [Connection::Client(client)];
             self.take_back(|output| connections(output).eq(own));

@@ -185,7 +185,7 @@ impl Story {
         let words: Vec<&str> = question.split_whitespace().collect();
         let answer = self.world.consult(who, duke, &words);
         let wanted: Vec<&str> = wanted.split_whitespace().collect();
-        let answer = answer.map_or_else(|| "nothing".to_owned(), |reply| printed(&reply, &wanted));
+        let answer = answer.map_or_else(str::to_owned, |reply| printed(&reply, &wanted));
         self.world.note(&format!("d{} answers {answer}", duke + 1));
     }
 
@@ -365,9 +365,10 @@ fn stories() -> Vec<(String, String)> {
 #[test]
 fn every_story_goes_as_it_is_told() {
     let mut wrong = String::new();
-    let only = std::env::var("STORY").unwrap_or_default();
+    let only = std::env::var_os("STORY").unwrap_or_default();
+    let only = only.to_str().unwrap();
     let mut stories = stories();
-    stories.retain(|(name, _)| name.contains(&only));
+    stories.retain(|(name, _)| name.contains(only));
     assert!(!stories.is_empty(), "no story has '{only}' in its name");
     for (name, told) in stories {
         let happened = play(&told, None);

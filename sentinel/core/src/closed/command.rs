@@ -80,23 +80,19 @@ impl Closed {
             return true;
         }
         let words = Words(words);
-        let (is_early, fails) = (self.tells_too_early(words), self.outbox.is_failing());
-        if is_early && fails && !is_report(words) {
-            // It might wait for ever. Not every library asks another Duke after an error, and all do when they are cut off.
-            self.overtake(Output::Close { client });
-            return true;
-        }
+        let is_early = self.tells_too_early(words);
         // With a failing disk `DUKE STATUS` must not wait for it; the reply then leaves out a master that is not on disk.
-        let looks = only_looks(words) && (fails || !is_early);
+        let looks =
+            only_looks(words) && (!is_early || (is_report(words) && self.outbox.is_failing()));
         let promises = !looks && self.promises(words);
         for reply in self.answers(client, words) {
             // A refusal promises nothing either.
-            let free = !promises || matches!(reply, Frame::Error(_));
-            let answer = Output::Answer { client, reply };
-            if free {
-                self.tell(answer);
+            if !promises || matches!(reply, Frame::Error(_)) {
+                self.tell(Output::Answer { client, reply });
+            } else if is_early {
+                self.outbox.hold_master(client, reply);
             } else {
-                self.emit(answer);
+                self.emit(Output::Answer { client, reply });
             }
         }
         self.trust(client);

@@ -93,7 +93,7 @@ impl World {
     }
 
     /// Somebody sends a Duke these requests at once.
-    fn hear(&mut self, duke: usize, client: ClientId, requests: &[&[&str]]) {
+    pub(super) fn hear(&mut self, duke: usize, client: ClientId, requests: &[&[&str]]) {
         let mut bytes = BytesMut::new();
         for request in requests {
             encode_command(request, &mut bytes);
@@ -179,6 +179,7 @@ impl World {
     fn hang_up(&mut self, duke: usize, client: ClientId) {
         let callers = &mut self.dukes[duke].callers;
         callers.askers.retain(|(_, known)| *known != client);
+        callers.asking.take_if(|asking| *asking == client);
         let peer = callers.peers.iter().position(|(peer, _)| *peer == client);
         let peer = peer.map(|index| callers.peers.swap_remove(index).1);
         if let Some(driver) = &mut self.dukes[duke].engine {

@@ -8,7 +8,7 @@ use duke_resp::Frame;
 
 use super::{
     Event, World,
-    caller::{AGENT, DUKE},
+    caller::{AGENT, Callers, DUKE},
     duke::Duke,
     node::WRITE_BYTES,
     operator::OPERATOR,
@@ -222,8 +222,13 @@ impl World {
         }
     }
 
-    /// What a Duke answers somebody.
-    pub(crate) fn consult(&mut self, who: &str, duke: usize, words: &[&str]) -> Option<Frame> {
+    /// What a Duke answers somebody, or what it does instead.
+    pub(crate) fn consult(
+        &mut self,
+        who: &str,
+        duke: usize,
+        words: &[&str],
+    ) -> Result<Frame, &'static str> {
         let user = match who {
             "operator" => Some(OPERATOR),
             "peer" => Some(DUKE),
@@ -239,16 +244,17 @@ impl World {
         if words.ends_with(&["durability", "bounded"]) {
             self.oracle.bound_loss();
         }
-        let client = self.introduce(duke, user, words)?;
-        let mut answers = self.listen_for(duke, client, &[words]);
+        let client = self.introduce(duke, user, words).ok_or("nothing")?;
         let end = self.now + PATIENCE;
         self.dukes[duke].callers.asking = Some(client);
-        while answers.is_empty() && self.step(end) {
-            answers = std::mem::take(&mut self.dukes[duke].callers.answers);
-        }
-        self.dukes[duke].callers.asking = None;
+        self.hear(duke, client, &[words]);
+        let waits = |callers: &Callers| callers.asking.is_some() && callers.answers.is_empty();
+        while waits(&self.dukes[duke].callers) && self.step(end) {}
+        let callers = &mut self.dukes[duke].callers;
+        let answer = std::mem::take(&mut callers.answers).into_iter().next();
+        let instead = callers.asking.take().map_or("by hanging up", |_| "nothing");
         self.give(duke, Happening::Left { client });
-        answers.into_iter().next()
+        answer.ok_or(instead)
     }
 
     /// Somebody orders a failover with these further words, and goes away.
