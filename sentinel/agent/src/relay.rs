@@ -3,7 +3,7 @@
 //! Proxies of Services look for changes once a second, so that clients come here for some time after
 //! that. Whether the server died or made way, their connections are passed on to the new master, byte
 //! for byte, to whom they log in themselves. The group's own programs mean this very server and get to it
-//! ([`greeting`]).
+//! (`greeting`).
 //!
 //! ```text
 //!           made way, or died                another one is master            two seconds
@@ -46,8 +46,9 @@ use crate::supervisor::Supervisor;
 /// How long proxies may lead clients here. Kubernetes changes a Service's addresses once a second, and
 /// proxies take a second more at most.
 pub(crate) const TIME: Duration = Duration::from_secs(2);
-/// How long clients that were sent away are given to come again, when the pod is being stopped.
-const ROUND: Duration = Duration::from_secs(1);
+/// How long clients that were sent away are given to come again, when the pod is being stopped. One that waits in a blocking
+/// command is sent away only after [`tunnel::LAST_ANSWER`].
+const ROUND: Duration = tunnel::LAST_ANSWER.saturating_add(Duration::from_millis(500));
 /// How long that goes on at most: for another operator to take over from one that died, and for proxies to follow.
 const LINGER_MAX: Duration = Duration::from_secs(15);
 /// From one question for the master to the next, while connections are passed on or a successor is awaited.

@@ -209,6 +209,10 @@ fn a_pod_that_is_stopped_passes_clients_on_for_as_long_as_they_come_again() {
         let written = ask(&mut client, &["SET", "b", "1"]);
         assert_eq!(written, Some(Frame::ok()), "{round}");
         assert_eq!(scene.agent.get("/ready").0, 200, "proxies lead here");
+        if round == 0 {
+            // It comes again only when the agent has ceased to wait for the answer.
+            client.write_all(b"BLPOP nothing 0\r\n").unwrap();
+        }
         client.set_read_timeout(Some(PATIENCE)).unwrap();
         assert_eq!(client.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
     }
