@@ -113,7 +113,7 @@ struct Selection<N> {
     /// In each but the first one whoever has the group's data was set [aside](crate::info::aside) before.
     round: u32,
     asked: BTreeSet<N>,
-    /// When they were asked.
+    /// When they were asked in the first round.
     since: Time,
     until: Time,
 }

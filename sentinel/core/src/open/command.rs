@@ -57,7 +57,7 @@ fn channels<'a>(name: &str, words: Words<'a>) -> &'a [Bytes] {
 
 /// Whether a command changes nothing that must be remembered, and its answer promises nothing: it
 /// need not wait for the disk.
-pub(super) fn only_looks(words: Words<'_>) -> bool {
+fn only_looks(words: Words<'_>) -> bool {
     match words.lower(0).as_str() {
         "auth" | "client" | "command" | "info" | "ping" | "publish" | "role" | "hello" | "acl"
         | "subscribe" | "unsubscribe" | "psubscribe" | "punsubscribe" => true,
@@ -99,6 +99,11 @@ impl Open {
                 .is_some_and(|master| early(master)),
             _ => false,
         }
+    }
+
+    /// Whether the answer to a command may leave before what is being written is durable.
+    pub(super) fn may_skip_disk(&self, words: Words<'_>) -> bool {
+        only_looks(words) && !self.tells_too_early(words)
     }
 
     /// Everything there is to say to one command.

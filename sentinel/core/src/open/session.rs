@@ -8,7 +8,7 @@ use std::{
 
 use duke_resp::{Bytes, Frame};
 
-use super::{Open, command::only_looks};
+use super::Open;
 use crate::{
     id::ClientId,
     mutation::Mutant,
@@ -260,8 +260,7 @@ impl Open {
     fn answer(&mut self, client: ClientId, words: Vec<Bytes>) {
         let meant = self.meant(&words);
         let words_only = Words(&meant);
-        let is_early = self.tells_too_early(words_only);
-        let looks = (only_looks(words_only) && !is_early)
+        let looks = self.may_skip_disk(words_only)
             || (self.broken.is(Mutant::VoteEarly) && words_only.lower(0) == "sentinel");
         let before = self.sessions.get(&client).map(|session| session.replies);
         let replies = if meant.is_empty() {
@@ -274,7 +273,9 @@ impl Open {
                 Reply::None => {}
                 Reply::Now(_) if self.is_mute(client, before) => {}
                 Reply::Now(reply) if looks => self.tell(Output::Answer { client, reply }),
-                Reply::Now(reply) if is_early => self.outbox.hold_master(client, reply),
+                Reply::Now(reply) if self.tells_too_early(words_only) => {
+                    self.outbox.hold_master(client, reply);
+                }
                 Reply::Now(reply) => self.emit(Output::Answer { client, reply }),
                 Reply::WhenSaved(sequence) => self.wait(client, before, Awaited::Saved(sequence)),
                 Reply::Later(awaited) => self.wait(client, before, awaited),

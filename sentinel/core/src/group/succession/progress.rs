@@ -23,7 +23,8 @@ use crate::{
 /// How often nodes are set aside in one election: whoever turns up later than that is not waited for.
 const ROUNDS: u32 = 3;
 /// How long a master that may have its role back is given to say so: a new connection, a login and a question, if it is far away.
-const MASTER_PATIENCE: Duration = Duration::from_secs(1);
+/// Well below the second for which voters wait for their leader.
+const MASTER_PATIENCE: Duration = Duration::from_millis(500);
 
 impl<N: Copy + Debug + Ord> Succession<N> {
     /// Goes on as far as it can go now.

@@ -25,12 +25,21 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         } else {
             self.set_aside(group, Mark::of(epoch))
         };
+        let since = match &self.state {
+            State::Selecting(before) if round > 0 => before.since,
+            State::Idle
+            | State::Candidate(_)
+            | State::Selecting(_)
+            | State::HandingOver(_)
+            | State::Promoting(_)
+            | State::Following(_) => now,
+        };
         self.enter(State::Selecting(Selection {
             epoch,
             own,
             round,
             asked,
-            since: now,
+            since,
             until: now.after(self.selection),
         }));
     }
