@@ -12,7 +12,6 @@ mod rewrite;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use duke_core::sentinel_conf;
@@ -27,6 +26,8 @@ pub(crate) use self::rewrite::{Rewriter, recover};
 
 /// How long to wait after a failed write, the first time and at most.
 const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+/// How long nothing has to be written before the disk is given other work.
+const LULL: Duration = Duration::from_millis(200);
 /// From here on a write is worth a word: votes wait for it, and masters for votes.
 const SLOW: Duration = Duration::from_millis(500);
 
@@ -141,6 +142,41 @@ impl Store {
     }
 }
 
+/// The file, and what is known of it from the last write.
+enum Target {
+    Plain(Rewriter),
+    Sealed(PathBuf, Option<Mirror>),
+}
+
+impl Target {
+    fn new(path: &Path, form: Form) -> Self {
+        match form {
+            Form::Plain => Self::Plain(Rewriter::new(path)),
+            Form::Sealed => Self::Sealed(path.to_owned(), None),
+        }
+    }
+
+    /// Returns when `text` is on disk.
+    fn write(&mut self, text: &str) -> io::Result<()> {
+        match self {
+            Self::Plain(rewriter) => rewriter.write(&sentinel_conf::encode(text)),
+            Self::Sealed(path, known) => {
+                // After a failure nothing is known of the file.
+                *known = Some(Mirror::write(known.take(), path, text)?);
+                Ok(())
+            }
+        }
+    }
+
+    /// Frees the room that former states take.
+    async fn tidy(&mut self) {
+        if let Self::Plain(rewriter) = self {
+            let replaced = rewriter.take_replaced();
+            drop(spawn_blocking(move || drop(replaced)).await);
+        }
+    }
+}
+
 async fn run(
     path: PathBuf,
     form: Form,
@@ -148,38 +184,34 @@ async fn run(
     outcomes: mpsc::UnboundedSender<Written>,
 ) {
     let mut pause = None;
-    let rewriter = Arc::new(Rewriter::new(&path));
-    let mut mirror = None;
+    let mut target = Target::new(&path, form);
     loop {
         // After a failure a newer state is tried at once, the same one after a pause.
-        match pause {
-            None if wanted.changed().await.is_err() => return,
-            None => {}
-            Some(pause) => {
-                if let Ok(Err(_)) = timeout(pause, wanted.changed()).await {
-                    return;
-                }
+        let changed = match timeout(pause.unwrap_or(LULL), wanted.changed()).await {
+            Ok(changed) => changed,
+            Err(_) if pause.is_some() => Ok(()),
+            Err(_) => {
+                target.tidy().await;
+                wanted.changed().await
             }
+        };
+        if changed.is_err() {
+            return;
         }
         let Some(Save { sequence, text }) = wanted.borrow_and_update().clone() else {
             continue;
         };
-        let (target, rewriter) = (path.clone(), Arc::clone(&rewriter));
-        // After a failure nothing is known of the file.
-        let known = mirror.take();
         let begun = Instant::now();
-        let written = spawn_blocking(move || match form {
-            Form::Plain => rewriter.write(&sentinel_conf::encode(&text)).map(|()| None),
-            Form::Sealed => Mirror::write(known, &target, &text).map(Some),
-        })
-        .await;
+        let written;
+        (written, target) = spawn_blocking(move || (target.write(&text), target))
+            .await
+            .unwrap_or_else(|panicked| (Err(io::Error::other(panicked)), Target::new(&path, form)));
         if begun.elapsed() >= SLOW {
             let millis = begun.elapsed().as_millis();
             warn!(path = %path.display(), %millis, "the disk is slow; elections wait for it");
         }
-        match written.unwrap_or_else(|panicked| Err(io::Error::other(panicked))) {
-            Ok(known) => {
-                mirror = known;
+        match written {
+            Ok(()) => {
                 if pause.take().is_some() {
                     info!(path = %path.display(), "wrote the state file again");
                 }
@@ -287,6 +319,24 @@ mod tests {
             .unwrap_err()
             .to_string();
         assert!(text.contains("/nonexistent"), "{text}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_replaced_file_is_closed_once_nothing_is_written() {
+        let folder = Folder::new("lull");
+        let open = || {
+            let all = fs::read_dir("/proc/self/fd").unwrap().flatten();
+            let paths = all.filter_map(|entry| fs::read_link(entry.path()).ok());
+            paths.filter(|path| path.starts_with(&folder.0)).count()
+        };
+        fs::write(folder.state(), "a\n").unwrap();
+        let (sender, mut durable) = mpsc::unbounded_channel();
+        let store = Store::start(folder.state(), Form::Plain, sender);
+        store.save(1, "b\n".into());
+        assert_eq!(durable.recv().await, Some(Written::Durable(1)));
+        assert_eq!(open(), 1);
+        tokio::time::sleep(2 * LULL).await;
+        assert_eq!(open(), 0);
     }
 
     #[tokio::test]

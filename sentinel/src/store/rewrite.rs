@@ -10,7 +10,6 @@ use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use tracing::warn;
 
@@ -24,13 +23,17 @@ const LINE: &[u8] = b"#> ";
 const SUM: &[u8] = b"#= ";
 /// Only the owner sees a file that has not got its mode yet: there may be passwords in it.
 const PRIVATE: u32 = 0o600;
+/// How many replaced files are kept open: as many as a failover leaves.
+const REPLACED_MAX: usize = 4;
 
 /// A file whose text is replaced again and again.
 #[derive(Debug)]
 pub(crate) struct Rewriter {
     path: PathBuf,
     /// No second file can take its place, as was found out.
-    in_place: AtomicBool,
+    in_place: bool,
+    /// Files that had the name before. Their blocks are freed when they are closed, which can take as long as a flush.
+    replaced: Vec<File>,
 }
 
 impl Rewriter {
@@ -39,25 +42,42 @@ impl Rewriter {
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         Self {
             path,
-            in_place: AtomicBool::new(false),
+            in_place: false,
+            replaced: Vec::new(),
         }
     }
 
     /// Returns when the new text is on disk.
-    pub(crate) fn write(&self, bytes: &[u8]) -> io::Result<()> {
-        if !self.in_place.load(Ordering::Relaxed) {
-            let Err(reason) = replace(&self.path, bytes) else {
+    pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if !self.in_place {
+            let Err(reason) = self.replace(bytes) else {
                 return Ok(());
             };
             if !self.path.exists() {
                 return Err(reason);
             }
             write_in_place(&self.path, bytes)?;
-            self.in_place.store(true, Ordering::Relaxed);
+            self.in_place = true;
             warn!(path = %self.path.display(), %reason, "no second file can take its place: it is written in place");
             return Ok(());
         }
         write_in_place(&self.path, bytes)
+    }
+
+    fn replace(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if self.replaced.len() < REPLACED_MAX {
+            self.replaced.extend(File::open(&self.path));
+        }
+        replace(&self.path, bytes).or_else(|_| {
+            // They take room and descriptors, and some file systems replace no file that is open.
+            self.replaced.clear();
+            replace(&self.path, bytes)
+        })
+    }
+
+    /// The files that were replaced, to be closed when nobody waits for the disk.
+    pub(super) fn take_replaced(&mut self) -> Vec<File> {
+        std::mem::take(&mut self.replaced)
     }
 }
 
@@ -220,12 +240,25 @@ mod tests {
         let before = fs::metadata(&path).unwrap().ino();
         // Nothing can take the place of a folder that is not empty.
         fs::create_dir_all(path.with_extension("state.tmp").join("x")).unwrap();
-        let rewriter = Rewriter::new(&path);
+        let mut rewriter = Rewriter::new(&path);
         for new in NEWS {
             rewriter.write(new.as_bytes()).unwrap();
             assert_eq!(fs::read_to_string(&path).unwrap(), new);
         }
         assert_eq!(fs::metadata(&path).unwrap().ino(), before);
+    }
+
+    #[test]
+    fn only_a_few_replaced_files_are_kept_and_none_beyond_a_failure() {
+        let folder = Folder::new("replaced");
+        let mut rewriter = Rewriter::new(&folder.state());
+        for _ in 0..3 * REPLACED_MAX {
+            rewriter.write(OLD.as_bytes()).unwrap();
+        }
+        assert_eq!(rewriter.replaced.len(), REPLACED_MAX);
+        fs::create_dir_all(folder.state().with_extension("state.tmp").join("x")).unwrap();
+        rewriter.write(OLD.as_bytes()).unwrap();
+        assert_eq!(rewriter.replaced.len(), 0);
     }
 
     #[test]
