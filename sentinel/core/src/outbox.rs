@@ -162,7 +162,13 @@ impl Outbox {
     /// A state could not be written. Returns whether the attempt before it had succeeded.
     pub(crate) fn fail(&mut self) -> bool {
         self.writing = false;
-        for client in std::mem::take(&mut self.seekers).into_keys() {
+        let seekers = std::mem::take(&mut self.seekers);
+        // In one pass, since they may be thousands.
+        self.take_back(|output| {
+            let is_seeker = |to| matches!(to, Connection::Client(it) if seekers.contains_key(&it));
+            connections(output).map(is_seeker).eq([true])
+        });
+        for client in seekers.into_keys() {
             self.cut_off(client);
         }
         !std::mem::replace(&mut self.failing, true)
