@@ -264,8 +264,7 @@ impl Open {
 
     /// Clients' writes go on, whatever the disk does.
     fn unpause(&mut self, master: &mut Master, id: u64) {
-        let words = ["CLIENT", "UNPAUSE"];
-        self.ask_by(SendOrder::Behind, master, id, Purpose::Nothing, &words);
+        self.ask(master, id, Purpose::Release, &["CLIENT", "UNPAUSE"]);
         if let Some(server) = master.server_of_mut(id) {
             server.hello_at(self.now);
         }

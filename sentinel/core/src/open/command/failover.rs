@@ -7,7 +7,7 @@ use duke_resp::Frame;
 use super::Reply;
 use crate::{
     group::succession::Cause,
-    open::{Open, master::Master, timer::Sleeper},
+    open::{Open, link::purpose::Purpose, master::Master, timer::Sleeper},
     pattern::matches,
     words::{Words, no_master},
 };
@@ -17,6 +17,8 @@ use crate::{
 const NOTICE: Duration = Duration::from_millis(100);
 /// Between two looks at a command that waits for the end of a move.
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
+/// A master that owes a PONG for longer is not waited for to confirm the end of its pause.
+const RELEASE_PATIENCE: Duration = Duration::from_millis(500);
 
 impl Open {
     pub(super) fn failover_command(&mut self, words: Words<'_>) -> Frame {
@@ -76,7 +78,12 @@ impl Open {
     pub(super) fn waits_for_move(&mut self, is_meant: impl Fn(&str) -> bool) -> bool {
         let is_half_way = |master: &Master| {
             let cut = master.tenure.cut();
-            master.succession.is_half_way() || cut.is_some_and(|cut| cut.until >= self.now)
+            let mut asked = master.server.command.pending();
+            let is_being_released = asked.any(|(_, purpose)| *purpose == Purpose::Release)
+                && master.server.is_calm(self.now, RELEASE_PATIENCE);
+            master.succession.is_half_way()
+                || is_being_released
+                || cut.is_some_and(|cut| cut.until >= self.now)
         };
         let mut masters = self.masters.values();
         let waits = masters.any(|master| is_half_way(master) && is_meant(&master.name));

@@ -22,6 +22,8 @@ pub(crate) enum Purpose {
     Courtesy(Courtesy),
     /// That the master holds its clients' writes, for a switchover in this epoch.
     Hold(u64),
+    /// That it holds them no longer.
+    Release,
     /// The EXEC that gives a server another role, by whoever leads in this epoch.
     Role(u64),
     /// Whether the peer finds this master down, and its vote, asked for in this epoch or not at all.
@@ -37,7 +39,7 @@ impl Purpose {
             Self::Nothing | Self::Order | Self::Courtesy(_) => SendOrder::Hold,
             // What a server says of itself must be asked behind the orders that change it. A pause ends by
             // itself, and is the shorter the longer it waits.
-            Self::Info | Self::Role(_) | Self::Hold(_) => SendOrder::Behind,
+            Self::Info | Self::Role(_) | Self::Hold(_) | Self::Release => SendOrder::Behind,
             Self::Identity(_) | Self::Login | Self::Opinion(..) | Self::Ping => SendOrder::Ahead,
         }
     }

@@ -128,7 +128,8 @@ impl Open {
             | Purpose::Login
             | Purpose::Nothing
             | Purpose::Order
-            | Purpose::Opinion(..) => {}
+            | Purpose::Opinion(..)
+            | Purpose::Release => {}
         }
     }
 }
