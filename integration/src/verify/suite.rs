@@ -231,6 +231,11 @@ pub(super) const SUITES: &[Suite] = &[
     check("switchovers", 40, "testbed switchovers").long(),
     bench("stages", 60, "failover"),
     bench("deaths", 20, "scale --seconds 0 --rounds 9 --only duke"),
+    bench(
+        "starved",
+        20,
+        "scale --seconds 0 --starved 10 --patience 20 --rounds 3 --only duke",
+    ),
     check("release", 90, "testbed release --twice").long(),
     check(
         "cluster-build",

@@ -119,7 +119,7 @@ async fn measure(
     let mut seen: Vec<(Kind, Vec<Stages>)> = kinds.map(|kind| (kind, Vec::new())).collect();
     for number in 0..wanted.rounds {
         for (kind, stages) in &mut seen {
-            let name = format!("{fault:?}-{down_after}-{}-{number}", kind.name());
+            let name = format!("{fault:?}-{down_after}-{kind:?}-{number}");
             let keep = wanted.keep.as_ref().map(|folder| folder.join(name));
             let span = Duration::from_millis(down_after);
             let group = Group::start(programs, *kind, span, keep).await?;

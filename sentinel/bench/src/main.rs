@@ -141,6 +141,10 @@ pub(crate) struct Scale {
     /// With this down-after when they die, in milliseconds.
     #[arg(long, default_value_t = 1_000)]
     down_after: u64,
+    /// For so many seconds before they die the sentinels have too little of a processor. Fails if Dukes agree meanwhile that a
+    /// master is down, or do not replace the dead ones.
+    #[arg(long)]
+    starved: Option<u64>,
     /// How often they die.
     #[arg(long, default_value_t = 1)]
     rounds: usize,

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, kill_process, setpriority_process};
 
 /// A running child; killed and reaped when dropped, and by the kernel if this process dies.
 #[derive(Debug)]
@@ -47,6 +47,11 @@ impl Process {
     /// Lets it go on.
     pub(crate) fn thaw(&self) -> Result<()> {
         Ok(kill_process(self.pid()?, Signal::CONT)?)
+    }
+
+    /// Gives its first thread this niceness.
+    pub(crate) fn renice(&self, niceness: i32) -> Result<()> {
+        Ok(setpriority_process(Some(self.pid()?), niceness)?)
     }
 
     fn pid(&self) -> Result<Pid> {

@@ -3,6 +3,7 @@
 
 mod deaths;
 mod model;
+mod starvation;
 mod watch;
 
 use std::time::{Duration, Instant};

@@ -7,11 +7,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use tokio::{sync::mpsc, task::JoinSet, time::sleep};
 
 use super::{
     model::{Fleet, address, index},
+    starvation::Starvation,
     watch::{Setup, Watch, name},
 };
 use crate::{
@@ -45,13 +46,14 @@ pub(super) async fn many_deaths(programs: &Programs, wanted: &Scale) -> Result<(
         "{dying} of {watched} masters fall silent at once; three sentinels, down-after {} ms. Milliseconds from then \
          until the last of them is found down by a sentinel, until it is agreed to be down, and until all three \
          sentinels name a new master for half and for all of them. Before it: commands the servers are sent in a \
-         second, the share of one core that a sentinel takes, and masters it replaced although they lived. Waited for {} s.",
+         second, the share of one core that a sentinel takes, and living masters that were agreed to be down, and replaced. Waited for {} s.",
         wanted.down_after, wanted.patience
     );
     let head = [
         "sentinels",
         "commands/s",
         "CPU (%)",
+        "agreed before",
         "replaced before",
         "found down",
         "agreed down",
@@ -76,12 +78,12 @@ async fn one(programs: &Programs, wanted: &Scale, kind: Kind) -> Result<Vec<Stri
     };
     let watch = Watch::start(programs, wanted, kind, &fleet, setup).await?;
     sleep(CALM / 2).await;
-    let (before, used, begin) = (fleet.commands(), watch.used()?, Instant::now());
-    sleep(CALM / 2).await;
-    let seconds = begin.elapsed().as_secs_f64();
-    let share = watch.used()?.saturating_sub(used).as_secs_f64() / seconds * 100.0 / OF_THEM;
-    let rested = u64::try_from(begin.elapsed().as_millis())?;
-    let commands = (fleet.commands() - before) * 1_000 / rested.max(1);
+    let mut witness = Witness::start(&watch.ports).await?;
+    let starved = wanted.starved.map(Duration::from_secs);
+    let starvation = starved.map(|_| Starvation::of(&watch.processes));
+    let starvation = starvation.transpose()?;
+    let (commands, share) = load(&fleet, &watch, starved.unwrap_or(CALM / 2)).await?;
+    drop(starvation);
     let masters = named(&watch, wanted.watched).await?;
     let first = |master: usize| Some(address(fleet.of(master, 0)).into());
     let mut all = masters.iter().enumerate();
@@ -93,7 +95,7 @@ async fn one(programs: &Programs, wanted: &Scale, kind: Kind) -> Result<Vec<Stri
         .filter_map(|(master, ip)| Some((master, ip?)))
         .take(wanted.dying)
         .collect();
-    let mut witness = Witness::start(&watch.ports).await?;
+    let mistaken = witness.begin_anew();
     let begin = Instant::now();
     for (_, ip) in &dying {
         fleet.kill(index(*ip).context("masters are modelled servers")?);
@@ -108,16 +110,33 @@ async fn one(programs: &Programs, wanted: &Scale, kind: Kind) -> Result<Vec<Stri
         let last = firsts.values().max().filter(|_| whole);
         last.map_or_else(|| not(firsts.len()), |at| millis(at.duration_since(begin)))
     };
-    Ok(vec![
+    let row = vec![
         kind.name().to_owned(),
         commands.to_string(),
         format!("{share:.0}"),
+        mistaken.to_string(),
         before.to_string(),
         last(&witness.found),
         last(&witness.agreed),
         or_not(half),
         or_not(all),
-    ])
+    ];
+    let is_judged = kind == Kind::Duke && starved.is_some();
+    ensure!(
+        !is_judged || (mistaken == 0 && all.is_some()),
+        "starved Dukes took living masters for dead, or left dead ones: {row:?}"
+    );
+    Ok(row)
+}
+
+/// Looks on for so long. Returns the commands that servers get in a second, and a sentinel's share of a core in percent.
+async fn load(fleet: &Fleet, watch: &Watch, span: Duration) -> Result<(u64, f64)> {
+    let (before, used, begin) = (fleet.commands(), watch.used()?, Instant::now());
+    sleep(span).await;
+    let seconds = begin.elapsed().as_secs_f64();
+    let share = watch.used()?.saturating_sub(used).as_secs_f64() / seconds * 100.0 / OF_THEM;
+    let rested = u64::try_from(begin.elapsed().as_millis())?;
+    Ok(((fleet.commands() - before) * 1_000 / rested.max(1), share))
 }
 
 /// Subscribers to all sentinels.
@@ -157,6 +176,13 @@ impl Witness {
             seeing,
             _tasks: tasks,
         })
+    }
+
+    /// Forgets what was said until now. Returns how many masters were agreed to be down.
+    fn begin_anew(&mut self) -> usize {
+        self.look();
+        self.found.clear();
+        std::mem::take(&mut self.agreed).len()
     }
 
     /// Takes everything that was said until now.
