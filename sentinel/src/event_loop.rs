@@ -1,12 +1,15 @@
-//! The one task that runs the driver: waits for one thing to happen, tells the driver, carries out
+//! The one task that runs the driver: waits for something to happen, tells the driver all that has, carries out
 //! everything it wants, and waits again.
 //!
 //! Decides nothing but whose turn it is. Promises that all actions are taken before the next event, that `tick`
-//! comes no later than the deadline while the process may run, and that a state is acknowledged only when it is
+//! comes at the deadline or as soon after it as what has come is read, and that a state is acknowledged only when it is
 //! durable. Logs no event or action whole: some hold passwords.
 
 use std::collections::HashMap;
+use std::iter;
+use std::mem;
 use std::net::SocketAddr;
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +17,7 @@ use std::time::Duration;
 use duke_core::driver::{Action, Driver, Event};
 use duke_core::{Control, Errand, ErrandInput, LinkId};
 use tokio::sync::mpsc;
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 use tracing::info;
 
@@ -24,12 +28,18 @@ use crate::errand::Errands;
 use crate::ready::Ready;
 use crate::store::{Store, Written};
 
-/// Events that may wait for the driver from each side before their senders do.
-pub(crate) const EVENTS_MAX: usize = 1024;
+/// Events of clients that may wait for the driver before their senders do.
+pub(crate) const CLIENT_EVENTS_MAX: usize = 1024;
+/// The same of links: several for each of ten thousand, so that a [round](EventLoop::round) has all that has come.
+pub(crate) const LINK_EVENTS_MAX: usize = 64 * 1024;
 /// How long a connection attempt may take; a lost first packet alone costs a second.
 const CONNECT_PATIENCE: Duration = Duration::from_millis(1500);
-/// Events of links in a row after which a client has its turn.
-const STREAK_MAX: usize = 64;
+/// For so many events of links a round takes one more of a client.
+const LINK_EVENTS_PER_CLIENT: usize = 64;
+/// After a round that gave work to so many links, all of them have their turn before the next.
+const BURST: usize = 32;
+/// How often they have it then at most: one may have a server that talks without end.
+const PASSES_MAX: usize = 4;
 
 /// Everything that is listened to.
 #[derive(Debug)]
@@ -40,6 +50,24 @@ pub(crate) struct Sources {
     pub(crate) durable: mpsc::UnboundedReceiver<Written>,
     /// What was found out beside the loop: hosts, files, scripts.
     pub(crate) errands: mpsc::UnboundedReceiver<ErrandInput>,
+}
+
+impl Sources {
+    /// Something that came of what the driver wanted, if it is there already.
+    fn next_outcome(&mut self) -> Option<Event> {
+        let written = self.durable.try_recv().map(event_of);
+        written
+            .or_else(|_| self.links.try_recv())
+            .or_else(|_| self.errands.try_recv().map(Event::Errand))
+            .ok()
+    }
+}
+
+fn event_of(written: Written) -> Event {
+    match written {
+        Written::Durable(sequence) => Event::Saved(sequence),
+        Written::Failed(sequence) => Event::SaveFailed(sequence),
+    }
 }
 
 /// Everything the driver acts upon.
@@ -57,6 +85,8 @@ pub(crate) struct Links {
     open: HashMap<LinkId, Link>,
     /// Those with commands that are still to be sent.
     asked: Vec<LinkId>,
+    /// How many were started or sent something in this round.
+    burst: usize,
     events: mpsc::Sender<Event>,
     /// None if this Duke cannot make connections with TLS.
     connector: Option<Connector>,
@@ -86,90 +116,97 @@ impl Drop for EventLoop {
 
 impl EventLoop {
     /// Runs until the engine shuts down.
-    ///
-    /// The clock comes first, then what was asked for (disk, links), and clients last: however many
-    /// there are, they cannot delay a failover. But a server that talks without end does not keep them
-    /// waiting for ever either.
     pub(crate) async fn run(mut self, mut sources: Sources) -> Ended {
-        let mut armed = Instant::now();
-        let mut timer = pin!(sleep_until(armed));
-        let mut streak = 0_usize;
+        let mut timer = pin!(sleep_until(Instant::now()));
+        if let Break(ended) = self.drain() {
+            return ended;
+        }
         loop {
-            if let Some(ended) = self.drain() {
-                return ended;
-            }
-            let (deadline, taking) = self
-                .shared
-                .with(|driver| (driver.deadline(), driver.takes_requests()));
-            let deadline = deadline.map(|deadline| self.shared.instant(deadline));
-            if let Some(deadline) = deadline
-                && deadline != armed
+            self.links.catch_up(&sources.links).await;
+            let deadline = self.shared.with(|driver| driver.deadline());
+            if let Some(deadline) = deadline.map(|deadline| self.shared.instant(deadline))
+                && deadline != timer.deadline()
             {
-                armed = deadline;
                 timer.as_mut().reset(deadline);
             }
-            if streak >= STREAK_MAX {
-                streak = 0;
-                if taking && let Ok(event) = sources.clients.try_recv() {
-                    self.handle(event);
-                    continue;
-                }
-            }
-            tokio::select! {
+            let first = tokio::select! {
                 biased;
-                () = &mut timer, if deadline.is_some() => {
-                    let now = self.shared.now();
-                    self.shared.with(|driver| driver.tick(now));
-                }
-                Some(written) = sources.durable.recv() => self.handle(match written {
-                    Written::Durable(sequence) => Event::Saved(sequence),
-                    Written::Failed(sequence) => Event::SaveFailed(sequence),
-                }),
-                Some(event) = sources.links.recv() => {
-                    streak += 1;
-                    self.handle(event);
-                }
-                Some(input) = sources.errands.recv() => self.handle(Event::Errand(input)),
-                Some(event) = sources.clients.recv(), if taking => {
-                    streak = 0;
-                    self.handle(event);
-                }
+                () = &mut timer, if deadline.is_some() => None,
+                Some(written) = sources.durable.recv() => Some(event_of(written)),
+                Some(event) = sources.links.recv() => Some(event),
+                Some(input) = sources.errands.recv() => Some(Event::Errand(input)),
+                Some(event) = sources.clients.recv(), if self.takes_requests() => Some(event),
                 else => return Ended::Torn,
+            };
+            if let Break(ended) = self.round(first, &mut sources) {
+                return ended;
             }
         }
     }
 
-    fn handle(&mut self, event: Event) {
+    /// Tells the driver what has happened, and only then lets it do what is due. `first` is what ended the wait, unless the
+    /// clock did.
+    ///
+    /// Otherwise a Duke with too much to do would take its own backlog for others' silence, and add to it by asking again. What
+    /// was asked for comes whole, and of clients only a share, however many there are.
+    fn round(&mut self, first: Option<Event>, sources: &mut Sources) -> ControlFlow<Ended> {
+        let is_served = matches!(first, Some(Event::Requested { .. }));
+        let share = usize::from(!is_served) + sources.links.len() / LINK_EVENTS_PER_CLIENT;
+        for event in first
+            .into_iter()
+            .chain(iter::from_fn(|| sources.next_outcome()))
+        {
+            self.handle(event)?;
+        }
+        for _ in 0..share {
+            if self.takes_requests()
+                && let Ok(event) = sources.clients.try_recv()
+            {
+                self.handle(event)?;
+            }
+        }
+        let now = self.shared.now();
+        self.shared.with(|driver| {
+            if driver.deadline().is_some_and(|due| due <= now) {
+                driver.tick(now);
+            }
+        });
+        self.drain()
+    }
+
+    fn takes_requests(&self) -> bool {
+        self.shared.with(|driver| driver.takes_requests())
+    }
+
+    fn handle(&mut self, event: Event) -> ControlFlow<Ended> {
         if let Event::LinkDown { link, .. } = &event {
             drop(self.links.open.remove(link));
         }
         let now = self.shared.now();
         self.shared.with(|driver| driver.handle(now, event));
+        self.drain()
     }
 
     /// Carries out everything the driver wants; says so if that is the end.
-    fn drain(&mut self) -> Option<Ended> {
+    fn drain(&mut self) -> ControlFlow<Ended> {
         loop {
             while let Some(action) = self.shared.with(Driver::poll) {
-                let ended = self.carry_out(action);
-                if ended.is_some() {
-                    return ended;
-                }
+                self.carry_out(action)?;
             }
             if !self.shared.with(Driver::step) {
                 self.links.push();
-                return None;
+                return Continue(());
             }
         }
     }
 
-    fn carry_out(&mut self, action: Action) -> Option<Ended> {
+    fn carry_out(&mut self, action: Action) -> ControlFlow<Ended> {
         match action {
             Action::Connect { link, address } => {
                 self.links.start(link, address, self.links.encrypts);
             }
             Action::Knock { link, address } => self.links.start(link, address, false),
-            Action::Control(Control::Crash(status)) => return Some(Ended::Crashed(status)),
+            Action::Control(Control::Crash(status)) => return Break(Ended::Crashed(status)),
             Action::Disconnect { link } => drop(self.links.open.remove(&link)),
             Action::Control(Control::Encrypt(encrypts)) => self.links.encrypts = encrypts,
             Action::Errand(errand) => self.send(errand),
@@ -180,10 +217,10 @@ impl EventLoop {
             Action::Save { sequence, text } => self.store.save(sequence, text),
             Action::Control(Control::Shutdown) => {
                 info!("was told to shut down");
-                return Some(Ended::Shutdown);
+                return Break(Ended::Shutdown);
             }
         }
-        None
+        Continue(())
     }
 
     fn send(&mut self, errand: Errand) {
@@ -211,6 +248,7 @@ impl Links {
             encrypts,
             open: HashMap::new(),
             asked: Vec::new(),
+            burst: 0,
             events,
             connector,
         }
@@ -226,6 +264,7 @@ impl Links {
             self.events.clone(),
         );
         self.open.insert(link, started);
+        self.burst += 1;
     }
 
     fn send(&mut self, link: LinkId, words: &[bytes::Bytes]) {
@@ -237,8 +276,26 @@ impl Links {
         }
     }
 
+    /// After a burst, lets the links' tasks read what has come into `events`. The runtime by itself comes back to the loop after a
+    /// few dozen tasks, in which time thousands of further questions can fall due.
+    async fn catch_up(&mut self, events: &mpsc::Receiver<Event>) {
+        if mem::take(&mut self.burst) < BURST {
+            return;
+        }
+        for _ in 0..PASSES_MAX {
+            let before = events.len();
+            // Sockets are polled, and then a new task stands behind all that are ready.
+            yield_now().await;
+            drop(tokio::spawn(async {}).await);
+            if events.len() < before + BURST {
+                return;
+            }
+        }
+    }
+
     /// Sends what servers are asked.
     fn push(&mut self) {
+        self.burst += self.asked.len();
         for link in self.asked.drain(..) {
             if let Some(link) = self.open.get(&link) {
                 link.push();

@@ -23,7 +23,7 @@ use crate::connection::tls::{Source, Tls, Watch};
 use crate::daemon::{self, Place};
 use crate::errand::{Errands, Scripts, is_executable, read_text};
 use crate::error::RunError;
-use crate::event_loop::{EVENTS_MAX, Ended, EventLoop, Links, Sources};
+use crate::event_loop::{CLIENT_EVENTS_MAX, Ended, EventLoop, LINK_EVENTS_MAX, Links, Sources};
 use crate::log::{self, LogFile};
 use crate::ready::Ready;
 use crate::store::{Form, Store, recover};
@@ -65,8 +65,8 @@ pub(crate) fn assemble(
         leavings,
     } = prepare(&mut conf, path, place)?;
 
-    let (client_sender, clients) = mpsc::channel(EVENTS_MAX);
-    let (link_sender, links) = mpsc::channel(EVENTS_MAX);
+    let (client_sender, clients) = mpsc::channel(CLIENT_EVENTS_MAX);
+    let (link_sender, links) = mpsc::channel(LINK_EVENTS_MAX);
     let (durable_sender, durable) = mpsc::unbounded_channel();
     let (errand_sender, errands) = mpsc::unbounded_channel();
     info!(

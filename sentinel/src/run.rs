@@ -26,7 +26,7 @@ use crate::connection::shared::Shared;
 use crate::connection::tls::{Source, Tls, Watch};
 use crate::errand::Errands;
 use crate::error::RunError;
-use crate::event_loop::{EVENTS_MAX, Ended, EventLoop, Links, Sources};
+use crate::event_loop::{CLIENT_EVENTS_MAX, Ended, EventLoop, LINK_EVENTS_MAX, Links, Sources};
 use crate::ready::Ready;
 use crate::secret;
 use crate::store::{self, Form, Store};
@@ -125,8 +125,8 @@ fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError
     let metrics = settings.metrics_port.map(listen).transpose()?;
     let ready = settings.ready_port.map(listen).transpose()?;
 
-    let (client_sender, clients) = mpsc::channel(EVENTS_MAX);
-    let (link_sender, links) = mpsc::channel(EVENTS_MAX);
+    let (client_sender, clients) = mpsc::channel(CLIENT_EVENTS_MAX);
+    let (link_sender, links) = mpsc::channel(LINK_EVENTS_MAX);
     let (durable_sender, durable) = mpsc::unbounded_channel();
     info!(port = settings.port, kept = kept.is_some(), "started");
     let (errand_sender, errands) = mpsc::unbounded_channel();

@@ -63,6 +63,8 @@ pub(crate) struct Open {
     current_epoch: Ledger<u64>,
     periods: Periods,
     now: Time,
+    /// Up to here what was due is done, or the delay pardoned.
+    accounted: Time,
     started: Time,
     /// Of this process; not the sentinel's id.
     run_id: String,
@@ -102,6 +104,7 @@ impl Open {
             settings,
             periods: Periods::default(),
             now,
+            accounted: now,
             started: now,
             run_id,
             masters: BTreeMap::new(),
@@ -218,7 +221,7 @@ impl Open {
         self.outbox.held()
     }
 
-    /// Takes one thing that happened.
+    /// Takes one thing that happened. Whatever else is due waits for [`Open::tick`]: its answer may be the next input.
     pub(crate) fn handle(&mut self, now: Time, input: Input) {
         self.pass(now);
         match input {
@@ -300,9 +303,18 @@ impl Open {
         }
     }
 
-    /// Lets time pass.
+    /// Lets time pass, and wakes whoever is due.
     pub(crate) fn tick(&mut self, now: Time) {
         self.pass(now);
+        self.accounted = now;
+        while let Some(sleeper) = self.timers.due(now) {
+            match sleeper {
+                Sleeper::Clients => self.resume(),
+                Sleeper::Master(name) => self.run_queue.wake_master(name),
+                Sleeper::Peer(number) => self.run_queue.wake_peer(number),
+                Sleeper::Scripts => self.run_scripts(),
+            }
+        }
         self.settle();
     }
 
@@ -323,11 +335,18 @@ impl Open {
         self.timers.next()
     }
 
+    /// A tick that is late because so much had to be read counts as a stall, like time in which this process was not run.
     fn pass(&mut self, now: Time) {
-        let lapse = Lapse::since(self.now, self.deadline(), now);
+        let lapse = Lapse::since(self.accounted, self.deadline(), now);
         self.now = now;
+        if lapse.late.is_zero() || lapse.late > STALL {
+            self.accounted = now;
+        }
         if lapse.late > STALL {
-            tracing::warn!(late_ms = millis(lapse.late), "was not run for a while");
+            tracing::warn!(
+                late_ms = millis(lapse.late),
+                "was not run for a while, or has too much to do"
+            );
             for master in self.masters.values_mut() {
                 for server in master.servers_mut() {
                     server.forgive(now, lapse);
@@ -341,16 +360,8 @@ impl Open {
         }
     }
 
-    /// Wakes whoever is due, and works the run queue off.
+    /// Works the run queue off.
     fn settle(&mut self) {
-        while let Some(sleeper) = self.timers.due(self.now) {
-            match sleeper {
-                Sleeper::Clients => self.resume(),
-                Sleeper::Master(name) => self.run_queue.wake_master(name),
-                Sleeper::Peer(number) => self.run_queue.wake_peer(number),
-                Sleeper::Scripts => self.run_scripts(),
-            }
-        }
         while let Some(task) = self.run_queue.pop() {
             match task {
                 Task::Peer(number) => self.tend_peer(number),

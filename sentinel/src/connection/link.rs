@@ -16,12 +16,12 @@ use duke_resp::{ReplyDecoder, ReplyLimit, encode_command};
 use rustix::io::Errno;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, yield_now};
 use tokio::time::timeout;
 use tracing::debug;
 
 use crate::connection::outbox::Outbox;
-use crate::connection::tls::{Connector, Stream};
+use crate::connection::tls::{Connector, READ_BYTES, Stream};
 
 /// One outgoing connection; dropping it resets the connection without a report. An order that still
 /// waits in the socket is withdrawn by that: closed in order, the system would deliver it when it can,
@@ -116,6 +116,8 @@ impl Connection {
                     let delivered = self.deliver(&mut decoder, &mut buffer).await;
                     match taken {
                         Ok(0) => return LinkError::Closed,
+                        // More is there: the driver takes this first, so that little waits of each link.
+                        Ok(READ_BYTES..) => yield_now().await,
                         Ok(_) => {}
                         Err(error) => return reason(&error),
                     }

@@ -81,6 +81,25 @@ fn whoever_is_in_doubt_is_pinged_more_often() {
 }
 
 #[test]
+fn who_is_busy_reading_asks_nothing_more_and_finds_nobody_silent() {
+    let (mut stage, links @ [master, ..]) = pond();
+    pinged(&mut stage, links, 3_000);
+    stage.pass(500);
+    for _ in 0..500 {
+        stage.fall_behind(10);
+        stage.ask("PING");
+    }
+    assert_eq!(stage.requests(master, "PING").len(), 1);
+    stage.pass(1_000);
+    assert!(
+        !said(&mut stage, "+sdown"),
+        "its answer may have lain unread"
+    );
+    stage.pass(1_100);
+    assert!(said(&mut stage, "+sdown"));
+}
+
+#[test]
 fn a_hello_counts_however_often_it_was_heard_and_another_one_is_read() {
     let (mut stage, links) = pond();
     let third = "3".repeat(40);

@@ -70,6 +70,11 @@ impl Stage {
         self.drain();
     }
 
+    /// So long passes without a tick, as while the driver reads what has piled up.
+    pub(crate) fn fall_behind(&mut self, millis: u64) {
+        self.now += millis;
+    }
+
     pub(crate) fn ask(&mut self, line: &str) {
         let words = line
             .split(' ')
