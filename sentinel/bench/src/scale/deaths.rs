@@ -46,7 +46,8 @@ pub(super) async fn many_deaths(programs: &Programs, wanted: &Scale) -> Result<(
         "{dying} of {watched} masters fall silent at once; three sentinels, down-after {} ms. Milliseconds from then \
          until the last of them is found down by a sentinel, until it is agreed to be down, and until all three \
          sentinels name a new master for half and for all of them. Before it: commands the servers are sent in a \
-         second, the share of one core that a sentinel takes, and living masters that were agreed to be down, and replaced. Waited for {} s.",
+         second, the share of one core that a sentinel takes, and living masters that were agreed to be down, and replaced. \
+         Waited for {} s.",
         wanted.down_after, wanted.patience
     );
     let head = [
