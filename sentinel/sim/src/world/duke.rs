@@ -64,8 +64,8 @@ pub(super) struct Duke {
     finished: Option<u64>,
     /// INFO asked for since it leads, where and when.
     infos: Vec<(RequestId, LinkId, Micros)>,
-    /// In an open group, the last INFO that each node was asked for while another one was held for the master.
-    asked_as_replica: BTreeMap<Host, RequestId>,
+    /// In an open group, the last INFO that each node was asked, by whether it was held for the master then.
+    last_infos: BTreeMap<(Host, bool), RequestId>,
     /// Questions for the group's past, and who was asked.
     recoveries: Vec<(RequestId, Host)>,
     /// Logins that were not answered yet, and on which connections they were accepted.
@@ -109,7 +109,7 @@ impl Duke {
             waiting: VecDeque::new(),
             finished: None,
             infos: Vec::new(),
-            asked_as_replica: BTreeMap::new(),
+            last_infos: BTreeMap::new(),
             recoveries: Vec::new(),
             logins: Vec::new(),
             admitted: Vec::new(),
@@ -201,7 +201,7 @@ impl World {
         one.waiting.clear();
         one.finished = None;
         one.infos.clear();
-        one.asked_as_replica.clear();
+        one.last_infos.clear();
         one.recoveries.clear();
         one.logins.clear();
         one.admitted.clear();

@@ -39,8 +39,9 @@ impl World {
             return;
         };
         let command = words.first().map_or(&b""[..], |word| word);
-        if command == b"INFO" && self.is_open() && !self.holds_for_master(duke, to) {
-            self.dukes[duke].asked_as_replica.insert(to, request);
+        if command == b"INFO" && self.is_open() {
+            let as_master = self.holds_for_master(duke, to);
+            self.dukes[duke].last_infos.insert((to, as_master), request);
         }
         match command {
             b"INFO" if self.oracle.leads(duke) => {
@@ -136,10 +137,11 @@ impl World {
         }
     }
 
-    /// Whether a node was asked before the Duke heard that it is master: the Duke does not go by that answer.
+    /// Whether a node was asked before the Duke heard that it is master, or is so no more: the Duke does not go by that answer.
     fn is_overtaken(&self, duke: usize, witness: &Witness, request: RequestId) -> bool {
-        let last = self.dukes[duke].asked_as_replica.get(&witness.node);
-        last.is_some_and(|last| request <= *last) && self.holds_for_master(duke, witness.node)
+        let in_other_role = (witness.node, !self.holds_for_master(duke, witness.node));
+        let last = self.dukes[duke].last_infos.get(&in_other_role);
+        last.is_some_and(|last| request <= *last)
     }
 
     fn holds_for_master(&self, duke: usize, node: Host) -> bool {
