@@ -94,6 +94,10 @@ struct Watch {
     made: Option<SocketAddr>,
     /// What each node said last.
     said: BTreeMap<Host, Witness>,
+    /// The last answer of each that no later question had superseded when it came, in an open group.
+    heeded: BTreeMap<Host, Witness>,
+    /// Nodes whose present process it first heard after the master's last word: it cannot know that they have caught up.
+    unmeasured: BTreeSet<Host>,
     /// The best claim each of them made since just before the present election.
     best: BTreeMap<Host, Witness>,
     /// When a node was last told to become master.

@@ -1,6 +1,6 @@
 //! What this Duke saw of a node's place in the group: of its data, and of the master's hold on its role.
 
-use crate::time::Time;
+use crate::{info::Role, time::Time};
 
 /// What was seen of a node's data set.
 ///
@@ -57,6 +57,17 @@ pub(crate) enum Follows {
     NothingByOrder,
     /// Another server.
     Another,
+}
+
+impl Follows {
+    pub(crate) fn of(role: &Role) -> Self {
+        match role {
+            Role::Master | Role::Unknown => Self::Nobody,
+            Role::Replica { .. } if role.is_blank() => Self::Nothing,
+            Role::Replica { .. } if role.mark().is_some() => Self::NothingByOrder,
+            Role::Replica { .. } => Self::Another,
+        }
+    }
 }
 
 /// Which process answers at the master's address.

@@ -79,11 +79,11 @@ impl Oracle {
                 leads && (is_its_own || held.is_some_and(|held| held >= other.place.offset))
             })
         };
-        // An empty copy of somebody who was started anew is no reason to give up what the chosen one has.
-        let is_spent = |witness: &Witness| {
-            let is_foreign = master.is_none_or(|it| it.place.branch != witness.place.branch);
-            is_foreign && history.has_writes(own.place)
-        };
+        // An empty copy of somebody who was started anew goes neither before data nor before a copy of the master as it was heard.
+        let is_foreign =
+            |said: &Witness| master.is_none_or(|it| it.place.branch != said.place.branch);
+        let is_spent =
+            |it: &Witness| is_foreign(it) && (history.has_writes(own.place) || !is_foreign(own));
         let is_copy = |it: &Witness| it.follows.is_some() && !it.unsynced && !is_spent(it);
         let asked = watch.witnesses.iter();
         let rivals = asked

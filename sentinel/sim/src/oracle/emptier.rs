@@ -72,6 +72,11 @@ impl Oracle {
         }
     }
 
+    /// A server of an open group answered the last question that a Duke put to it.
+    pub(crate) fn heeded(&mut self, duke: usize, witness: &Witness) {
+        self.watches[duke].heeded.insert(witness.node, *witness);
+    }
+
     /// A leader of an open group chose whom to promote.
     pub(super) fn check_empty(
         &mut self,
@@ -90,9 +95,10 @@ impl Oracle {
             .master
             .and_then(host)
             .and_then(|host| watch.said.get(&host));
+        // A leader drops the answer to a question that it has put anew.
+        let heeded = master.and_then(|master| watch.heeded.get(&master.node));
         let is_empty = |said: &Witness| {
-            let part = master.and_then(|master| history.held(said.place, master.place.branch));
-            !has_keys(said) && part.is_none()
+            !has_keys(said) && !master.is_some_and(|master| is_copy_of(master, said, history))
         };
         let is_ordered = belief
             .leads
@@ -100,10 +106,21 @@ impl Oracle {
         let is_awaited = belief.master_down && now - watch.found_down < self.awaited && !is_ordered;
         if is_awaited
             && master.is_some_and(has_keys)
+            && heeded.is_some_and(has_keys)
             && chosen.is_some_and(|(best, last)| is_empty(best) && is_empty(last))
         {
             let name = duke + 1;
             self.fail(format!("d{name} promotes {target}, which is empty, although the master has data and may come back"));
         }
     }
+}
+
+/// Whether a server has a part of the master's history, or has joined it at its very beginning.
+fn is_copy_of(master: &Witness, server: &Witness, history: &History) -> bool {
+    let follows = server
+        .follows
+        .is_some_and(|(whom, _)| whom == master.address);
+    let is_at_fork = history.held(master.place, server.place.branch) == Some(server.place.offset);
+    let has_joined = follows && server.synced && is_at_fork;
+    has_joined || history.held(server.place, master.place.branch).is_some()
 }

@@ -11,7 +11,8 @@
 //! group's history: losing that is what asynchronous replication permits.
 //!
 //! Where replicas confirm writes, a node with writes of a later history goes before one that went on in the former: only the
-//! later ones can have been confirmed, for all that a leader knows.
+//! later ones can have been confirmed, for all that a leader knows. And only witnesses are eligible there: a process is none unless
+//! the master was heard after it, or a leader has set it aside.
 
 use std::net::SocketAddr;
 
@@ -32,7 +33,12 @@ impl Oracle {
         let watch = &mut self.watches[duke];
         let Some(belief) = &watch.belief else { return };
         let node = witness.node;
-        watch.said.insert(node, *witness);
+        let before = watch.said.insert(node, *witness);
+        if belief.master == Some(witness.address) {
+            watch.unmeasured.clear();
+        } else if before.is_none_or(|before| before.life != witness.life) {
+            watch.unmeasured.insert(node);
+        }
         let in_touch = witness.follows == belief.master.map(|master| (master, true));
         if in_touch && !witness.outdated {
             watch.touched.insert(node, witness.life);
@@ -121,7 +127,8 @@ impl Oracle {
         // Who was set aside was in touch until then.
         let is_aside = follows.ip().is_loopback() && follows != nowhere();
         let is_replica = Some(follows) == belief.master && witness.synced;
-        (is_replica || is_aside)
+        let is_measured = !self.confirms || !watch.unmeasured.contains(&witness.node);
+        ((is_replica && is_measured) || is_aside)
             && !witness.loading
             && witness.priority > 0
             && touched

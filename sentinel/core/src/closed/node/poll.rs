@@ -12,7 +12,7 @@ use crate::{
         standing::{Follows, Process, Standing},
         succession::POLL,
     },
-    info::{self, Info, Role},
+    info::{self, Info},
     mutation::Mutant,
     time::Time,
 };
@@ -93,12 +93,13 @@ impl Closed {
                 by_group: self.encrypts_links(),
             },
         };
+        let is_chained = self.is_master_chained();
         let Some(node) = self.nodes.get_mut(&address) else {
             return;
         };
         let update = node.record_info(read, context);
         let mut needs_master = update.is_unmeasured;
-        if update.tells_history {
+        if update.tells_history && !is_chained {
             let ago = Time::from_millis(node.unheard_seconds().saturating_mul(1000));
             let (info, heard) = (&node.info, self.now.since(ago));
             needs_master |= self
@@ -130,6 +131,15 @@ impl Closed {
         }
         self.remember_caught_up(address);
         self.succession.heard(address);
+    }
+
+    /// Whether the master has become another server's replica. It passes that one's history on to its own replicas, so what they
+    /// name is not the history of its reign.
+    fn is_master_chained(&self) -> bool {
+        // Out of reach it may have been made master again.
+        let master = self.master().filter(|master| master.link.up().is_some());
+        let follows = master.map(|master| Follows::of(&master.info.role));
+        self.reign.is_lost() && follows == Some(Follows::Another)
     }
 
     /// Whether the process that says this is known to have caught up: it is on record, or a leader has set it aside, as is done
@@ -182,15 +192,8 @@ impl Closed {
         let Some(node) = self.nodes.get(&address) else {
             return;
         };
-        let role = &node.info.role;
-        let follows = match role {
-            Role::Master | Role::Unknown => Follows::Nobody,
-            Role::Replica { .. } if role.is_blank() => Follows::Nothing,
-            Role::Replica { .. } if role.mark().is_some() => Follows::NothingByOrder,
-            Role::Replica { .. } => Follows::Another,
-        };
         let was_lost = self.reign.is_lost();
-        self.reign.told(now, process, follows);
+        self.reign.told(now, process, Follows::of(&node.info.role));
         // Servers start as replicas of nothing: one that restarted and takes writes was made master again by a
         // leader this Duke has not heard of yet, and what it has now is what goes on.
         if node.is_master() {

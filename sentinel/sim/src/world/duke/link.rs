@@ -123,6 +123,13 @@ impl World {
                     let asked = infos.iter().find(|(asked, _, _)| *asked == request);
                     let asked = asked.map(|(_, _, at)| *at);
                     self.informed(duke, &witness, asked);
+                    if self.dukes[duke]
+                        .last_infos
+                        .values()
+                        .any(|last| *last == request)
+                    {
+                        self.oracle.heeded(duke, &witness);
+                    }
                 }
                 // The connection may be gone by now: what came on it before waited in the socket.
                 let known = |(asked, _): &(RequestId, Host)| *asked == request;
