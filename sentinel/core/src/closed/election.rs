@@ -26,6 +26,7 @@ impl Closed {
     pub(super) fn leadership(&mut self) -> Leadership<'_, SocketAddr> {
         Leadership {
             now: self.now,
+            latest_epoch: self.durable.current_epoch,
             pace: Pace {
                 election: ELECTION_PATIENCE,
                 coordination: ELECTION_PATIENCE,

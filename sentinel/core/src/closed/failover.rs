@@ -280,10 +280,8 @@ impl Closed {
                 let words = ["CLIENT", "PAUSE", &span, "WRITE"];
                 self.ask_node(master, Purpose::Hold(epoch), &words);
             }
-            Step::Release { node, epoch } => {
-                if epoch >= self.durable.current_epoch {
-                    self.ask_node(node, Purpose::Part, &["CLIENT", "UNPAUSE"]);
-                }
+            Step::Release { node, epoch: _ } => {
+                self.ask_node(node, Purpose::Part, &["CLIENT", "UNPAUSE"]);
             }
             Step::Order {
                 node,

@@ -94,6 +94,8 @@ pub(crate) struct VoteRequest {
 #[derive(Debug)]
 pub(crate) struct Leadership<'a, N> {
     pub(crate) now: Time,
+    /// The highest epoch on record in which somebody has stood in this group.
+    pub(crate) latest_epoch: u64,
     pub(crate) pace: Pace,
     pub(crate) ballot: &'a mut Ballot,
     pub(crate) succession: &'a mut Succession<N>,
@@ -186,10 +188,15 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
                 self.ballot.note_obstacle(NOBODY_FIT);
             }
             // Whoever stood since may be holding writes by now, and a server has but one pause. It ends by itself.
-            if !matches!(step, Step::Release { epoch, .. } if !self.ballot.is_latest(epoch)) {
+            if !matches!(step, Step::Release { epoch, .. } if self.is_superseded(epoch)) {
                 return Some(step);
             }
         }
+    }
+
+    /// Whether somebody has stood since this epoch, with this Duke's vote or without.
+    fn is_superseded(&self, epoch: u64) -> bool {
+        epoch < self.latest_epoch || !self.ballot.is_latest(epoch)
     }
 
     fn take_setbacks(&mut self) {

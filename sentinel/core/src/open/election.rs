@@ -25,6 +25,8 @@ impl Open {
         let (stock, timeout) = (self.periods.election, master.settings.failover_timeout);
         Leadership {
             now: self.now,
+            // The current epoch is that of all masters together.
+            latest_epoch: master.term.leader_epoch,
             pace: Pace {
                 election: ELECTION_PATIENCE,
                 coordination: stock,
