@@ -337,6 +337,7 @@ impl Open {
 
     /// A tick that is late because so much had to be read counts as a stall, like time in which this process was not run.
     fn pass(&mut self, now: Time) {
+        assert!(now >= self.now, "time went back to {now:?}");
         let lapse = Lapse::since(self.accounted, self.deadline(), now);
         self.now = now;
         if lapse.late.is_zero() || lapse.late > STALL {

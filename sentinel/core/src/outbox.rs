@@ -163,11 +163,9 @@ impl Outbox {
     pub(crate) fn fail(&mut self) -> bool {
         self.writing = false;
         let seekers = std::mem::take(&mut self.seekers);
-        // In one pass, since they may be thousands.
-        self.take_back(|output| {
-            let is_seeker = |to| matches!(to, Connection::Client(it) if seekers.contains_key(&it));
-            connections(output).map(is_seeker).eq([true])
-        });
+        if !seekers.is_empty() {
+            self.take_back_answers(|client| seekers.contains_key(&client));
+        }
         for client in seekers.into_keys() {
             self.cut_off(client);
         }
@@ -206,9 +204,14 @@ impl Outbox {
     pub(crate) fn forget(&mut self, client: ClientId) {
         self.seekers.remove(&client);
         if self.is_owed(client) {
-            let own = [Connection::Client(client)];
-            self.take_back(|output| connections(output).eq(own));
+            self.take_back_answers(|other| other == client);
         }
+    }
+
+    /// Drops what waits for any one of these clients alone. In one pass, since they may be thousands.
+    fn take_back_answers(&mut self, is_meant: impl Fn(ClientId) -> bool) {
+        let is_meant = |to| matches!(to, Connection::Client(client) if is_meant(client));
+        self.take_back(|output| connections(output).map(is_meant).eq([true]));
     }
 
     fn take_back(&mut self, is_meant: impl Fn(&Output) -> bool) -> VecDeque<Held> {
