@@ -96,7 +96,7 @@ struct Watch {
     said: BTreeMap<Host, Witness>,
     /// The last answer of each that no later question had superseded when it came, in an open group.
     heeded: BTreeMap<Host, Witness>,
-    /// Nodes whose present process it first heard after the master's last word: it cannot know that they have caught up.
+    /// Nodes that it saw restart after the master's last word: it cannot know that they have caught up.
     unmeasured: BTreeSet<Host>,
     /// The best claim each of them made since just before the present election.
     best: BTreeMap<Host, Witness>,

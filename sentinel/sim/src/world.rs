@@ -408,7 +408,7 @@ impl World {
         if host < self.options.dukes {
             self.reckon(host);
             if !frozen {
-                // As in the shell: the clock comes first, then what waited in the sockets.
+                // As in a shell that was waiting: the clock comes first, then what waited in the sockets.
                 self.tick(host);
                 self.catch_up(host);
             }

@@ -79,7 +79,7 @@ impl Oracle {
                 leads && (is_its_own || held.is_some_and(|held| held >= other.place.offset))
             })
         };
-        // An empty copy of somebody who was started anew goes neither before data nor before a copy of the master as it was heard.
+        // An empty copy of another history goes neither before data nor before a copy of the master as it was heard.
         let is_foreign =
             |said: &Witness| master.is_none_or(|it| it.place.branch != said.place.branch);
         let is_spent =

@@ -11,8 +11,8 @@
 //! group's history: losing that is what asynchronous replication permits.
 //!
 //! Where replicas confirm writes, a node with writes of a later history goes before one that went on in the former: only the
-//! later ones can have been confirmed, for all that a leader knows. And only witnesses are eligible there: a process is none unless
-//! the master was heard after it, or a leader has set it aside.
+//! later ones can have been confirmed, for all that a leader knows. And only witnesses are eligible there: a node that this leader saw
+//! restart is none until the master was heard after it, or a leader has set it aside.
 
 use std::net::SocketAddr;
 
@@ -36,7 +36,7 @@ impl Oracle {
         let before = watch.said.insert(node, *witness);
         if belief.master == Some(witness.address) {
             watch.unmeasured.clear();
-        } else if before.is_none_or(|before| before.life != witness.life) {
+        } else if before.is_some_and(|before| before.life != witness.life) {
             watch.unmeasured.insert(node);
         }
         let in_touch = witness.follows == belief.master.map(|master| (master, true));
