@@ -168,11 +168,11 @@ impl Target {
         }
     }
 
-    /// Frees the room that former states take.
-    async fn tidy(&mut self) {
+    /// Frees the room that former states take. No write waits for that.
+    fn tidy(&mut self) {
         if let Self::Plain(rewriter) = self {
             let replaced = rewriter.take_replaced();
-            drop(spawn_blocking(move || drop(replaced)).await);
+            drop(spawn_blocking(move || drop(replaced)));
         }
     }
 }
@@ -191,7 +191,7 @@ async fn run(
             Ok(changed) => changed,
             Err(_) if pause.is_some() => Ok(()),
             Err(_) => {
-                target.tidy().await;
+                target.tidy();
                 wanted.changed().await
             }
         };
