@@ -330,7 +330,7 @@ impl Open {
         Some(Output::Persist { sequence, text })
     }
 
-    /// When [`Open::tick`] must be called at the latest.
+    /// When [`Open::tick`] is due.
     pub(crate) fn deadline(&self) -> Option<Time> {
         self.timers.next()
     }
@@ -372,7 +372,7 @@ impl Open {
                 Task::Master(name) => self.advance(&name),
             }
         }
-        if self.timers.next().is_some_and(|time| time <= self.now) {
+        if self.timers.is_due(&Sleeper::Scripts, self.now) {
             // Scripts that were asked for meanwhile.
             self.run_scripts();
         }

@@ -96,6 +96,11 @@ impl Timers {
         self.queue.first().map(|(time, _)| *time)
     }
 
+    /// Whether this one's time has come.
+    pub(crate) fn is_due(&self, sleeper: &Sleeper, now: Time) -> bool {
+        self.times.get(sleeper).is_some_and(|time| *time <= now)
+    }
+
     /// Takes one whose time has come.
     pub(crate) fn due(&mut self, now: Time) -> Option<Sleeper> {
         if self.next()? > now {
