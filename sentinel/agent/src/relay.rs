@@ -29,7 +29,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::info;
 
 use self::address::{Address, Claim};
@@ -148,7 +148,7 @@ impl Relay {
             claim.send_clients_away().await;
             self.stands_in.send_replace(true);
             self.metrics.begin_relay();
-            info!(%master, "passes clients on to the new master");
+            info!(master = %*leads_to.borrow(), "passes clients on to the new master");
             pending::<()>().await;
         };
         tokio::select! {
@@ -178,20 +178,23 @@ impl Relay {
         }
     }
 
-    /// Listens in the server's place, for clients of `master`.
-    async fn take_address(&self, master: SocketAddr) -> Option<(Claim, Listener)> {
-        let attempt = async || -> Result<_, LinkError> {
+    /// Listens in the server's place, for clients of `master` or of whoever is named by then.
+    async fn take_address(&self, mut master: SocketAddr) -> Option<(Claim, Listener)> {
+        let attempt = async |master| -> Result<_, LinkError> {
             let claim = self.address.claim(&self.supervisor).await?;
             Ok((claim, Listener::open(&self.address, master).await?))
         };
         let (begun, mut pause) = (Instant::now(), ASK_SOON);
-        while begun.elapsed() < ADDRESS_PATIENCE {
-            match attempt().await {
+        while begun.elapsed() < ADDRESS_PATIENCE && master != self.address.announced {
+            match attempt(master).await {
                 Ok(taken) => return Some(taken),
                 Err(error) => info!(%error, "cannot stand in for the server"),
             }
             sleep(pause).await;
             pause = (pause * 2).min(ASK_AGAIN);
+            if let Ok(Some(named)) = timeout(ASK_AGAIN, self.named()).await {
+                master = named;
+            }
         }
         None
     }

@@ -3,13 +3,14 @@
 use std::future::poll_fn;
 use std::io;
 use std::mem;
-use std::net::SocketAddr;
+use std::net::{Shutdown, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -92,7 +93,7 @@ impl Listener {
                     let had_client = Arc::clone(&self.had_client);
                     metrics.relay_connection();
                     tasks.spawn(async move {
-                        let passed = pass_on(stream, port, master, is_over, &had_client);
+                        let passed = pass_on(Caller(stream), port, master, is_over, &had_client);
                         if let Err(error) = passed.await {
                             debug!(%error, "a connection that was passed on ended badly");
                         }
@@ -146,16 +147,30 @@ impl Tunnels {
     }
 }
 
+/// A connection that was accepted, and ends with a FIN however it is given up.
+///
+/// To close a socket with an unread request only resets it. The client's node then keeps its translation of the Service's address
+/// for ten seconds, and sends the next connection from that port to this pod, which may be gone (Linux, `nf_conntrack`).
+struct Caller(TcpStream);
+
+impl Drop for Caller {
+    fn drop(&mut self) {
+        // It fails if the client is gone already.
+        drop(SockRef::from(&self.0).shutdown(Shutdown::Write));
+    }
+}
+
 async fn pass_on(
-    mut client: TcpStream,
+    mut caller: Caller,
     port: Port,
     mut master: watch::Receiver<SocketAddr>,
     mut is_over: watch::Receiver<bool>,
     had_client: &AtomicBool,
 ) -> io::Result<()> {
+    let client = &mut caller.0;
     client.set_nodelay(true)?;
     let (origin, said) = tokio::select! {
-        greeted = greeting::listen(&mut client, port.is_secured) => greeted?,
+        greeted = greeting::listen(client, port.is_secured) => greeted?,
         // Who has not said anything yet loses nothing by coming again.
         _ = is_over.wait_for(|over| *over) => return Ok(()),
     };

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
@@ -15,7 +15,7 @@ use crate::responder::Responder;
 pub(crate) struct Duke {
     pub(crate) port: u16,
     server: u16,
-    successor: u16,
+    successor: Arc<AtomicU16>,
     orders: Arc<AtomicUsize>,
     has_moved: Arc<AtomicBool>,
     asked: Arc<AtomicBool>,
@@ -29,7 +29,7 @@ impl Duke {
         let duke = Self {
             port: listener.local_addr().unwrap().port(),
             server,
-            successor,
+            successor: Arc::new(successor.into()),
             orders: Arc::new(AtomicUsize::new(0)),
             has_moved: Arc::new(AtomicBool::new(false)),
             asked: Arc::new(AtomicBool::new(false)),
@@ -37,6 +37,8 @@ impl Duke {
         };
         let (orders, has_moved) = (Arc::clone(&duke.orders), Arc::clone(&duke.has_moved));
         let (asked, exited) = (Arc::clone(&duke.asked), Arc::clone(&duke.exited));
+        let successor = Arc::clone(&duke.successor);
+        let successor = move || successor.load(Ordering::Relaxed);
         let answer = move |words: &[&str]| match words {
             ["SENTINEL", "SENTINELS", _] => Frame::Array(Vec::new()),
             ["SENTINEL", "MASTER", _] => {
@@ -45,14 +47,14 @@ impl Duke {
             }
             ["SENTINEL", "REPLICAS", _] => Frame::Array(vec![Frame::Null; 2]),
             ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", _] if has_moved.load(Ordering::Relaxed) => {
-                Frame::command(["127.0.0.1".to_owned(), successor.to_string()].map(Bytes::from))
+                Frame::command(["127.0.0.1".to_owned(), successor().to_string()].map(Bytes::from))
             }
             ["SENTINEL", ..] => Frame::Null,
             ["DUKE", "HANDOVER", _, port] if *port == server.to_string() => {
                 if orders.fetch_add(1, Ordering::Relaxed) < refusals {
                     return Frame::error("INPROG another failover");
                 }
-                follow(server, successor);
+                follow(server, successor());
                 has_moved.store(true, Ordering::Relaxed);
                 Frame::ok()
             }
@@ -78,7 +80,7 @@ impl Duke {
 
     /// Has the server follow its successor, as somebody orders it to.
     pub(crate) fn move_master(&self) {
-        follow(self.server, self.successor);
+        follow(self.server, self.successor.load(Ordering::Relaxed));
         self.fail_over();
     }
 
@@ -90,6 +92,11 @@ impl Duke {
     /// The run ids of which it was told that they have exited.
     pub(crate) fn exited(&self) -> Vec<String> {
         self.exited.lock().unwrap().clone()
+    }
+
+    /// Has the server at this port for the successor from now on.
+    pub(crate) fn replace_successor(&self, port: u16) {
+        self.successor.store(port, Ordering::Relaxed);
     }
 
     /// Names nobody any more.

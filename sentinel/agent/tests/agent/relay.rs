@@ -149,6 +149,38 @@ fn a_port_that_is_not_free_yet_is_waited_for() {
 }
 
 #[test]
+fn nobody_is_led_to_a_master_that_was_replaced_while_the_port_was_waited_for() {
+    let scene = scene("replaced", &[]);
+    scene.agent.kill_server();
+    let holder = TcpListener::bind(scene.agent.server).unwrap();
+    scene.duke.fail_over();
+    let attempts = || scene.agent.log().matches("in use").count();
+    wait_for("the agent to try", || attempts() > 0);
+    let next = free_port();
+    scene.duke.replace_successor(next);
+    let before = attempts();
+    wait_for("it to try again", || attempts() > before + 1);
+    drop(holder);
+    wait_for("it to stand in", || {
+        scene.agent.log().contains("passes clients on")
+    });
+    assert!(scene.agent.log().contains(&format!("127.0.0.1:{next}")));
+}
+
+#[test]
+fn a_client_that_is_sent_away_in_the_midst_of_its_requests_is_not_just_reset() {
+    let scene = scene("farewell", &[]);
+    scene.fail_over();
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    let mut client = TcpStream::connect(scene.agent.server).unwrap();
+    client.set_read_timeout(Some(PATIENCE)).unwrap();
+    client.write_all(b"SET b 1\r\n").unwrap();
+    while client.read(&mut [0; 8]).unwrap() > 0 {
+        client.write_all(b"SET b 1\r\n").unwrap();
+    }
+}
+
+#[test]
 fn clients_do_not_wait_for_a_former_master_that_cuts_the_agent_off_and_is_busy() {
     let scene = scene("busy", &[]);
     let mut inner = TcpStream::connect((Ipv4Addr::LOCALHOST, scene.agent.server.port())).unwrap();
