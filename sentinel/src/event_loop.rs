@@ -2,8 +2,8 @@
 //! everything it wants, and waits again.
 //!
 //! Decides nothing but whose turn it is. Promises that all actions are taken before the next event, that `tick`
-//! comes at the deadline or as soon after it as what has come is read, and that a state is acknowledged only when it is
-//! durable. Logs no event or action whole: some hold passwords.
+//! comes at the deadline or as soon after it as links are heard and clients have had their share, and that a state is
+//! acknowledged only when it is durable. Logs no event or action whole: some hold passwords.
 
 use std::collections::HashMap;
 use std::iter;
@@ -21,6 +21,7 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 use tracing::info;
 
+use crate::connection::lanes::{Arrivals, Lanes, lanes};
 use crate::connection::link::Link;
 use crate::connection::shared::Shared;
 use crate::connection::tls::Connector;
@@ -28,14 +29,13 @@ use crate::errand::Errands;
 use crate::ready::Ready;
 use crate::store::{Store, Written};
 
-/// Events of clients that may wait for the driver before their senders do.
-pub(crate) const CLIENT_EVENTS_MAX: usize = 1024;
-/// The same of links: several for each of ten thousand, so that a [round](EventLoop::round) has all that has come.
-pub(crate) const LINK_EVENTS_MAX: usize = 64 * 1024;
+/// Events of links that may wait for the driver before their senders do: several for each of ten thousand, so that a
+/// [round](EventLoop::round) has all that has come.
+const LINK_EVENTS_MAX: usize = 64 * 1024;
 /// How long a connection attempt may take; a lost first packet alone costs a second.
 const CONNECT_PATIENCE: Duration = Duration::from_millis(1500);
-/// For so many events of links a round takes one more of a client.
-const LINK_EVENTS_PER_CLIENT: usize = 64;
+/// For how long clients are served in one round.
+const CLIENTS_SHARE: Duration = Duration::from_millis(5);
 /// After a round that gave work to so many links, all of them have their turn before the next.
 const BURST: usize = 32;
 /// How often they have it then at most: one may have a server that talks without end.
@@ -44,12 +44,41 @@ const PASSES_MAX: usize = 4;
 /// Everything that is listened to.
 #[derive(Debug)]
 pub(crate) struct Sources {
-    pub(crate) clients: mpsc::Receiver<Event>,
-    pub(crate) links: mpsc::Receiver<Event>,
+    clients: Arrivals,
+    links: mpsc::Receiver<Event>,
     /// States that were written, or could not be.
-    pub(crate) durable: mpsc::UnboundedReceiver<Written>,
+    durable: mpsc::UnboundedReceiver<Written>,
     /// What was found out beside the loop: hosts, files, scripts.
-    pub(crate) errands: mpsc::UnboundedReceiver<ErrandInput>,
+    errands: mpsc::UnboundedReceiver<ErrandInput>,
+}
+
+/// The other ends of the [`Sources`].
+#[derive(Debug)]
+pub(crate) struct Senders {
+    pub(crate) clients: Lanes,
+    pub(crate) links: mpsc::Sender<Event>,
+    pub(crate) durable: mpsc::UnboundedSender<Written>,
+    pub(crate) errands: mpsc::UnboundedSender<ErrandInput>,
+}
+
+/// The channels of one loop.
+pub(crate) fn channels() -> (Senders, Sources) {
+    let clients = lanes();
+    let links = mpsc::channel(LINK_EVENTS_MAX);
+    let (durable, errands) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+    let senders = Senders {
+        clients: clients.0,
+        links: links.0,
+        durable: durable.0,
+        errands: errands.0,
+    };
+    let sources = Sources {
+        clients: clients.1,
+        links: links.1,
+        durable: durable.1,
+        errands: errands.1,
+    };
+    (senders, sources)
 }
 
 impl Sources {
@@ -121,8 +150,11 @@ impl EventLoop {
         if let Break(ended) = self.drain() {
             return ended;
         }
+        let mut had_crowd = false;
         loop {
-            self.links.catch_up(&sources.links).await;
+            if mem::take(&mut self.links.burst) >= BURST || had_crowd {
+                catch_up(&sources.links).await;
+            }
             let deadline = self.shared.with(|driver| driver.deadline());
             if let Some(deadline) = deadline.map(|deadline| self.shared.instant(deadline))
                 && deadline != timer.deadline()
@@ -135,43 +167,51 @@ impl EventLoop {
                 Some(written) = sources.durable.recv() => Some(event_of(written)),
                 Some(event) = sources.links.recv() => Some(event),
                 Some(input) = sources.errands.recv() => Some(Event::Errand(input)),
-                Some(event) = sources.clients.recv(), if self.takes_requests() => Some(event),
+                Some(event) = sources.clients.next(), if self.takes_requests() => Some(event),
                 else => return Ended::Torn,
             };
-            if let Break(ended) = self.round(first, &mut sources) {
-                return ended;
-            }
+            had_crowd = match self.round(first, &mut sources) {
+                Continue(had_crowd) => had_crowd,
+                Break(ended) => return ended,
+            };
         }
     }
 
     /// Tells the driver what has happened, and only then lets it do what is due. `first` is what ended the wait, unless the
-    /// clock did.
+    /// clock did. Says whether clients took their whole share.
     ///
     /// Otherwise a Duke with too much to do would take its own backlog for others' silence, and add to it by asking again. What
-    /// was asked for comes whole, and of clients only a share, however many there are.
-    fn round(&mut self, first: Option<Event>, sources: &mut Sources) -> ControlFlow<Ended> {
-        let is_served = matches!(first, Some(Event::Requested { .. }));
-        let share = usize::from(!is_served) + sources.links.len() / LINK_EVENTS_PER_CLIENT;
+    /// was asked for comes whole, which ends since no other task runs meanwhile; of clients only a share, however many there are.
+    fn round(&mut self, first: Option<Event>, sources: &mut Sources) -> ControlFlow<Ended, bool> {
         for event in first
             .into_iter()
             .chain(iter::from_fn(|| sources.next_outcome()))
         {
             self.handle(event)?;
         }
-        for _ in 0..share {
-            if self.takes_requests()
-                && let Ok(event) = sources.clients.try_recv()
-            {
-                self.handle(event)?;
-            }
-        }
+        let had_crowd = self.serve(&mut sources.clients)?;
         let now = self.shared.now();
         self.shared.with(|driver| {
             if driver.deadline().is_some_and(|due| due <= now) {
                 driver.tick(now);
             }
         });
-        self.drain()
+        self.drain()?;
+        Continue(had_crowd)
+    }
+
+    /// Serves the clients that wait. Says whether their share of the round was over before all were.
+    fn serve(&mut self, clients: &mut Arrivals) -> ControlFlow<Ended, bool> {
+        let until = Instant::now() + CLIENTS_SHARE;
+        while self.takes_requests()
+            && let Some(event) = clients.try_next()
+        {
+            self.handle(event)?;
+            if Instant::now() >= until {
+                return Continue(true);
+            }
+        }
+        Continue(false)
     }
 
     fn takes_requests(&self) -> bool {
@@ -276,23 +316,6 @@ impl Links {
         }
     }
 
-    /// After a burst, lets the links' tasks read what has come into `events`. The runtime by itself comes back to the loop after a
-    /// few dozen tasks, in which time thousands of further questions can fall due.
-    async fn catch_up(&mut self, events: &mpsc::Receiver<Event>) {
-        if mem::take(&mut self.burst) < BURST {
-            return;
-        }
-        for _ in 0..PASSES_MAX {
-            let before = events.len();
-            // Sockets are polled, and then a new task stands behind all that are ready.
-            yield_now().await;
-            drop(tokio::spawn(async {}).await);
-            if events.len() < before + BURST {
-                return;
-            }
-        }
-    }
-
     /// Sends what servers are asked.
     fn push(&mut self) {
         self.burst += self.asked.len();
@@ -301,5 +324,47 @@ impl Links {
                 link.push();
             }
         }
+    }
+}
+
+/// Lets the links' tasks read what has come into `events`. The runtime by itself comes back to the loop after a few dozen tasks, in
+/// which time thousands of further questions can fall due; and leaves a busy loop only after a hundred rounds.
+async fn catch_up(events: &mpsc::Receiver<Event>) {
+    for _ in 0..PASSES_MAX {
+        let before = events.len();
+        // Sockets are polled, and then a new task stands behind all that are ready.
+        yield_now().await;
+        drop(tokio::spawn(async {}).await);
+        if events.len() < before + BURST {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn catching_up_hears_every_link_and_ends_although_they_never_do() {
+        let (senders, mut sources) = channels();
+        for link in (0..500).map(LinkId) {
+            let events = senders.links.clone();
+            tokio::spawn(async move {
+                while events
+                    .send(Event::LinkUp { link, local: None })
+                    .await
+                    .is_ok()
+                {
+                    yield_now().await;
+                }
+            });
+        }
+        catch_up(&sources.links).await;
+        let last = Event::LinkUp {
+            link: LinkId(499),
+            local: None,
+        };
+        assert!(iter::from_fn(|| sources.next_outcome()).any(|event| event == last));
     }
 }

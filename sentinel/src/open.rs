@@ -23,7 +23,7 @@ use crate::connection::tls::{Source, Tls, Watch};
 use crate::daemon::{self, Place};
 use crate::errand::{Errands, Scripts, is_executable, read_text};
 use crate::error::RunError;
-use crate::event_loop::{CLIENT_EVENTS_MAX, Ended, EventLoop, LINK_EVENTS_MAX, Links, Sources};
+use crate::event_loop::{Ended, EventLoop, Links, channels};
 use crate::log::{self, LogFile};
 use crate::ready::Ready;
 use crate::store::{Form, Store, recover};
@@ -65,21 +65,18 @@ pub(crate) fn assemble(
         leavings,
     } = prepare(&mut conf, path, place)?;
 
-    let (client_sender, clients) = mpsc::channel(CLIENT_EVENTS_MAX);
-    let (link_sender, links) = mpsc::channel(LINK_EVENTS_MAX);
-    let (durable_sender, durable) = mpsc::unbounded_channel();
-    let (errand_sender, errands) = mpsc::unbounded_channel();
+    let (senders, sources) = channels();
     info!(
         port = conf.server.port,
         tls_port = conf.server.tls_port,
         "started"
     );
-    let store = Store::start(path, Form::Plain, durable_sender);
-    tokio::spawn(watch.run(errand_sender.clone()));
+    let store = Store::start(path, Form::Plain, senders.durable);
+    tokio::spawn(watch.run(senders.errands.clone()));
     let files = Files {
         server: conf.server.clone(),
         tls: tls.clone(),
-        read: errand_sender.clone(),
+        read: senders.errands.clone(),
     };
     let limits = Limits {
         clients_max: places(conf.server.clients_max, conf.masters.len()),
@@ -87,28 +84,21 @@ pub(crate) fn assemble(
     };
     let idle_max = conf.server.idle_max;
     let engine = Engine::open(conf, rand::random(), Time::default());
-    let shared = Shared::start(Driver::new(engine, limits), idle_max, client_sender);
+    let shared = Shared::start(Driver::new(engine, limits), idle_max, senders.clients);
     for listener in listeners {
         tokio::spawn(accept(listener, Arc::clone(&shared)));
     }
-    let (errands_of_driver, scripts) = Errands::new(errand_sender);
+    let (errands_of_driver, scripts) = Errands::new(senders.errands);
     let driver = EventLoop {
         shared,
         store,
         ready: Ready::start([]),
-        links: Links::new(link_sender, tls.connector, true),
+        links: Links::new(senders.links, tls.connector, true),
         errands: errands_of_driver,
     };
     daemon::is_ready(place, files.server.supervised);
     let driver = async move {
-        let ended = driver
-            .run(Sources {
-                clients,
-                links,
-                durable,
-                errands,
-            })
-            .await;
+        let ended = driver.run(sources).await;
         info!(?ended, "ended");
         ended
     };

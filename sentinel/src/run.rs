@@ -14,7 +14,6 @@ use duke_core::sentinel_conf;
 use duke_core::settings::{self, Settings, TlsSettings};
 use duke_core::{Durable, Engine, Time};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tracing::{info, warn};
@@ -26,7 +25,7 @@ use crate::connection::shared::Shared;
 use crate::connection::tls::{Source, Tls, Watch};
 use crate::errand::Errands;
 use crate::error::RunError;
-use crate::event_loop::{CLIENT_EVENTS_MAX, Ended, EventLoop, LINK_EVENTS_MAX, Links, Sources};
+use crate::event_loop::{Ended, EventLoop, Links, channels};
 use crate::ready::Ready;
 use crate::secret;
 use crate::store::{self, Form, Store};
@@ -125,21 +124,22 @@ fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError
     let metrics = settings.metrics_port.map(listen).transpose()?;
     let ready = settings.ready_port.map(listen).transpose()?;
 
-    let (client_sender, clients) = mpsc::channel(CLIENT_EVENTS_MAX);
-    let (link_sender, links) = mpsc::channel(LINK_EVENTS_MAX);
-    let (durable_sender, durable) = mpsc::unbounded_channel();
+    let (senders, sources) = channels();
     info!(port = settings.port, kept = kept.is_some(), "started");
-    let (errand_sender, errands) = mpsc::unbounded_channel();
     if !users.as_os_str().is_empty() {
-        tokio::spawn(secret::watch(users, secrets.clone(), errand_sender.clone()));
+        tokio::spawn(secret::watch(
+            users,
+            secrets.clone(),
+            senders.errands.clone(),
+        ));
     }
     if let Some(certificates) = certificates {
-        tokio::spawn(certificates.run(errand_sender.clone()));
+        tokio::spawn(certificates.run(senders.errands.clone()));
     }
-    let store = Store::start(settings.state.clone(), Form::Sealed, durable_sender);
+    let store = Store::start(settings.state.clone(), Form::Sealed, senders.durable);
     let limits = limits(settings.clients_max);
     let engine = Engine::new(settings, secrets, kept, rand::random(), Time::default());
-    let shared = Shared::start(Driver::new(engine, limits), None, client_sender);
+    let shared = Shared::start(Driver::new(engine, limits), None, senders.clients);
     for listener in metrics.into_iter().flatten() {
         tokio::spawn(metrics::serve(tls.http_port(listener), Arc::clone(&shared)));
     }
@@ -150,23 +150,16 @@ fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError
         };
         tokio::spawn(accept(listener, Arc::clone(&shared)));
     }
-    let (errands_of_driver, _no_scripts) = Errands::new(errand_sender);
+    let (errands_of_driver, _no_scripts) = Errands::new(senders.errands);
     let driver = EventLoop {
         shared,
         store,
         ready: Ready::start(ready.into_iter().flatten().map(|it| tls.http_port(it))),
-        links: Links::new(link_sender, tls.connector, false),
+        links: Links::new(senders.links, tls.connector, false),
         errands: errands_of_driver,
     };
     Ok(async move {
-        let ended = driver
-            .run(Sources {
-                clients,
-                links,
-                durable,
-                errands,
-            })
-            .await;
+        let ended = driver.run(sources).await;
         info!(?ended, "ended");
     })
 }

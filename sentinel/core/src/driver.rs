@@ -8,7 +8,8 @@
 //!
 //! # How to run it
 //!
-//! 1. Say what happened with [`Driver::handle`], and call [`Driver::tick`] no later than [`Driver::deadline`].
+//! 1. Say what happened with [`Driver::handle`], and call [`Driver::tick`] at [`Driver::deadline`], behind what has come by then:
+//!    an answer that is still unread counts as silence.
 //! 2. Then, until [`Driver::step`] says that the engine has heard everything: carry out what [`Driver::poll`]
 //!    gives, in order, until it gives nothing.
 //! 3. Bytes of clients go through [`Driver::receive`], whenever they come; what that leaves to the engine is an
@@ -29,7 +30,7 @@ mod tests;
 
 pub use self::{
     boundary::{Action, Event},
-    clients::Received,
+    clients::{Lane, Received},
     send_buffer::{Wake, Work},
 };
 
@@ -194,7 +195,7 @@ impl Driver {
         self.engine.tick(self.now);
     }
 
-    /// When [`Driver::tick`] must be called at the latest; never twice within a millisecond, the engine's unit.
+    /// When [`Driver::tick`] is due; never twice within a millisecond, the engine's unit.
     #[must_use]
     pub fn deadline(&self) -> Option<Time> {
         let deadline = self.engine.deadline()?;
@@ -240,7 +241,7 @@ impl Driver {
                 }
             }
             self.engine.handle(self.now, input);
-            if let Some(client) = asker.filter(|client| self.clients.is_reserved(*client)) {
+            if let Some(client) = asker {
                 let proven = self.engine.is_privileged(client);
                 self.clients.prove(client, proven);
             }
@@ -383,6 +384,12 @@ impl Driver {
             self.shed();
         }
         received
+    }
+
+    /// Where a client's next event is to wait.
+    #[must_use]
+    pub fn lane(&self, client: ClientId) -> Lane {
+        self.clients.lane(client)
     }
 
     /// Whether somebody's socket is to have a turn.

@@ -3,20 +3,22 @@
 //! Decides nothing: whatever is read goes through the driver, which answers it or makes an event of it. A client
 //! that does not read its answers is not read from either. Knows no command.
 
-use std::future::pending;
+use std::future::{pending, ready};
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
 use duke_core::ErrandInput;
-use duke_core::driver::{Driver, Event, Received, Work};
+use duke_core::driver::{Driver, Event, Lane, Received, Work};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 use tokio::task::{coop::consume_budget, yield_now};
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
+use crate::connection::lanes::{Abandoned, FREE_BYTES};
 use crate::connection::listener::{Incoming, Listener};
 use crate::connection::shared::{Place, Shared, Socket};
 use crate::connection::tls::{READ_BYTES, Stream};
@@ -32,7 +34,7 @@ pub(crate) async fn accept(listener: Listener, shared: Arc<Shared>) {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             // Whoever connects to a Duke that ends is refused and asks another.
-            () = shared.events.closed() => return,
+            () = shared.lanes.closed() => return,
         };
         let incoming = match accepted {
             Ok(incoming) => incoming,
@@ -47,12 +49,19 @@ pub(crate) async fn accept(listener: Listener, shared: Arc<Shared>) {
             continue;
         };
         let may_shake_hands = matches!(incoming, Incoming::Secured(..) | Incoming::Either(..));
-        tokio::spawn(welcome(incoming, place));
+        tokio::spawn(attend(incoming, place));
         if may_shake_hands {
             // A signature may take milliseconds, and thousands come back at once after a failover.
             yield_now().await;
         }
     }
+}
+
+/// The task of one connection.
+async fn attend(incoming: Incoming, place: Place) {
+    let (client, shared) = (place.client, Arc::clone(&place.shared));
+    let lane = || shared.with(|driver| driver.lane(client));
+    shared.lanes.run(pin!(welcome(incoming, place)), lane).await;
 }
 
 /// Shakes hands where that is to be done, and serves. Whoever only pretends to has a place until that is taken away, and nothing else.
@@ -73,7 +82,13 @@ async fn welcome(incoming: Incoming, place: Place) {
             let error = error.to_string();
             let failed = ErrandInput::HandshakeFailed { from, error };
             // Nobody hears it if the driver's task is gone.
-            drop(place.shared.events.send(Event::Errand(failed)).await);
+            drop(
+                place
+                    .shared
+                    .lanes
+                    .send(Lane::Public, Event::Errand(failed))
+                    .await,
+            );
         }
     }
 }
@@ -83,9 +98,6 @@ struct Connection {
     socket: Arc<Socket>,
     place: Place,
 }
-
-/// The driver's task is gone.
-struct Abandoned;
 
 impl Connection {
     /// Serves a client until the driver has its connection closed. Its certificate names `users`.
@@ -155,14 +167,13 @@ impl Connection {
             tokio::select! {
                 biased;
                 () = self.socket.woken.notified() => {}
-                taken = self.stream.read(&mut buffer), if reads => {
+                taken = self.stream.read(&mut buffer, FREE_BYTES), if reads => {
                     (heard, unread) = (Instant::now(), true);
                     if !matches!(taken, Ok(1..)) {
                         reads = false;
                         self.tell(Event::Left { client }).await?;
-                    } else if matches!(taken, Ok(READ_BYTES..)) {
-                        // More is there, and reading it would not wait: also what is no request has to take turns.
-                        yield_now().await;
+                    } else if matches!(taken, Ok(FREE_BYTES..)) {
+                        self.read_on(&mut buffer).await?;
                     }
                 }
                 () = quiet_since(heard, self.place.shared.idle_max), if reads => {
@@ -180,8 +191,33 @@ impl Connection {
     }
 
     async fn tell(&self, event: Event) -> Result<(), Abandoned> {
-        let told = self.place.shared.events.send(event).await;
-        told.map_err(|_| Abandoned)
+        let lanes = &self.place.shared.lanes;
+        tokio::select! {
+            biased;
+            sent = lanes.send(self.lane(), event) => sent,
+            () = self.socket.aborted.notified() => Err(Abandoned),
+        }
+    }
+
+    /// More is there, and reading it would not wait: also what is no request has to take turns.
+    async fn read_on(&mut self, buffer: &mut BytesMut) -> Result<(), Abandoned> {
+        let has_room = tokio::select! {
+            biased;
+            has_room = self.place.shared.lanes.take_turn(self.lane()) => has_room,
+            () = self.socket.aborted.notified() => return Err(Abandoned),
+        };
+        tokio::select! {
+            biased;
+            // The end of the connection is found again by the next read.
+            _ = self.stream.read(buffer, READ_BYTES), if has_room => {}
+            () = ready(()) => {}
+        }
+        Ok(())
+    }
+
+    fn lane(&self) -> Lane {
+        let Place { client, shared } = &self.place;
+        shared.with(|driver| driver.lane(*client))
     }
 
     async fn write(&mut self, chunk: &[u8]) -> io::Result<()> {

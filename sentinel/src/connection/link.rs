@@ -112,7 +112,7 @@ impl Connection {
             tokio::select! {
                 biased;
                 () = self.outbox.woken() => {}
-                taken = stream.read(&mut buffer) => {
+                taken = stream.read(&mut buffer, READ_BYTES) => {
                     let delivered = self.deliver(&mut decoder, &mut buffer).await;
                     match taken {
                         Ok(0) => return LinkError::Closed,

@@ -9,12 +9,14 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use duke_core::driver::{Driver, Event, Wake};
+use duke_core::driver::{Driver, Wake};
 use duke_core::{ClientId, Time};
 use tokio::net::TcpStream;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::Instant;
+
+use crate::connection::lanes::Lanes;
 
 /// Sockets that are written to in a row, some two milliseconds.
 const TURNS_MAX: usize = 256;
@@ -26,7 +28,7 @@ pub(crate) struct Shared {
     /// Somebody's socket is to have a turn.
     ready: Notify,
     /// What clients leave to the engine, for the driver's task.
-    pub(crate) events: mpsc::Sender<Event>,
+    pub(crate) lanes: Lanes,
     /// How long a client may say nothing.
     pub(crate) idle_max: Option<Duration>,
     /// The clock's zero.
@@ -51,18 +53,14 @@ pub(crate) struct Socket {
 }
 
 impl Shared {
-    /// Begins to give sockets their turns. Events of clients go to `events`; of each that says nothing for
+    /// Begins to give sockets their turns. Events of clients go to `lanes`; of each that says nothing for
     /// `idle_max`, too.
-    pub(crate) fn start(
-        driver: Driver,
-        idle_max: Option<Duration>,
-        events: mpsc::Sender<Event>,
-    ) -> Arc<Self> {
+    pub(crate) fn start(driver: Driver, idle_max: Option<Duration>, lanes: Lanes) -> Arc<Self> {
         let sockets = HashMap::new();
         let shared = Arc::new(Self {
             state: Mutex::new(State { driver, sockets }),
             ready: Notify::new(),
-            events,
+            lanes,
             idle_max,
             begin: Instant::now(),
         });

@@ -5,32 +5,72 @@ use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use socket2::{Domain, Socket, Type};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use socket2::{Domain, SockRef, Socket, Type};
 
+use crate::port::free_port;
 use crate::unharmed;
-use crate::victim::{PATIENCE, Victim};
+use crate::victim::{PATIENCE, Victim, wait_for};
+
+/// Says the same again and again on all connections and reads the answers, until it is `over` or all patience is.
+fn flood(streams: Vec<TcpStream>, said: &[u8], over: &AtomicBool) {
+    let (begin, mut answers) = (Instant::now(), vec![0; 1024 * 1024]);
+    for stream in &streams {
+        stream.set_nonblocking(true).unwrap();
+        SockRef::from(stream)
+            .set_send_buffer_size(16 * 1024)
+            .unwrap();
+    }
+    let mut streams: Vec<_> = streams.into_iter().map(|stream| (stream, 0)).collect();
+    while !over.load(Ordering::Relaxed) && begin.elapsed() < 2 * PATIENCE {
+        for (stream, sent) in &mut streams {
+            *sent = (*sent + stream.write(&said[*sent..]).unwrap_or(0)) % said.len();
+            drop(stream.read(&mut answers));
+        }
+    }
+}
+
+/// While a `crowd` says this without end another client is answered, and the master is found down when it dies and not before.
+fn does_its_duty(name: &str, crowd: usize, said: &str) {
+    let files = getrlimit(Resource::Nofile);
+    let current = files.maximum;
+    setrlimit(Resource::Nofile, Rlimit { current, ..files }).unwrap();
+    let port = free_port();
+    let mut master = Victim::server(&format!("{name}-master"), port, "");
+    let watch = format!(
+        "sentinel monitor lake 127.0.0.1 {port} 2\nsentinel down-after-milliseconds lake 2000\n"
+    );
+    let duke = Victim::duke(name, &watch);
+    let was_found_down = || {
+        std::fs::read_to_string(duke.folder().join("log"))
+            .unwrap()
+            .contains("+sdown")
+    };
+    let streams = (0..crowd).map(|_| duke.send(said.as_bytes())).collect();
+    let over = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        scope.spawn(|| flood(streams, said.as_bytes(), &over));
+        let begin = Instant::now();
+        assert!((0..100).all(|_| duke.answers() && begin.elapsed() < PATIENCE));
+        wait_for("down-after to pass twice", || {
+            duke.answers() && begin.elapsed().as_secs() >= 4
+        });
+        assert!(!was_found_down());
+        master.kill();
+        wait_for("the master to be found down", was_found_down);
+        over.store(true, Ordering::Relaxed);
+    });
+    unharmed(&duke);
+}
 
 #[test]
 fn many_who_send_empty_lines_without_end_keep_nobody_waiting() {
-    let duke = Victim::duke("lines", "");
-    let lines = vec![b'\n'; 1024 * 1024];
-    let mut streams: Vec<_> = (0..128).map(|_| duke.send(b"\n")).collect();
-    let over = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            while !over.load(Ordering::Relaxed) {
-                for stream in &mut streams {
-                    stream.set_nonblocking(true).unwrap();
-                    drop(stream.write(&lines));
-                }
-            }
-        });
-        let begin = Instant::now();
-        let is_served = (0..20).all(|_| duke.answers() && begin.elapsed() < PATIENCE);
-        over.store(true, Ordering::Relaxed);
-        assert!(is_served);
-    });
-    unharmed(&duke);
+    does_its_duty("lines", 4000, &"\n".repeat(16 * 1024));
+}
+
+#[test]
+fn many_who_send_long_pipelines_without_end_keep_nobody_waiting() {
+    does_its_duty("pipelines", 1000, &"SENTINEL MASTERS\r\n".repeat(200));
 }
 
 #[test]

@@ -27,8 +27,8 @@ use crate::{
     words::{Words, introduces},
 };
 
-/// Requests of one client that are handed on at once.
-const BATCH: usize = 64;
+/// Requests of one client that are handed on at once. Nothing else is done in between.
+const BATCH: usize = 16;
 /// Clients that may wait for a turn at their sockets before questions go the long way: by the driver's task,
 /// which looks at the clock and at links first.
 const READY_MAX: usize = 1024;
@@ -44,6 +44,16 @@ pub enum Received {
     Event(Event),
     /// Nothing, before more bytes come.
     Nothing,
+}
+
+/// Where a client's events wait for their turn. Those of one lane are handled in their order.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub enum Lane {
+    /// With everybody's.
+    #[default]
+    Public,
+    /// Before everybody's: it has proved that it is another Duke, an agent or the operator of a closed group.
+    Members,
 }
 
 /// All clients.
@@ -74,6 +84,7 @@ struct Client {
     /// It did not get one of the reserved places.
     free: bool,
     presence: Presence,
+    lane: Lane,
     decoder: RequestDecoder,
     /// What came behind its last request was none.
     broken: Option<RequestError>,
@@ -129,6 +140,7 @@ impl Clients {
             address,
             free,
             presence: Presence::Admitted,
+            lane: Lane::Public,
             decoder: RequestDecoder::new(RequestLimit::default()),
             broken: None,
             protocol: Protocol::Resp2,
@@ -206,14 +218,24 @@ impl Clients {
         Ok(true)
     }
 
-    /// Whether a client has one of the places that are reserved for the group's own.
-    pub(super) fn is_reserved(&self, id: ClientId) -> bool {
-        self.known.get(&id).is_some_and(|client| !client.free)
+    /// The engine has taken a client's request, after which that is one of the group or not.
+    pub(super) fn prove(&mut self, id: ClientId, proven: bool) {
+        let Some(client) = self.known.get_mut(&id) else {
+            return;
+        };
+        if !client.free {
+            self.admission.prove(id, proven);
+        }
+        // Not while requests of it wait in the other lane: its next ones might overtake them.
+        if client.asked == client.left {
+            client.lane = if proven { Lane::Members } else { Lane::Public };
+        }
     }
 
-    /// A client in a reserved place is one of the group, or no more.
-    pub(super) fn prove(&mut self, id: ClientId, proven: bool) {
-        self.admission.prove(id, proven);
+    pub(super) fn lane(&self, id: ClientId) -> Lane {
+        self.known
+            .get(&id)
+            .map_or(Lane::Public, |client| client.lane)
     }
 
     // --- what they send ---

@@ -290,3 +290,19 @@ fn a_server_that_speaks_unasked_is_left() {
     }
     assert!(!scene.links.contains(&link));
 }
+
+#[test]
+fn a_member_changes_lanes_only_when_nothing_of_it_waits_in_the_other() {
+    let mut scene = Scene::closed(Limits::default());
+    let client = scene.join(1).unwrap();
+    scene.ask(client, &["AUTH operator wrong"]);
+    assert_eq!(scene.driver.lane(client), Lane::Public);
+    let waiting = ["AUTH operator secret", "PING"].map(|it| scene.receive(client, &[it]));
+    for (received, lane) in waiting.into_iter().zip([Lane::Public, Lane::Members]) {
+        let Received::Event(event) = received else {
+            panic!("only the engine answers that");
+        };
+        scene.tell(event);
+        assert_eq!(scene.driver.lane(client), lane);
+    }
+}

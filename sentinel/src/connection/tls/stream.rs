@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsStream;
 use tracing::debug;
 
-/// Bytes read at once.
+/// The most bytes that are read at once.
 pub(crate) const READ_BYTES: usize = 16 * 1024;
 /// How long the farewell of TLS may take.
 const FAREWELL_PATIENCE: Duration = Duration::from_secs(1);
@@ -54,18 +54,18 @@ impl Stream {
         }
     }
 
-    /// Waits for bytes and appends them; their number, 0 at the end. May be given up at any time.
-    pub(crate) async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+    /// Waits for bytes and appends them, `most` at most; their number, 0 at the end. May be given up at any time.
+    pub(crate) async fn read(&mut self, buffer: &mut BytesMut, most: usize) -> io::Result<usize> {
         match self {
             Self::Plain(socket) => loop {
                 socket.readable().await?;
-                match take(socket, buffer) {
+                match take(socket, buffer, most) {
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                     done => return done,
                 }
             },
-            Self::Local(stream) => read(stream, buffer).await,
-            Self::Tls(stream) => read(stream.as_mut(), buffer).await,
+            Self::Local(stream) => read(stream, buffer, most).await,
+            Self::Tls(stream) => read(stream.as_mut(), buffer, most).await,
         }
     }
 
@@ -101,10 +101,14 @@ impl Stream {
 }
 
 /// Waits for bytes, by way of the stack as below.
-async fn read(stream: &mut (impl AsyncRead + Unpin), buffer: &mut BytesMut) -> io::Result<usize> {
+async fn read(
+    stream: &mut (impl AsyncRead + Unpin),
+    buffer: &mut BytesMut,
+    most: usize,
+) -> io::Result<usize> {
     poll_fn(|context| {
         let mut scratch = [MaybeUninit::uninit(); READ_BYTES];
-        let mut taken = ReadBuf::uninit(&mut scratch);
+        let mut taken = ReadBuf::uninit(scratch.split_at_mut(most.min(READ_BYTES)).0);
         ready!(Pin::new(&mut *stream).poll_read(context, &mut taken))?;
         buffer.extend_from_slice(taken.filled());
         Poll::Ready(Ok(taken.filled().len()))
@@ -116,13 +120,13 @@ async fn read(stream: &mut (impl AsyncRead + Unpin), buffer: &mut BytesMut) -> i
 /// which is mostly little: what is kept of an answer keeps the memory it was read into, and allocating for
 /// the largest that might come costs more than copying. What was less than there is room for was all:
 /// the socket is not asked again before more comes.
-fn take(socket: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
+fn take(socket: &TcpStream, buffer: &mut BytesMut, most: usize) -> io::Result<usize> {
     let mut scratch = [MaybeUninit::uninit(); READ_BYTES];
-    let mut taken = ReadBuf::uninit(&mut scratch);
+    let mut taken = ReadBuf::uninit(scratch.split_at_mut(most.min(READ_BYTES)).0);
     let asked = socket.try_io(Interest::READABLE, || {
         match socket.try_read_buf(&mut taken)? {
-            1..READ_BYTES => Err(io::ErrorKind::WouldBlock.into()),
-            0 | READ_BYTES.. => Ok(()),
+            1.. if taken.remaining() > 0 => Err(io::ErrorKind::WouldBlock.into()),
+            _ => Ok(()),
         }
     });
     let count = taken.filled().len();
