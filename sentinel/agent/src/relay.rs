@@ -34,7 +34,7 @@ use tracing::info;
 
 use self::address::{Address, Claim};
 pub(crate) use self::late_clients::LateClients;
-use self::listener::{Listener, Tunnels};
+use self::listener::Listener;
 use crate::dukes::Dukes;
 use crate::link::LinkError;
 use crate::metrics::Metrics;
@@ -122,27 +122,21 @@ impl Relay {
                 master = self.successor() => master,
             };
             let until = Instant::now() + TIME;
-            match self.stand_in(master, until, monitor).await {
-                // They follow the master no more, and must not wait for a server that stands still.
-                Some(tunnels) => tokio::join!(self.address.give_back(), tunnels.end()).0,
-                None => self.address.give_back().await,
-            }
+            self.stand_in(master, until, monitor).await;
             self.stands_in.send_replace(false);
             let rest = until.saturating_duration_since(Instant::now());
             self.late.send_away_in(rest, monitor).await;
         }
     }
 
-    /// Passes clients on to `master`, or to whoever takes its place, `until` their time is over. Returns the connections
-    /// that are left, or nothing if the server's address could not be had.
-    async fn stand_in(
-        &self,
-        master: SocketAddr,
-        until: Instant,
-        monitor: &Monitor,
-    ) -> Option<Tunnels> {
+    /// Passes clients on to `master`, or to whoever takes its place, `until` their time is over. Then the server has its
+    /// address back.
+    async fn stand_in(&self, master: SocketAddr, until: Instant, monitor: &Monitor) {
         let held_back = self.supervisor.hold_back().await;
-        let (claim, mut listener) = self.take_address(master).await?;
+        let Some((claim, mut listener)) = self.take_address(master).await else {
+            drop(held_back);
+            return self.address.give_back(None).await;
+        };
         let leads_to = listener.leads_to();
         let begin = async {
             claim.send_clients_away().await;
@@ -157,10 +151,16 @@ impl Relay {
             () = self.follow(&leads_to) => {}
             () = monitor.wait_until(Knowledge::is_master) => {}
         }
+        listener.end_last_round();
+        let link = tokio::select! {
+            never = listener.serve(&self.metrics) => never,
+            link = self.address.prepare_return() => link,
+        };
         let tunnels = listener.close();
         // Not before: the server may be waiting for its port.
         drop(held_back);
-        Some(tunnels)
+        // They follow the master no more, and must not wait for a server that stands still.
+        tokio::join!(self.address.give_back(link), tunnels.end());
     }
 
     /// Passes connections on `until` then, and for another round while it lingers and the last one had clients.

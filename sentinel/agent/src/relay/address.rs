@@ -24,6 +24,8 @@ const EVERYWHERE: &str = "* -::*";
 const DEFAULT_USER: &str = "default";
 /// How long one order may take, from connecting on.
 const ORDER_PATIENCE: Duration = Duration::from_secs(1);
+/// How long the address is kept for a login at the server, when it is due to be given back.
+const LOGIN_PATIENCE: Duration = Duration::from_millis(20);
 /// From one attempt to the next.
 const RETRY: Duration = Duration::from_millis(10);
 /// The same, when the server refused.
@@ -106,15 +108,21 @@ impl Address {
             return Ok(Claim::Dead);
         }
         let loopback = self.loopback.to_string();
-        self.listen_on(&loopback).await.map(Claim::Living)
+        self.listen_on(&loopback, None).await.map(Claim::Living)
+    }
+
+    /// A connection on which the address can be [given back](Self::give_back) at once. Nobody listens there until that is done.
+    pub(super) async fn prepare_return(&self) -> Option<Link> {
+        let entered = timeout(LOGIN_PATIENCE, Link::enter(&self.server, &self.users));
+        entered.await.ok()?.ok()
     }
 
     /// Has the server listen everywhere, unless it is dead: then it does so when it is started.
     ///
     /// Never gives up, since nobody else would do it: not even when the server does not let the agent in.
-    pub(super) async fn give_back(&self) {
+    pub(super) async fn give_back(&self, mut link: Option<Link>) {
         loop {
-            let pause = match self.listen_on(EVERYWHERE).await {
+            let pause = match self.listen_on(EVERYWHERE, link.take()).await {
                 Ok(_) => return,
                 Err(LinkError::Io(error)) if is_absence(&error) => return,
                 Err(LinkError::Closed | LinkError::Io(_)) => RETRY,
@@ -127,9 +135,12 @@ impl Address {
         }
     }
 
-    async fn listen_on(&self, addresses: &str) -> Result<Link, LinkError> {
+    async fn listen_on(&self, addresses: &str, link: Option<Link>) -> Result<Link, LinkError> {
         let ordered = timeout(ORDER_PATIENCE, async {
-            let mut link = Link::enter(&self.server, &self.users).await?;
+            let mut link = match link {
+                Some(link) => link,
+                None => Link::enter(&self.server, &self.users).await?,
+            };
             listen(&mut link, addresses).await?;
             Ok(link)
         });
@@ -214,10 +225,10 @@ mod tests {
             server: server.address(),
             users: server.users.clone(),
         };
-        let refused = address.listen_on("127.0.0.1").await.unwrap_err();
+        let refused = address.listen_on("127.0.0.1", None).await.unwrap_err();
         assert!(matches!(refused, LinkError::Refused(_)), "{refused}");
         assert_eq!(server.listens_on(), EVERYWHERE);
-        address.listen_on("127.0.0.1").await.unwrap();
+        address.listen_on("127.0.0.1", None).await.unwrap();
         assert_eq!(server.listens_on(), "127.0.0.1");
     }
 }

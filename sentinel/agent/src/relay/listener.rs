@@ -4,6 +4,7 @@ use std::future::poll_fn;
 use std::io;
 use std::mem;
 use std::net::{Shutdown, SocketAddr};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
@@ -11,6 +12,7 @@ use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::SockRef;
+use tokio::io::{AsyncWriteExt as _, copy_bidirectional_with_sizes};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -19,7 +21,7 @@ use tracing::{debug, warn};
 
 use super::address::{Address, Port};
 use super::greeting::{self, Origin};
-use super::tunnel::{self, LAST_ANSWER};
+use super::tunnel::{self, CHUNK, LAST_ANSWER};
 use crate::metrics::Metrics;
 
 /// Connections that are passed on at a time, if the process may have so many open files.
@@ -28,6 +30,9 @@ const CONNECTIONS_MAX: u64 = 400;
 const FILES: u64 = 4;
 /// How long connecting to a server may take.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
+/// How long the group's own programs are still passed on in the end. A replica that is cut off in its handshake tries again only
+/// a second later, and at once behind it.
+const HANDSHAKE: Duration = Duration::from_millis(100);
 /// Rest after a connection could not be accepted.
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -120,12 +125,17 @@ impl Listener {
         .await
     }
 
-    /// Has all connections end, each when nobody waits for an answer on it: only a new one shows where proxies lead by now.
+    /// Has all connections end, a client's when nobody waits for an answer on it: only a new one shows where proxies lead by now.
     /// Returns whether a client has come since that was done last.
     pub(super) fn end_round(&mut self) -> bool {
         let ended = mem::replace(&mut self.tunnels.is_over, watch::Sender::new(false));
         ended.send_replace(true);
         self.had_client.swap(false, Ordering::Relaxed)
+    }
+
+    /// The same for good: from now on only the group's own programs are passed on.
+    pub(super) fn end_last_round(&self) {
+        self.tunnels.is_over.send_replace(true);
     }
 
     /// Listens no more.
@@ -135,9 +145,8 @@ impl Listener {
 }
 
 impl Tunnels {
-    /// Ends them all, each when nobody waits for an answer on it.
+    /// Waits for them to end after the last round, and cuts those that take too long.
     pub(super) async fn end(mut self) {
-        self.is_over.send_replace(true);
         let ended = timeout(LAST_ANSWER, async {
             while self.tasks.join_next().await.is_some() {}
         });
@@ -164,27 +173,46 @@ async fn pass_on(
     mut caller: Caller,
     port: Port,
     mut master: watch::Receiver<SocketAddr>,
-    mut is_over: watch::Receiver<bool>,
+    is_over: watch::Receiver<bool>,
     had_client: &AtomicBool,
 ) -> io::Result<()> {
     let client = &mut caller.0;
     client.set_nodelay(true)?;
+    let mut cut = pin!(async {
+        drop(is_over.clone().wait_for(|over| *over).await);
+        sleep(HANDSHAKE).await;
+    });
     let (origin, said) = tokio::select! {
         greeted = greeting::listen(client, port.is_secured) => greeted?,
-        // Who has not said anything yet loses nothing by coming again.
-        _ = is_over.wait_for(|over| *over) => return Ok(()),
+        () = &mut cut => return Ok(()),
     };
-    had_client.fetch_or(origin == Origin::Client, Ordering::Relaxed);
-    let address = match origin {
-        Origin::Client => port.to(*master.borrow_and_update()),
-        Origin::Own => port.inner,
-    };
-    let stream = timeout(CONNECT_PATIENCE, TcpStream::connect(address)).await??;
-    stream.set_nodelay(true)?;
-    tokio::select! {
-        _ = master.changed(), if origin == Origin::Client => Ok(()),
-        ended = tunnel::carry(client, stream, &said, is_over) => ended,
+    match origin {
+        Origin::Own => {
+            let mut server = connect(port.inner).await?;
+            server.write_all(&said).await?;
+            tokio::select! {
+                ended = copy_bidirectional_with_sizes(client, &mut server, CHUNK, CHUNK) => ended.map(drop),
+                () = cut => Ok(()),
+            }
+        }
+        // Nobody may be asking any more who is master.
+        Origin::Client if *is_over.borrow() => Ok(()),
+        Origin::Client => {
+            had_client.store(true, Ordering::Relaxed);
+            let address = port.to(*master.borrow_and_update());
+            let server = connect(address).await?;
+            tokio::select! {
+                _ = master.changed() => Ok(()),
+                ended = tunnel::carry(client, server, &said, is_over.clone()) => ended,
+            }
+        }
     }
+}
+
+async fn connect(server: SocketAddr) -> io::Result<TcpStream> {
+    let stream = timeout(CONNECT_PATIENCE, TcpStream::connect(server)).await??;
+    stream.set_nodelay(true)?;
+    Ok(stream)
 }
 
 /// How many connections there is room for. Asks for more open files first, if that is needed and allowed.
@@ -201,4 +229,42 @@ fn places() -> usize {
         files = raised;
     }
     usize::try_from((files / FILES).min(CONNECTIONS_MAX)).unwrap_or(usize::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read as _, Write as _};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_replica_that_came_last_finishes_its_handshake_and_is_cut_off_then() {
+        let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let agent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (outer, inner) = (agent.local_addr().unwrap(), server.local_addr().unwrap());
+        // Time stands still while this runs.
+        let handshake = tokio::task::spawn_blocking(move || {
+            let mut replica = std::net::TcpStream::connect(outer).unwrap();
+            replica.write_all(b"PING\r\n").unwrap();
+            replica.read_exact(&mut [0; 7]).unwrap();
+            replica.write_all(b"AUTH replica a\r\n").unwrap();
+            let (mut server, _) = server.accept().unwrap();
+            server.read_exact(&mut [0; 16]).unwrap();
+            replica.write_all(b"PSYNC ? -1\r\n").unwrap();
+            server.read_exact(&mut [0; 12]).unwrap();
+            (replica, server)
+        });
+        let caller = Caller(agent.accept().await.unwrap().0);
+        let port = Port {
+            outer,
+            inner,
+            is_secured: false,
+        };
+        let (master, is_over) = (watch::channel(outer).1, watch::channel(true).1);
+        pass_on(caller, port, master, is_over, &AtomicBool::default())
+            .await
+            .unwrap();
+        let (mut replica, _server) = handshake.await.unwrap();
+        assert_eq!(replica.read(&mut [0]).unwrap(), 0);
+    }
 }

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 /// How long requests that are under way in the end are waited for.
 pub(super) const LAST_ANSWER: Duration = Duration::from_secs(1);
 /// Bytes that are read at a time, in each direction.
-const CHUNK: usize = 4096;
+pub(super) const CHUNK: usize = 4096;
 /// How long a server that has answered may say nothing until it is taken to have answered everything.
 const QUIET: Duration = Duration::from_millis(20);
 
