@@ -10,8 +10,8 @@
 //!  master ─────────────────────▶ nobody here ─────────────────────▶ relayed ─────────────▶ the server's again
 //! ```
 //!
-//! When the time is over each connection ends between two requests, and its client comes again by
-//! itself, to the new master.
+//! When the time is over each client's connection ends between two requests, and it comes again by
+//! itself, to the new master. Those to this very server are cut a moment later.
 //!
 //! Proxies follow that soon only while an operator works, and a drain may take the operator, too. A pod that is being stopped
 //! would leave clients with nobody to come to. So it goes on round by round as long as clients come again, and says that it is

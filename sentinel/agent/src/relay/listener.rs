@@ -92,7 +92,7 @@ impl Listener {
             } = &mut self.tunnels;
             while tasks.try_join_next().is_some() {}
             match accepted {
-                Ok(_) if tasks.len() >= self.places => {}
+                Ok((stream, _)) if tasks.len() >= self.places => drop(Caller(stream)),
                 Ok((stream, _)) => {
                     let (master, is_over) = (master.subscribe(), is_over.subscribe());
                     let had_client = Arc::clone(&self.had_client);

@@ -175,7 +175,9 @@ fn a_client_that_is_sent_away_in_the_midst_of_its_requests_is_not_just_reset() {
     let mut client = TcpStream::connect(scene.agent.server).unwrap();
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     client.write_all(b"SET b 1\r\n").unwrap();
+    let begun = Instant::now();
     while client.read(&mut [0; 8]).unwrap() > 0 {
+        assert!(begun.elapsed() < PATIENCE, "it is never sent away");
         client.write_all(b"SET b 1\r\n").unwrap();
     }
 }
