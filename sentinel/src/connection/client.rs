@@ -20,7 +20,7 @@ use tracing::{debug, warn};
 
 use crate::connection::lanes::{Abandoned, FREE_BYTES};
 use crate::connection::listener::{Incoming, Listener};
-use crate::connection::shared::{Place, Shared, Socket};
+use crate::connection::shared::{Place, Shared};
 use crate::connection::tls::{READ_BYTES, Stream};
 
 /// Silence after which the kernel asks whether a client's host is still there.
@@ -57,45 +57,37 @@ pub(crate) async fn accept(listener: Listener, shared: Arc<Shared>) {
     }
 }
 
-/// The task of one connection.
+/// The task of one connection. One that is cut off frees its file at once, whatever it waits for.
 async fn attend(incoming: Incoming, place: Place) {
     let (client, shared) = (place.client, Arc::clone(&place.shared));
     let lane = || shared.with(|driver| driver.lane(client));
-    shared.lanes.run(pin!(welcome(incoming, place)), lane).await;
+    let socket = Arc::clone(&place.socket);
+    let connection = pin!(welcome(incoming, place));
+    tokio::select! {
+        biased;
+        () = socket.aborted.notified() => {}
+        () = shared.lanes.run(connection, lane) => {}
+    }
 }
 
 /// Shakes hands where that is to be done, and serves. Whoever only pretends to has a place until that is taken away, and nothing else.
 async fn welcome(incoming: Incoming, place: Place) {
     let from = incoming.address();
-    let shaken = {
-        let socket = place.open(None);
-        tokio::select! {
-            biased;
-            () = socket.aborted.notified() => return,
-            shaken = incoming.handshake() => shaken,
-        }
-    };
-    match shaken {
+    match incoming.handshake().await {
         Ok((stream, users)) => Connection::serve(place, stream, users).await,
         Err(error) if error.is_nothing() => debug!(%from, %error, "a client left at once"),
         Err(error) => {
             let error = error.to_string();
             let failed = ErrandInput::HandshakeFailed { from, error };
+            let told = place.shared.lanes.send(Lane::Public, Event::Errand(failed));
             // Nobody hears it if the driver's task is gone.
-            drop(
-                place
-                    .shared
-                    .lanes
-                    .send(Lane::Public, Event::Errand(failed))
-                    .await,
-            );
+            drop(told.await);
         }
     }
 }
 
 struct Connection {
     stream: Stream,
-    socket: Arc<Socket>,
     place: Place,
 }
 
@@ -108,12 +100,10 @@ impl Connection {
             debug!(client = ?place.client, %error, "could not prepare a socket");
         }
         let secured = stream.is_secured();
-        let socket = place.open(stream.plain());
-        let mut connection = Self {
-            stream,
-            socket,
-            place,
-        };
+        if let Some(plain) = stream.plain() {
+            place.open(plain);
+        }
+        let mut connection = Self { stream, place };
         let client = connection.place.client;
         let joined = Event::Joined {
             client,
@@ -136,7 +126,7 @@ impl Connection {
             match self.place.shared.with(|driver| driver.work(client)) {
                 Work::Close => return Ok(()),
                 Work::Write(chunk) => {
-                    if writes && self.write(&chunk).await.is_err() {
+                    if writes && self.stream.write(&chunk).await.is_err() {
                         (reads, writes) = (false, false);
                         self.tell(Event::Left { client }).await?;
                     }
@@ -166,14 +156,14 @@ impl Connection {
             }
             tokio::select! {
                 biased;
-                () = self.socket.woken.notified() => {}
+                () = self.place.socket.woken.notified() => {}
                 taken = self.stream.read(&mut buffer, FREE_BYTES), if reads => {
                     (heard, unread) = (Instant::now(), true);
                     if !matches!(taken, Ok(1..)) {
                         reads = false;
                         self.tell(Event::Left { client }).await?;
                     } else if matches!(taken, Ok(FREE_BYTES..)) {
-                        self.read_on(&mut buffer).await?;
+                        self.read_on(&mut buffer).await;
                     }
                 }
                 () = quiet_since(heard, self.place.shared.idle_max), if reads => {
@@ -185,47 +175,29 @@ impl Connection {
     }
 
     fn receive(&self, buffer: &mut BytesMut) -> Received {
-        let Place { client, shared } = &self.place;
+        let Place { client, shared, .. } = &self.place;
         let now = shared.now();
         shared.with(|driver| driver.receive(now, *client, buffer))
     }
 
     async fn tell(&self, event: Event) -> Result<(), Abandoned> {
-        let lanes = &self.place.shared.lanes;
-        tokio::select! {
-            biased;
-            sent = lanes.send(self.lane(), event) => sent,
-            () = self.socket.aborted.notified() => Err(Abandoned),
-        }
+        self.place.shared.lanes.send(self.lane(), event).await
     }
 
     /// More is there, and reading it would not wait: also what is no request has to take turns.
-    async fn read_on(&mut self, buffer: &mut BytesMut) -> Result<(), Abandoned> {
-        let has_room = tokio::select! {
-            biased;
-            has_room = self.place.shared.lanes.take_turn(self.lane()) => has_room,
-            () = self.socket.aborted.notified() => return Err(Abandoned),
-        };
+    async fn read_on(&mut self, buffer: &mut BytesMut) {
+        let has_room = self.place.shared.lanes.take_turn(self.lane()).await;
         tokio::select! {
             biased;
             // The end of the connection is found again by the next read.
             _ = self.stream.read(buffer, READ_BYTES), if has_room => {}
             () = ready(()) => {}
         }
-        Ok(())
     }
 
     fn lane(&self) -> Lane {
-        let Place { client, shared } = &self.place;
+        let Place { client, shared, .. } = &self.place;
         shared.with(|driver| driver.lane(*client))
-    }
-
-    async fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
-        tokio::select! {
-            biased;
-            () = self.socket.aborted.notified() => Err(io::ErrorKind::ConnectionAborted.into()),
-            written = self.stream.write(chunk) => written,
-        }
     }
 }
 

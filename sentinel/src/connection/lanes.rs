@@ -47,6 +47,8 @@ pub(crate) struct Lanes {
     runners: Semaphore,
     /// How much of the present slice is used up, in nanoseconds.
     spent: AtomicU64,
+    /// How many slices there were before it.
+    slices: AtomicU64,
 }
 
 /// Where the driver's task finds them.
@@ -59,7 +61,7 @@ pub(crate) struct Arrivals {
 /// An event, and the room that it takes if it is bulk.
 type Waiting = (Event, Option<OwnedSemaphorePermit>);
 
-/// Nobody wants to hear of a connection any more.
+/// The driver's task is gone.
 #[derive(Debug)]
 pub(crate) struct Abandoned;
 
@@ -74,6 +76,7 @@ pub(crate) fn lanes() -> (Lanes, Arrivals) {
         turns: Semaphore::new(TURNS),
         runners: Semaphore::new(RUNNERS),
         spent: AtomicU64::new(0),
+        slices: AtomicU64::new(0),
     };
     (lanes, Arrivals { members, public })
 }
@@ -141,10 +144,13 @@ impl Lanes {
         }
     }
 
-    /// Lets sockets be polled, and all tasks run that are ready.
+    /// Lets sockets be polled, and all tasks run that are ready. Of all who wait so in one slice the first begins the next.
     async fn next_slice(&self) {
+        let before = self.slices.load(Ordering::Relaxed);
         yield_now().await;
-        self.spent.store(0, Ordering::Relaxed);
+        if self.slices.fetch_max(before + 1, Ordering::Relaxed) == before {
+            self.spent.store(0, Ordering::Relaxed);
+        }
     }
 
     /// Waits until the driver's task is gone.

@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use duke_core::driver::{Driver, Wake};
@@ -42,13 +42,13 @@ struct State {
 }
 
 /// One client's socket, as far as others than its own task may touch it.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Socket {
-    /// None if bytes cannot be written to it as they are.
-    plain: Option<Arc<TcpStream>>,
+    /// Set once bytes can be written to it as they are, if ever.
+    plain: OnceLock<Arc<TcpStream>>,
     /// There is work for the connection's task.
     pub(crate) woken: Notify,
-    /// Whatever it is writing is to be given up.
+    /// The connection is to be dropped, whatever its task is doing.
     pub(crate) aborted: Notify,
 }
 
@@ -85,7 +85,7 @@ impl Shared {
         for _ in 0..TURNS_MAX {
             let turn = driver.transmit(|client, bytes| {
                 let socket = sockets.get(&client);
-                let plain = socket.and_then(|socket| socket.plain.as_ref());
+                let plain = socket.and_then(|socket| socket.plain.get());
                 // An error is found again by the connection's task.
                 plain.map_or(0, |plain| plain.try_write(bytes).unwrap_or(0))
             });
@@ -118,8 +118,13 @@ impl Shared {
     /// A place for somebody who connected, if there is one.
     pub(crate) fn admit(self: &Arc<Self>, address: SocketAddr) -> Option<Place> {
         let client = self.with(|driver| driver.admit(address))?;
-        let shared = Arc::clone(self);
-        Some(Place { client, shared })
+        let (shared, socket) = (Arc::clone(self), Arc::<Socket>::default());
+        self.lock().sockets.insert(client, Arc::clone(&socket));
+        Some(Place {
+            client,
+            shared,
+            socket,
+        })
     }
 
     pub(crate) fn now(&self) -> Time {
@@ -143,19 +148,13 @@ impl Shared {
 pub(crate) struct Place {
     pub(crate) client: ClientId,
     pub(crate) shared: Arc<Shared>,
+    pub(crate) socket: Arc<Socket>,
 }
 
 impl Place {
-    /// Makes a client's socket known, if bytes may be written to it as they are.
-    pub(crate) fn open(&self, plain: Option<Arc<TcpStream>>) -> Arc<Socket> {
-        let socket = Arc::new(Socket {
-            plain,
-            woken: Notify::new(),
-            aborted: Notify::new(),
-        });
-        let mut state = self.shared.lock();
-        state.sockets.insert(self.client, Arc::clone(&socket));
-        socket
+    /// Bytes may be written to the client's socket as they are.
+    pub(crate) fn open(&self, plain: Arc<TcpStream>) {
+        self.socket.plain.get_or_init(|| plain);
     }
 }
 

@@ -405,23 +405,28 @@ impl Acceptor {
         stream: TcpStream,
         address: SocketAddr,
     ) -> Result<(Stream, Vec<String>), HandshakeError> {
-        let shaking = tokio::spawn(self.current.get().accept(stream));
+        // Whoever has to make room loses this task. The work is done in the caller's, where its time is counted.
+        let ticket = tokio::spawn(std::future::pending::<()>());
         {
             let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
-            pending.admit(address.ip(), shaking.abort_handle(), Arc::default());
+            pending.admit(address.ip(), ticket.abort_handle(), Arc::default());
         }
-        // With this task the handshake ends, too.
-        let _guard = EndsWith(shaking.abort_handle());
-        match timeout(HANDSHAKE_PATIENCE, shaking).await {
-            Ok(Ok(Ok(stream))) => {
+        let _guard = EndsWith(ticket.abort_handle());
+        let shaking = Box::pin(self.current.get().accept(stream));
+        let shaken = tokio::select! {
+            biased;
+            _ = ticket => return Err(HandshakeError::Crowded),
+            shaken = timeout(HANDSHAKE_PATIENCE, shaking) => shaken,
+        };
+        match shaken {
+            Ok(Ok(stream)) => {
                 let chain = stream.get_ref().1.peer_certificates();
                 let shown = chain.and_then(<[_]>::first);
                 let users = self.user_field.zip(shown);
                 let users = users.map_or_else(Vec::new, |(field, shown)| field.users(shown));
                 Ok((Stream::Tls(Box::new(stream.into())), users))
             }
-            Ok(Ok(Err(error))) => Err(HandshakeError::Failed(error)),
-            Ok(Err(_)) => Err(HandshakeError::Crowded),
+            Ok(Err(error)) => Err(HandshakeError::Failed(error)),
             Err(_) => Err(HandshakeError::Late),
         }
     }

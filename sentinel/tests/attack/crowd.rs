@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::Instant;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -12,9 +12,9 @@ use crate::port::free_port;
 use crate::unharmed;
 use crate::victim::{PATIENCE, Victim, wait_for};
 
-/// Says the same again and again on all connections and reads the answers, until it is `over` or all patience is.
-fn flood(streams: Vec<TcpStream>, said: &[u8], over: &AtomicBool) {
-    let (begin, mut answers) = (Instant::now(), vec![0; 1024 * 1024]);
+/// Says the same again and again on all connections and reads the answers, until the other end of `over` is dropped.
+fn flood(streams: Vec<TcpStream>, said: &[u8], over: &Receiver<()>) {
+    let mut answers = vec![0; 1024 * 1024];
     for stream in &streams {
         stream.set_nonblocking(true).unwrap();
         SockRef::from(stream)
@@ -22,7 +22,7 @@ fn flood(streams: Vec<TcpStream>, said: &[u8], over: &AtomicBool) {
             .unwrap();
     }
     let mut streams: Vec<_> = streams.into_iter().map(|stream| (stream, 0)).collect();
-    while !over.load(Ordering::Relaxed) && begin.elapsed() < 2 * PATIENCE {
+    while over.try_recv() == Err(TryRecvError::Empty) {
         for (stream, sent) in &mut streams {
             *sent = (*sent + stream.write(&said[*sent..]).unwrap_or(0)) % said.len();
             drop(stream.read(&mut answers));
@@ -47,9 +47,9 @@ fn does_its_duty(name: &str, crowd: usize, said: &str) {
             .contains("+sdown")
     };
     let streams = (0..crowd).map(|_| duke.send(said.as_bytes())).collect();
-    let over = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        scope.spawn(|| flood(streams, said.as_bytes(), &over));
+        let (_goes_on, over) = channel();
+        scope.spawn(move || flood(streams, said.as_bytes(), &over));
         let begin = Instant::now();
         assert!((0..100).all(|_| duke.answers() && begin.elapsed() < PATIENCE));
         wait_for("down-after to pass twice", || {
@@ -58,7 +58,6 @@ fn does_its_duty(name: &str, crowd: usize, said: &str) {
         assert!(!was_found_down());
         master.kill();
         wait_for("the master to be found down", was_found_down);
-        over.store(true, Ordering::Relaxed);
     });
     unharmed(&duke);
 }
