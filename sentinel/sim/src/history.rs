@@ -70,6 +70,15 @@ impl History {
         }
     }
 
+    /// Whether somebody at `place` holds all that somebody at `other` does. Where a branch begins, that is its past.
+    #[must_use]
+    pub(crate) fn includes(&self, place: Place, other: Place) -> bool {
+        let origin = &self.branches[other.branch as usize];
+        let past = origin.parent.filter(|_| other.offset == origin.base);
+        self.held(place, other.branch) >= Some(other.offset)
+            || past.is_some_and(|past| self.includes(place, past))
+    }
+
     /// How many bytes somebody at `place` holds.
     #[must_use]
     pub(crate) fn depth(&self, place: Place) -> u64 {

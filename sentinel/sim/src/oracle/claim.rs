@@ -74,16 +74,15 @@ impl Oracle {
         let inherits = |other: &Witness| {
             watch.said.get(&chosen).is_some_and(|last| {
                 let leads = last.follows.is_none_or(|(master, _)| master == nowhere());
-                let held = history.held(last.place, other.place.branch);
                 let is_its_own = last.place.branch == other.place.branch;
-                leads && (is_its_own || held.is_some_and(|held| held >= other.place.offset))
+                leads && (is_its_own || history.includes(last.place, other.place))
             })
         };
-        // An empty copy of another history goes neither before data nor before a copy of the master as it was heard.
+        // An empty copy does not go before data, nor one of another history before a copy of the master as it was heard.
         let is_foreign =
             |said: &Witness| master.is_none_or(|it| it.place.branch != said.place.branch);
         let is_spent =
-            |it: &Witness| is_foreign(it) && (history.has_writes(own.place) || !is_foreign(own));
+            |it: &Witness| history.has_writes(own.place) || (is_foreign(it) && !is_foreign(own));
         let is_copy = |it: &Witness| it.follows.is_some() && !it.unsynced && !is_spent(it);
         let asked = watch.witnesses.iter();
         let rivals = asked

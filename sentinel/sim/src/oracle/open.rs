@@ -18,7 +18,7 @@ use crate::{
     disk::Kept,
     history::History,
     queue::{MILLI, Micros},
-    server::Server,
+    server::{Role, Server},
 };
 
 /// What a Duke's file said at most, over all its lives.
@@ -152,9 +152,12 @@ impl Oracle {
         if !ordered {
             return self.fail(format!("{one} and {other} are masters of {epoch:?}"));
         }
+        // A Duke that was away may tell of it when both have long been replicas of a newer master.
+        let is_past = self.masters.keys().any(|newer| *newer > epoch);
+        let matters = |server: &&Server| !is_past || server.role == Role::Master;
         for master in [one, other] {
             self.rivals.entry(epoch).or_default().insert(master);
-            if let Some(server) = Self::host(nodes, master) {
+            if let Some(server) = Self::host(nodes, master).filter(matters) {
                 self.lost += history.give_up(server.place);
             }
         }
