@@ -152,7 +152,7 @@ impl Oracle {
     }
 
     /// Where the data of the newest master ends, if that was made in a later epoch than this.
-    fn newest_before(&self, epoch: Epoch, nodes: &[Server]) -> Option<Place> {
+    pub(super) fn newest_before(&self, epoch: Epoch, nodes: &[Server]) -> Option<Place> {
         let (newest, master) = self.masters.last_key_value()?;
         let server = Self::host(nodes, *master).filter(|_| *newest > epoch)?;
         Some(server.place)

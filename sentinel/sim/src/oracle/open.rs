@@ -18,7 +18,7 @@ use crate::{
     disk::Kept,
     history::History,
     queue::{MILLI, Micros},
-    server::{Role, Server},
+    server::Server,
 };
 
 /// What a Duke's file said at most, over all its lives.
@@ -152,17 +152,16 @@ impl Oracle {
         if !ordered {
             return self.fail(format!("{one} and {other} are masters of {epoch:?}"));
         }
-        // A Duke that was away may tell of it when both have long been replicas of a newer master.
-        let is_past = self.masters.keys().any(|newer| *newer > epoch);
-        let matters = |server: &&Server| !is_past || server.role == Role::Master;
-        for master in [one, other] {
-            self.rivals.entry(epoch).or_default().insert(master);
-            if let Some(server) = Self::host(nodes, master).filter(matters) {
-                self.lost += history.give_up(server.place);
-            }
+        self.rivals.entry(epoch).or_default().extend([one, other]);
+        let servers = [one, other].map(|master| Self::host(nodes, master));
+        let places = servers.into_iter().flatten().map(|server| server.place);
+        if let Some(newest) = self.newest_before(epoch, nodes) {
+            // A Duke that was away may tell of it when there has long been a newer master, whose writes are not at stake.
+            return places.for_each(|place| history.forsake(place.branch, newest));
         }
+        self.lost += places.map(|place| history.give_up(place)).sum::<usize>();
         // What the second one took before it was known as a master is no safer.
-        if let (Some(one), Some(other)) = (Self::host(nodes, one), Self::host(nodes, other)) {
+        if let [Some(one), Some(other)] = servers {
             history.forsake(other.place.branch, one.place);
         }
     }
