@@ -1,16 +1,17 @@
 //! Machines on one wire and no Kubernetes on them, for groups of processes that are to lose each other.
 //!
-//! They are named, locked and removed as clusters are: whoever takes all of those away takes these, too, and sweeping
-//! removes what is left when their maker died.
+//! They are named, locked and removed as clusters are: whoever takes all of those away takes these, too, and a
+//! [`Sweeper`] removes what is left when their maker dies.
 
 use std::{
     fs::{self, File},
     path::PathBuf,
+    process::Stdio,
 };
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 use super::{
     ClusterName, Machine,
@@ -18,6 +19,36 @@ use super::{
     network, sweep,
 };
 use crate::place;
+
+/// A process that sweeps when this is dropped, or this program ends in whatever way.
+#[derive(Debug)]
+pub(crate) struct Sweeper(Child);
+
+impl Sweeper {
+    /// Starts it, out of reach of signals to this program's process group. It waits for the end of its input.
+    pub(crate) fn start() -> Result<Self> {
+        let child = Command::new("sh")
+            .args(["-c", r#"read -r _; exec "$0" sweep"#])
+            .arg(place::program()?)
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn();
+        child.map(Self).context("starting the sweeper")
+    }
+
+    /// Has it sweep now, and waits for that.
+    pub(crate) async fn finish(mut self) -> Result<()> {
+        drop(self.0.stdin.take());
+        let status = self.0.wait().await.context("sweeping")?;
+        ensure!(
+            status.success(),
+            "machines may be left: `cargo testbed sweep` tells why"
+        );
+        Ok(())
+    }
+}
 
 /// The wire that such machines hang on. Nobody sweeps it away as long as this lives.
 #[derive(Debug)]

@@ -40,7 +40,10 @@ use self::{
 };
 use crate::{
     build,
-    cluster::{Cluster, ClusterName, bare::Wire},
+    cluster::{
+        Cluster, ClusterName,
+        bare::{Sweeper, Wire},
+    },
     debian::{package, stock::Stock},
     image, place, process, progress,
 };
@@ -165,6 +168,7 @@ async fn go_through(plan: &Plan, schedules: Vec<Schedule>) -> Result<Vec<Run>> {
         None => image::programs().await?,
     };
     let programs = programs(&schedules, &ours).await?;
+    let sweeper = Sweeper::start()?;
     let places = Places(Mutex::new((1..=plan.parallel.max(1)).collect()));
     let runs = stream::iter(schedules).map(async |schedule| {
         let place = places.take();
@@ -173,7 +177,9 @@ async fn go_through(plan: &Plan, schedules: Vec<Schedule>) -> Result<Vec<Run>> {
         tell(&schedule, &outcome);
         Run { schedule, outcome }
     });
-    Ok(runs.buffer_unordered(plan.parallel.max(1)).collect().await)
+    let runs = runs.buffer_unordered(plan.parallel.max(1)).collect().await;
+    sweeper.finish().await?;
+    Ok(runs)
 }
 
 /// What the runs need, by server.

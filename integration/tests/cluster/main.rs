@@ -7,6 +7,7 @@
 mod bed;
 mod bundle;
 mod change;
+mod cleanup;
 mod demo;
 mod discovery;
 mod failover;
