@@ -10,6 +10,7 @@
     )
 )]
 
+pub mod acl_log;
 pub mod audit;
 pub mod bench;
 pub mod build;

@@ -19,7 +19,7 @@ use pipeline_operator::{
 };
 use redis::{FromRedisValue, Value, cmd};
 
-use crate::scene::eventually;
+use crate::{acl_log, scene::eventually};
 
 /// How many Dukes must agree that the master is down, of the three that every group here has.
 const QUORUM: u32 = 2;
@@ -49,6 +49,16 @@ impl Operator {
             epoch: 1,
         };
         self.begin(group, seed).await
+    }
+
+    /// What a server has refused since it was started, as [`acl_log`] reads it.
+    pub(super) async fn acl_log(&self, server: SocketAddr) -> Result<String> {
+        eventually("a server tells what it refused", PATIENCE, async || {
+            self.ask::<()>(server, &acl_log::ALLOW).await?;
+            let entries: Vec<Vec<String>> = self.ask(server, &acl_log::READ).await?;
+            Ok(entries.concat().join("\n"))
+        })
+        .await
     }
 
     /// Makes the first server master of a group of stock Sentinels, and waits until these know each other.

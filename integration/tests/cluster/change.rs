@@ -39,7 +39,7 @@ async fn data_pods_scale_up_and_down() -> Result<()> {
         );
         ensure!(scene.view("demo").await?.replicas == format!("{replicas}/{replicas}"));
     }
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,7 +74,7 @@ async fn scaling_the_master_away_hands_over_first() -> Result<()> {
         scene.redis(&now.name, &["GET", "key"]).await? == "value",
         "the data is gone"
     );
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,7 +109,7 @@ async fn dukes_scale_up_and_down() -> Result<()> {
         now.uid == master.uid,
         "the master changed though only Dukes did"
     );
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -159,7 +159,7 @@ async fn custom_configuration_is_applied_live_where_the_server_allows() -> Resul
         dukes == after,
         "Dukes were restarted for settings they take live"
     );
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -204,7 +204,7 @@ async fn custom_configuration_that_needs_a_restart_rolls_the_pods() -> Result<()
             .eq(after.iter().map(|pod| &pod.uid)),
         "Dukes were replaced for settings they take live"
     );
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -253,7 +253,7 @@ async fn a_change_to_the_pods_rolls_them_with_the_data_kept() -> Result<()> {
         scene.redis(&now.name, &["GET", "key"]).await? == "value",
         "the roll lost data"
     );
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -278,7 +278,7 @@ async fn the_image_changes_by_a_roll() -> Result<()> {
         scene.redis(&now.name, &["GET", "key"]).await? == "value",
         "the roll lost data"
     );
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -347,5 +347,5 @@ async fn an_exporter_switched_off_again_leaves_no_trace() -> Result<()> {
     })
     .await?;
     scene.settled("demo", 3, SETTLE).await?;
-    scene.close().await
+    bed.end(&scene).await
 }

@@ -83,7 +83,7 @@ async fn an_empty_spec_becomes_a_group_that_clients_can_use() -> Result<()> {
             })
             .await?;
         }
-        scene.close().await
+        bed.end(&scene).await
     })
     .await
 }
@@ -120,7 +120,7 @@ async fn kubectl_prints_the_agreed_columns() -> Result<()> {
         !all.contains("kubernetes.lol"),
         "`kubectl delete all --all` would delete it: {all}"
     );
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -183,5 +183,5 @@ async fn pipelines_do_not_notice_each_other() -> Result<()> {
         "masters changed: {before:?} became {after:?}"
     );
     elsewhere.close().await?;
-    scene.close().await
+    bed.end(&scene).await
 }

@@ -117,7 +117,7 @@ async fn a_killed_master_process_is_replaced_and_comes_back_as_a_replica() -> Re
         let now = scene.settled("demo", 3, SETTLE).await?;
         ensure!(now.name != master, "the killed process became master again");
         kept(&scene).await?;
-        scene.close().await
+        bed.end(&scene).await
     })
     .await
 }
@@ -132,7 +132,7 @@ async fn a_deleted_master_pod_is_replaced_and_comes_back_as_a_replica() -> Resul
         told(&scene, "Order", None).await?;
         scene.settled("demo", 3, SETTLE).await?;
         kept(&scene).await?;
-        scene.close().await
+        bed.end(&scene).await
     })
     .await
 }
@@ -156,7 +156,7 @@ async fn a_lost_node_costs_only_the_pods_on_it() -> Result<()> {
         let now = scene.settled("demo", 3, 2 * SETTLE).await?;
         ensure!(now.name != master, "the lost master took the group back");
         kept(&scene).await?;
-        scene.close().await?;
+        bed.end(&scene).await?;
     }
     Ok(())
 }
@@ -181,7 +181,7 @@ async fn a_failover_needs_no_operator_and_is_recorded_when_it_returns() -> Resul
     replaced(&scene, &master).await?;
     scene.settled("demo", 3, SETTLE).await?;
     kept(&scene).await?;
-    scene.close().await
+    bed.end(&scene).await
 }
 
 /// The addresses to which the Service `pipeline-demo` sends clients of the master, one for each slice that does.
@@ -224,7 +224,7 @@ async fn a_dead_masters_pod_leaves_the_service_while_no_operator_runs() -> Resul
     scene.settled("demo", 3, SETTLE).await?;
     scene.write("after", "failover", SETTLE).await?;
     kept(&scene).await?;
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -252,7 +252,7 @@ async fn a_switch_is_in_labels_slices_and_status_at_once() -> Result<()> {
         is_listed(&bed, &scene, &view.master, &view.epoch.to_string()).await
     })
     .await?;
-    scene.close().await
+    bed.end(&scene).await
 }
 
 /// Whether `kubectl get pipeline -o wide` shows a group that is ready, with this master since seconds.

@@ -153,5 +153,5 @@ async fn every_other_field_takes_effect_and_leaves_again() -> Result<()> {
         })
         .await?;
     }
-    scene.close().await
+    bed.end(&scene).await
 }

@@ -266,5 +266,5 @@ async fn every_panel_of_the_dashboards_has_data_and_alerts_are_raised() -> Resul
     .await?;
     raise_alerts(&scene, &prometheus).await?;
     prometheus.end().await?;
-    scene.close().await
+    bed.end(&scene).await
 }

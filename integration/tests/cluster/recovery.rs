@@ -73,7 +73,7 @@ async fn dukes_killed_at_once_come_back_and_know_the_master() -> Result<()> {
         })
         .await?;
         scene.settled("demo", 3, SETTLE).await?;
-        scene.close().await
+        bed.end(&scene).await
     })
     .await
 }
@@ -130,7 +130,7 @@ async fn data_pods_killed_at_once_come_back_with_the_newest_data() -> Result<()>
             .await?;
             nothing_old_is_lost(&scene, &written, struck).await?;
         }
-        scene.close().await
+        bed.end(&scene).await
     })
     .await
 }
@@ -147,7 +147,7 @@ async fn servers_killed_at_once_get_a_master_again() -> Result<()> {
         bed.kill_server(&scene, &pod.name).await?;
     }
     nothing_old_is_lost(&scene, &written, struck).await?;
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -191,7 +191,7 @@ async fn a_replica_that_follows_the_wrong_master_is_put_right() -> Result<()> {
         .await?;
         ensure!(now.uid == master.uid, "the master changed for it");
     }
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -225,5 +225,5 @@ async fn a_missing_object_is_made_again() -> Result<()> {
     }
     let now = scene.settled("demo", 3, SETTLE).await?;
     ensure!(now.uid == master.uid, "a data pod was replaced for it");
-    scene.close().await
+    bed.end(&scene).await
 }

@@ -65,7 +65,7 @@ async fn an_operator_restart_changes_nothing() -> Result<()> {
     let written = bed.operator_writes()?;
     let new = later(&counted, &written);
     ensure!(new.is_empty(), "the new operator wrote: {new:?}");
-    scene.close().await
+    bed.end(&scene).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -91,5 +91,5 @@ async fn at_rest_the_operator_writes_and_lists_nothing() -> Result<()> {
     let after = (bed.operator_writes()?, bed.operator_lists()?);
     let new = (later(&before.0, &after.0), later(&before.1, &after.1));
     ensure!(new.0.is_empty() && new.1.is_empty(), "at rest: {new:?}");
-    scene.close().await
+    bed.end(&scene).await
 }

@@ -31,6 +31,7 @@ use super::{
     verdict::{Fate, Outcome, Reign},
 };
 use crate::{
+    acl_log,
     client::{
         probe::{Report, Write},
         run::Writer,
@@ -235,6 +236,11 @@ async fn account(
     let strange = missing(&mut Wire::open(&master.to_string()).await?, &[KEY]).await?;
     if strange.is_empty() {
         outcome.breaks("the group took over a stranger's data".to_owned());
+    }
+    for server in servers.iter().filter(|_| !group.is_stock()) {
+        if let Err(error) = acl_log::check(&group.operator.acl_log(*server).await?) {
+            outcome.breaks(format!("{server}: {error:#}"));
+        }
     }
     if let Err(error) = group.left_strangers_alone().await {
         outcome.breaks(format!("{error:#}"));

@@ -1,11 +1,16 @@
-//! What only a group's own users may know: their passwords, and the servers' settings.
+//! What only a group's own users may know: their passwords, the servers' settings, and what these refused.
 
-use anyhow::{Context, Result};
-use integration::scene::Scene;
+use anyhow::{Context, Result, ensure};
+use futures::future::try_join_all;
+use integration::{
+    acl_log,
+    scene::{PodView, Scene, patiently},
+};
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
+use pipeline_operator::render::tls::SOCKET;
 
-use super::Bed;
+use super::{Bed, SETTLE};
 
 impl Bed {
     /// A system user's password, the one to log in with if there are two.
@@ -48,7 +53,36 @@ impl Bed {
         scene.redis(pod, &[&login, words].concat()).await
     }
 
-    /// The value of one of its settings.
+    /// Closes a scene, unless a server of its Pipeline `demo` has refused one of the group's own users anything.
+    pub(crate) async fn end(&self, scene: &Scene) -> Result<()> {
+        let read = async |pod: &PodView| match self.acl_log(scene, &pod.name).await {
+            // Stories may leave pods whose servers do not run.
+            Err(_) if !pod.ready => Ok(String::new()),
+            log => log,
+        };
+        let logs = patiently("servers tell what they refused", SETTLE, async || {
+            try_join_all(scene.pods("demo", "pipeline").await?.iter().map(read)).await
+        });
+        acl_log::check(&logs.await?.join("\n"))?;
+        scene.close().await
+    }
+
+    /// What a server has refused since it was started. One that denies plaintext is asked at its socket.
+    async fn acl_log(&self, scene: &Scene, pod: &str) -> Result<String> {
+        let read = async |at: &[&str]| {
+            let ask =
+                async |words: &[&str]| self.as_operator(scene, pod, &[at, words].concat()).await;
+            let allowed = ask(&acl_log::ALLOW).await?;
+            ensure!(allowed == "OK", "{allowed}");
+            ask(&acl_log::READ).await
+        };
+        match read(&[]).await {
+            Ok(log) => Ok(log),
+            Err(_) => read(&["-s", SOCKET]).await,
+        }
+    }
+
+    /// The value of one of a server's settings.
     pub(crate) async fn setting(&self, scene: &Scene, pod: &str, name: &str) -> Result<String> {
         let answer = self
             .as_operator(scene, pod, &["CONFIG", "GET", name])

@@ -420,9 +420,10 @@ impl<'a> Group<'a> {
         prefer("100").await
     }
 
-    /// Lets the namespace go.
+    /// Lets the namespace go, unless one of the group's own users lacked a right.
     pub(super) async fn end(mut self) -> Result<()> {
+        self.bed.end(&self.scene).await?;
         self.is_told = true;
-        self.scene.close().await
+        Ok(())
     }
 }

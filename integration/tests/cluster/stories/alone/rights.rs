@@ -11,13 +11,16 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
-use integration::scene::{PodView, patiently};
+use integration::{
+    acl_log::{self, Grant},
+    scene::{PodView, patiently},
+};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{
     Api,
     api::{Patch, PatchParams},
 };
-use pipeline_operator::api::access;
+use pipeline_operator::{api::access, render::tls::SOCKET};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -30,9 +33,6 @@ use crate::{
 const SECRET: &str = "pipeline-demo-users";
 /// How the test's own user logs in.
 const AUDITOR: [&str; 5] = ["--user", "auditor", "--pass", "audit", "--no-auth-warning"];
-
-/// A user, and a command as rules name it: `client|kill`.
-type Grant = (String, String);
 
 /// Servers whose users have what they were seen to need.
 struct Audit<'a> {
@@ -60,13 +60,28 @@ async fn each_right_of_the_groups_own_users_is_needed_and_none_is_lacking() -> R
     group.scene.ready("demo", SETTLE).await?;
     let audit = Audit::begin(&group).await?;
     tokio::select! {
-        failed = audit.give_back() => failed?,
+        failed = audit.keep_giving_back() => failed?,
         lived = audit.live() => lived?,
     }
+    audit.give_back().await?;
     let needed = audit.needed().clone();
     let unused: Vec<_> = audit.rendered.difference(&needed).collect();
     ensure!(unused.is_empty(), "nobody needs {unused:?}");
+    audit.ask_all(&["ACL", "LOG", "RESET"]).await?;
     group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_story_fails_if_one_of_the_groups_own_users_was_refused_a_command() -> Result<()> {
+    let bed = Bed::get().await?;
+    let group = Group::whole(&bed, "refusal", &json!({ "tls": {} })).await?;
+    let scene = group.scene.clone();
+    let words = ["-s", SOCKET, "DBSIZE"];
+    drop(bed.as_operator(&scene, "pipeline-demo-1", &words).await);
+    let failure = group.end().await.err().context("it ended well")?;
+    let is_named = format!("{failure:#}").contains(r#"{("operator", "dbsize")}"#);
+    ensure!(is_named, "{failure:#}");
+    scene.close().await
 }
 
 /// The audit sees `SYNC` only because replicas fall back on it. This is what it is granted for.
@@ -109,21 +124,27 @@ impl<'a> Audit<'a> {
         Ok(audit)
     }
 
-    /// Gives back what somebody was refused. Ends only if that is something which the user was not rendered with.
-    async fn give_back(&self) -> Result<()> {
+    async fn keep_giving_back(&self) -> Result<()> {
         loop {
-            let logs = self.ask_all(&["ACL", "LOG", "128"]).await?.join("\n");
-            for grant in refusals(&logs) {
-                let (user, command) = &grant;
-                if user == access::CLIENT_USER || self.needed().contains(&grant) {
-                    continue;
-                }
-                ensure!(self.rendered.contains(&grant), "{user} lacks {command}");
-                let rule = format!("+{command}");
-                self.ask_all(&["ACL", "SETUSER", user, &rule]).await?;
-                self.needed().insert(grant);
-            }
+            self.give_back().await?;
         }
+    }
+
+    /// Gives back what somebody was refused. Fails if that is something which the user was not rendered with.
+    async fn give_back(&self) -> Result<()> {
+        let logs = self.ask_all(&acl_log::READ).await?.join("\n");
+        // Sorted, so that `PSYNC` comes before `SYNC`: a replica that follows by that has no offset, and is never promoted.
+        for grant in acl_log::refusals(&logs) {
+            let (user, command) = &grant;
+            if self.needed().contains(&grant) {
+                continue;
+            }
+            ensure!(self.rendered.contains(&grant), "{user} lacks {command}");
+            let rule = format!("+{command}");
+            self.ask_all(&["ACL", "SETUSER", user, &rule]).await?;
+            self.needed().insert(grant);
+        }
+        Ok(())
     }
 
     /// Everything that the group's own users are there for. No server is started anew, which would have all rights again.
@@ -242,25 +263,4 @@ async fn users_file(group: &Group<'_>) -> Result<String> {
         .remove("users.acl")
         .context("there is a file of users")?;
     Ok(String::from_utf8(file.0)?)
-}
-
-/// Who was refused which command, by `ACL LOG` as `redis-cli` prints it: names and values in lines of their own.
-///
-/// Sorted, so that `PSYNC` is given back before `SYNC`: a replica that follows by that has no offset, and is never promoted.
-fn refusals(log: &str) -> BTreeSet<Grant> {
-    let lines: Vec<&str> = log.lines().collect();
-    let entries = lines.windows(8).filter_map(|entry| match entry {
-        [
-            "reason",
-            "command",
-            "context",
-            _,
-            "object",
-            command,
-            "username",
-            user,
-        ] => Some(((*user).to_owned(), (*command).to_owned())),
-        _ => None,
-    });
-    entries.collect()
 }
