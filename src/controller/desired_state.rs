@@ -250,7 +250,6 @@ fn wanted(
     let duke = &resolved.duke;
     let numbers = duke.settings.iter();
     let numbers = numbers.map(|(option, value)| ((*option).to_owned(), value.to_string()));
-    // Not in their file, which a Duke of before may read when it starts again.
     let when_cut_off = resolved.durability.when_cut_off().as_str().to_owned();
     let duke_settings = numbers.chain([(settings::Durability::OPTION.to_owned(), when_cut_off)]);
     let dukes = u32::from(duke.replicas);

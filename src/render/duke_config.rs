@@ -5,13 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use duke_core::settings::{Encryption, WITNESSES};
+use duke_core::settings::{Durability, Encryption, WITNESSES};
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::{metadata, tls};
 use crate::api::{
-    DUKE_PORT, DUKE_READY_PORT, MASTER_NAME, REDIS_TLS_PORT, label::Component, resolved::Duke,
-    resolved::Resolved,
+    DUKE_PORT, DUKE_READY_PORT, MASTER_NAME, REDIS_TLS_PORT, label::Component, resolved::Resolved,
 };
 
 /// The key of the ConfigMap.
@@ -21,10 +20,9 @@ pub const USERS_FOLDER: &str = "/etc/duke-users";
 /// Where a Duke keeps its memory.
 pub const DATA_FOLDER: &str = "/data";
 
-/// The text of duke.conf; `witnesses` is how many data pods have to be heard before one takes a lost master's place, and
-/// `encryption` how far a group that speaks TLS relies on it.
+/// The text of duke.conf; `encryption` is how far a group that speaks TLS relies on it.
 #[must_use]
-pub fn text(duke: &Duke, witnesses: usize, encryption: Option<Encryption>) -> String {
+pub fn text(resolved: &Resolved, encryption: Option<Encryption>) -> String {
     let head = format!(
         "# Made by the pipeline-operator, which overwrites changes.\n\
          port {DUKE_PORT}\n\
@@ -34,7 +32,8 @@ pub fn text(duke: &Duke, witnesses: usize, encryption: Option<Encryption>) -> St
          duke users {USERS_FOLDER}\n\
          duke ready-port {DUKE_READY_PORT}\n"
     );
-    let settings = duke
+    let settings = resolved
+        .duke
         .settings
         .iter()
         .map(|(option, value)| format!("sentinel {option} {MASTER_NAME} {value}\n"));
@@ -45,19 +44,27 @@ pub fn text(duke: &Duke, witnesses: usize, encryption: Option<Encryption>) -> St
             tls::DUKE_FILE
         )
     });
-    // A Duke that starts must not lead before it knows.
+    let parts = std::iter::once(head).chain(settings);
+    parts.chain(promises(resolved)).chain(tls).collect()
+}
+
+/// The lines for `spec.durability`. A Duke has to know them before it leads or answers an agent, which may be before it is told.
+fn promises(resolved: &Resolved) -> impl Iterator<Item = String> {
+    let (option, value) = (
+        Durability::OPTION,
+        resolved.durability.when_cut_off().as_str(),
+    );
+    let witnesses = resolved.durability.witnesses(resolved.data.replicas.into());
     let witnesses =
         (witnesses > 0).then(|| format!("sentinel {WITNESSES} {MASTER_NAME} {witnesses}\n"));
-    let parts = std::iter::once(head).chain(settings);
-    parts.chain(witnesses).chain(tls).collect()
+    std::iter::once(format!("sentinel {option} {MASTER_NAME} {value}\n")).chain(witnesses)
 }
 
 /// The ConfigMap of the Dukes.
 #[must_use]
 pub fn config_map(resolved: &Resolved, encryption: Encryption) -> ConfigMap {
     let encryption = resolved.data.speaks_tls.then_some(encryption);
-    let witnesses = resolved.durability.witnesses(resolved.data.replicas.into());
-    let text = text(&resolved.duke, witnesses, encryption);
+    let text = text(resolved, encryption);
     ConfigMap {
         data: Some(BTreeMap::from([(FILE.to_owned(), text)])),
         metadata: metadata(resolved, Component::Duke, resolved.names.duke()),

@@ -300,12 +300,32 @@ fn no_directive_stands_in_the_pod_template() {
     }
 }
 
+/// An agent that asks between the seeding and the operator's next pass would take its master's writes to be unbounded.
+#[test]
+fn a_duke_knows_what_is_promised_before_it_is_told() {
+    for (spec, promised) in [
+        (json!({}), ("bounded", 0)),
+        (json!({ "durability": "Acked" }), ("bounded", 2)),
+        (json!({ "durability": "Async" }), ("async", 0)),
+        (json!({ "pipeline": { "replicas": 2 } }), ("async", 0)),
+    ] {
+        let pipeline = Pipeline::new("demo", serde_json::from_value(spec.clone()).unwrap());
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
+        let text = duke_config::text(&resolved, None);
+        let known = duke_core::settings::parse(&text).unwrap().master;
+        assert_eq!(
+            (known.durability.as_str(), known.witnesses),
+            promised,
+            "{spec}"
+        );
+    }
+}
+
 #[test]
 fn a_duke_reads_what_is_rendered_for_it() {
     for (name, pipeline, _) in examples() {
         let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
-        let settings =
-            duke_core::settings::parse(&duke_config::text(&resolved.duke, 2, None)).unwrap();
+        let settings = duke_core::settings::parse(&duke_config::text(&resolved, None)).unwrap();
         assert_eq!(settings.group, crate::api::MASTER_NAME, "{name}");
         assert_eq!(settings.port, crate::api::DUKE_PORT, "{name}");
         assert_eq!(

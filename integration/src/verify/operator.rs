@@ -184,17 +184,6 @@ impl Operator {
         Ok(())
     }
 
-    /// Changes a setting of every Duke.
-    pub(super) async fn set(&self, dukes: &[SocketAddr], option: &str, value: &str) -> Result<()> {
-        for address in dukes {
-            eventually("a Duke takes a setting", PATIENCE, async || {
-                Ok(duke::set(*address, &self.0, option, value, ANSWER).await?)
-            })
-            .await?;
-        }
-        Ok(())
-    }
-
     /// The Dukes by the names that they give themselves.
     async fn members(&self, dukes: &[SocketAddr]) -> Result<Vec<Member>> {
         let mut members = Vec::new();

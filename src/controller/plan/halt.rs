@@ -76,7 +76,6 @@ pub fn halt(
     steps.extend(roles::label(&now));
     steps.extend(changes.others);
     steps.extend(settings::encryption::steps(&now, memory));
-    steps.extend(settings::keep_durability(&now));
     if !seeding::is_needed(&now) {
         let membership = Membership::of(&now);
         steps.extend(

@@ -94,17 +94,6 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
     settings
 }
 
-/// Under a spec that is not followed: has new Dukes bound what may be lost, too, if others do. That is not in their file.
-pub(super) fn keep_durability(now: &Situation<'_>) -> Vec<Step> {
-    let (option, bounded) = (Durability::OPTION, Durability::Bounded.as_str());
-    let is_bounded =
-        |report: &DukeReport| report.settings.get(option).is_some_and(|it| it == bounded);
-    if !now.remembering().any(|(_, report)| is_bounded(report)) {
-        return Vec::new();
-    }
-    tell_dukes(now, &[(option.to_owned(), bounded.to_owned())].into())
-}
-
 fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Step> {
     let mut steps = Vec::new();
     for (pod, report) in now.remembering().filter(|(pod, _)| !pod.facts.terminating) {

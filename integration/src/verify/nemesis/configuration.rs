@@ -97,11 +97,6 @@ impl Configuration {
         }
     }
 
-    /// What Dukes are told of writes at a master that is cut off.
-    pub(super) fn when_cut_off(&self) -> &'static str {
-        self.resolved.durability.when_cut_off().as_str()
-    }
-
     /// What a data pod finds.
     pub(super) fn data_files(&self) -> Result<Files> {
         if self.sentinel == Sentinel::Stock {
@@ -119,11 +114,7 @@ impl Configuration {
         if self.sentinel == Sentinel::Stock {
             return self.stock_sentinel_files();
         }
-        let witnesses = self
-            .resolved
-            .durability
-            .witnesses(self.resolved.data.replicas.into());
-        let text = duke_config::text(&self.resolved.duke, witnesses, None);
+        let text = duke_config::text(&self.resolved, None);
         let users = [
             Identity::Duke,
             Identity::Operator,

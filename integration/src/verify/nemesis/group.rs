@@ -103,8 +103,6 @@ impl Group {
             self.operator.begin_stock(&addresses).await?;
         } else {
             self.operator.seed(&addresses).await?;
-            let (dukes, promise) = (&addresses.dukes, self.configuration.when_cut_off());
-            self.operator.set(dukes, "durability", promise).await?;
         }
         self.operator.settled(&addresses).await.map(drop)
     }

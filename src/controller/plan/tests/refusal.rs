@@ -68,20 +68,6 @@ fn a_new_duke_is_made_known_under_a_bad_spec_and_a_quorum_of_the_users_stays() {
 }
 
 #[test]
-fn a_new_duke_bounds_what_may_be_lost_under_a_bad_spec_as_the_others_do() {
-    for (others, told) in [("bounded", 1), ("async", 0)] {
-        let mut scene = Scene::settled(3, 3);
-        for (index, value) in (0..).zip([others, others, "async"]) {
-            let settings = &mut scene.report(index).settings;
-            settings.insert("durability".to_owned(), value.to_owned());
-        }
-        let lines = lines(&scene.refuse());
-        let settings = lines.iter().filter(|line| line.starts_with("SetDuke"));
-        assert_eq!(settings.count(), told, "{lines:?}");
-    }
-}
-
-#[test]
 fn orders_are_refused_and_the_group_is_described_while_the_spec_is_bad() {
     let mut scene = Scene::settled(3, 3);
     scene.dukes_forget();
