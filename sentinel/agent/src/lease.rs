@@ -6,7 +6,8 @@
 //!
 //! - a majority of the Dukes renews it by naming this master;
 //! - without them, all other data nodes do by following it, since then nobody can have taken its place: an outage of
-//!   the Dukes alone stops nobody's writes.
+//!   the Dukes alone stops nobody's writes. Each has to be in reach and lately heard: a master that was cut off still lists
+//!   a replica that was promoted meanwhile, for seconds after the network is back.
 //!
 //! When neither does, clients' writes wait, and reading goes on. They wait for a moment at a time (`CLIENT PAUSE`), so
 //! that an agent that ends leaves no server held.
@@ -24,7 +25,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -52,6 +53,8 @@ const TICKS: u32 = 6;
 const QUICK_RETRIES: u32 = 20;
 /// When a replica is called a second time: the kernel repeats a first packet that was lost only after a second.
 const SECOND_CALL: Duration = Duration::from_millis(100);
+/// How lately a replica has to have been heard, which acknowledges once a second. As with `min-replicas-max-lag 2`.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// From one question to the next where nothing is bounded, which may change at any time.
 const LOOK: Duration = Duration::from_secs(5);
 /// From one look for the Dukes to the next while the server is no master.
@@ -186,13 +189,13 @@ impl Lease {
         let mandate = terms.clone();
         loop {
             let is_bounded = terms.borrow_and_update().replicas.is_some();
-            let mut is_over = false;
+            let ended = OnceLock::new();
             let lapse = async {
                 sleep(OVERDUE).await;
                 tokio::select! {
                     biased;
-                    () = self.wait_for_followers(&mandate) => {}
-                    never = self.expire(&mut is_over) => never,
+                    () = self.wait_for_followers(&mandate, &ended) => {}
+                    never = self.expire(&ended) => never,
                 }
             };
             tokio::select! {
@@ -200,29 +203,38 @@ impl Lease {
                 _ = terms.changed() => {}
                 () = lapse, if is_bounded => {}
             }
-            if is_over {
+            if ended.get().is_some() {
                 self.metrics.stop_writes(false);
                 info!("clients' writes go on when the last hold ends");
             }
         }
     }
 
-    /// Waits until all replicas that there have to be follow the server, and the Dukes name no other master.
-    async fn wait_for_followers(&self, mandate: &watch::Receiver<Mandate>) {
+    /// Waits until all replicas that there have to be follow the server, and the Dukes name no other master. Once the
+    /// lease has `ended` they have to be heard anew.
+    async fn wait_for_followers(
+        &self,
+        mandate: &watch::Receiver<Mandate>,
+        ended: &OnceLock<Instant>,
+    ) {
         loop {
             let replicas = mandate.borrow().replicas.clone().unwrap_or_default();
-            if self.is_followed_by(&replicas).await && !mandate.borrow().is_refuted {
+            let end = ended.get();
+            let lately = end.map_or(SILENCE_MAX, |end| end.elapsed().min(SILENCE_MAX));
+            let is_followed = self.is_followed_by(&replicas, lately).await;
+            // The lease may have ended while they were called.
+            if is_followed && end == ended.get() && !mandate.borrow().is_refuted {
                 return;
             }
             sleep(TICK).await;
         }
     }
 
-    async fn is_followed_by(&self, replicas: &Replicas) -> bool {
+    async fn is_followed_by(&self, replicas: &Replicas, lately: Duration) -> bool {
         let Ok(info) = self.link.order(&["INFO", "replication"]).await else {
             return false;
         };
-        let in_sync = info.as_text().map(|text| followers::read(text));
+        let in_sync = info.as_text().map(|text| followers::read(text, lately));
         let in_sync = in_sync.unwrap_or_default();
         // One that is on its way out of the group may still follow, and stands in for nobody.
         let follows = |host: &IpAddr| in_sync.iter().any(|replica| replica.ip() == *host);
@@ -231,7 +243,7 @@ impl Lease {
     }
 
     /// Lets an overdue lease run out, and has clients' writes wait from then on.
-    async fn expire(&self, is_over: &mut bool) -> ! {
+    async fn expire(&self, ended: &OnceLock<Instant>) -> ! {
         let mut ticks = interval_at(Instant::now() + TICK, TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for _ in 0..TICKS {
@@ -241,9 +253,8 @@ impl Lease {
             }
             ticks.tick().await;
         }
-        *is_over = true;
         warn!("{WAIT}");
-        let (ended, mut was_refused) = (Instant::now(), false);
+        let (ended, mut was_refused) = (ended.get_or_init(Instant::now), false);
         loop {
             let hold = ended.elapsed().clamp(HOLD_MIN, HOLD_MAX);
             let order = ["CLIENT", "PAUSE", &hold.as_millis().to_string(), "WRITE"];

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
-/// Where the replicas are that have their copy. Lines that say something else are skipped.
-pub(crate) fn read(info: &[u8]) -> BTreeSet<SocketAddr> {
+/// Where the replicas are that have their copy, and were surely heard `within` this time. Other lines are skipped.
+pub(crate) fn read(info: &[u8], within: Duration) -> BTreeSet<SocketAddr> {
     let text = String::from_utf8_lossy(info);
     let lines = text.lines().filter_map(|line| line.split_once(':'));
     let replicas = lines.filter(|(name, _)| is_numbered(name));
     replicas
-        .filter_map(|(_, fields)| read_replica(fields))
+        .filter_map(|(_, fields)| read_replica(fields, within))
         .collect()
 }
 
@@ -20,13 +21,15 @@ fn is_numbered(name: &str) -> bool {
 }
 
 /// Reads `ip=10.0.0.2,port=6379,state=online,offset=77,lag=0`.
-fn read_replica(fields: &str) -> Option<SocketAddr> {
+fn read_replica(fields: &str, within: Duration) -> Option<SocketAddr> {
     let field = |name: &str| {
         let mut fields = fields.split(',').filter_map(|field| field.split_once('='));
         fields.find_map(|(key, value)| (key == name).then_some(value))
     };
     let is_whole = field("state")? == "online" && field("type") != Some("rdb-channel");
-    let ip: IpAddr = field("ip").filter(|_| is_whole)?.parse().ok()?;
+    // The difference of two times in whole seconds, and so up to one too little.
+    let is_heard = field("lag")?.parse::<u64>().ok()? < within.as_secs();
+    let ip: IpAddr = field("ip").filter(|_| is_whole && is_heard)?.parse().ok()?;
     Some(SocketAddr::new(ip, field("port")?.parse().ok()?))
 }
 
@@ -35,17 +38,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_has_its_copy_counts() {
+    fn whoever_has_its_copy_and_was_heard_counts() {
         let text = b"# Replication\r\nrole:master\r\nconnected_slaves:3\r\n\
             slave0:ip=10.0.0.2,port=6379,state=online,offset=77,lag=0\r\n\
             slave1:ip=fd00::3,port=6380,state=online,offset=70,lag=1,type=replica\r\n\
             slave5:ip=10.0.0.2,port=6379,state=online,offset=7,lag=40\r\n\
+            slave6:ip=10.0.0.5,port=6379,state=online,offset=7,lag=2\r\n\
             slave2:ip=10.0.0.4,port=6379,state=wait_bgsave,offset=0,lag=0\r\n\
             slave3:ip=10.0.0.4,port=6379,state=online,offset=0,lag=0,type=rdb-channel\r\n\
             slave4:ip=junk\r\nslave_repl_offset:77\r\n";
         let expected = ["10.0.0.2:6379", "[fd00::3]:6380"];
         assert_eq!(
-            read(text),
+            read(text, Duration::from_millis(2_900)),
             expected.map(|address| address.parse().unwrap()).into()
         );
     }

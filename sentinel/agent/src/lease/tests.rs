@@ -131,6 +131,39 @@ async fn a_master_that_lost_dukes_and_a_replica_is_held_until_it_is_named_again(
     assert_eq!(scene.server.holds(), holds);
 }
 
+/// It was promoted behind the cut. The end of its connection is sent again only seconds after the network is back.
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_is_in_reach_again_ends_no_hold_before_it_is_heard() {
+    let scene = Scene::new("bounded").await;
+    let all = scene.server.info();
+    scene.dukes.name(&[Some(&scene.own), None, None]);
+    scene.server.say_in_info(String::new());
+    let cut = Instant::now();
+    sleep(BOUND).await;
+    while cut.elapsed() < LONG {
+        let lag = format!("lag={}", cut.elapsed().as_secs());
+        scene.server.say_in_info(all.replacen("lag=0", &lag, 1));
+        assert!(scene.server.held_until() > Some(Instant::now()), "{lag}");
+        sleep(TICK).await;
+    }
+    scene.server.say_in_info(all);
+    sleep(HOLD_MAX + BOUND).await;
+    assert!(scene.server.held_until() < Some(Instant::now()));
+}
+
+/// As behind a proxy, which takes every connection.
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_stays_in_reach_counts_until_it_has_been_silent_for_three_seconds() {
+    let scene = Scene::new("bounded").await;
+    let all = scene.server.info();
+    scene.dukes.name(&[None; 3]);
+    scene.server.say_in_info(all.replacen("lag=0", "lag=2", 1));
+    sleep(LONG).await;
+    assert_eq!(scene.server.holds(), 0);
+    scene.server.say_in_info(all.replacen("lag=0", "lag=3", 1));
+    assert!(scene.is_held(BOUND).await);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_follower_that_has_left_the_group_stands_in_for_nobody() {
     let scene = Scene::new("bounded").await;
