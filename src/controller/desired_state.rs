@@ -8,7 +8,6 @@ use std::{
     sync::Arc,
 };
 
-use duke_core::settings;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
 
@@ -249,9 +248,7 @@ fn wanted(
     }
     let duke = &resolved.duke;
     let numbers = duke.settings.iter();
-    let numbers = numbers.map(|(option, value)| ((*option).to_owned(), value.to_string()));
-    let when_cut_off = resolved.durability.when_cut_off().as_str().to_owned();
-    let duke_settings = numbers.chain([(settings::Durability::OPTION.to_owned(), when_cut_off)]);
+    let duke_settings = numbers.map(|(option, value)| ((*option).to_owned(), value.to_string()));
     let dukes = u32::from(duke.replicas);
     let quorum = u32::from(duke.quorum);
     Requirements {

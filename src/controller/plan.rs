@@ -137,6 +137,8 @@ pub struct RenderInput {
     pub dukes: u32,
     /// Whether no Duke has anything to remember, so that all may be replaced at once.
     pub has_blank_dukes: bool,
+    /// The class that Dukes start with.
+    pub durability: Durability,
     /// Why no data pod may be evicted now, if so.
     pub budget_closed: Option<&'static str>,
     /// What the data pods start with.
@@ -209,14 +211,14 @@ pub fn plan(
     let rotation = rotation::read(&now);
     let rolled = roll::roll(&now, seen.stateful_set(&wanted.names), &restarts, memory);
     let rolled = switchover.before(rolled, memory);
-    let files = config_file::decide(&now, &settings, rolled.next(&now));
     let mut objects = renderer.render(&RenderInput {
         endpoints: roles::endpoints(&now),
         data: scale::data_now(&now),
         dukes: membership::dukes_now(&now),
         has_blank_dukes: now.is_fresh() || now.cannot_be_seeded(),
+        durability: settings::durability(&now),
         budget_closed: disruption::may_be_evicted(&now).err(),
-        files,
+        files: config_file::decide(&now, &settings, rolled.next(&now)),
         tls: settings::encryption::decide(&now),
         users: users.in_file.clone(),
         next_passwords: rotation.next(),

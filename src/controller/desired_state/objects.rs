@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use duke_core::settings::Encryption;
 use jiff::Timestamp;
 use k8s_openapi::{
     ByteString,
@@ -22,14 +21,13 @@ use crate::{
 };
 
 impl DesiredState {
-    /// The Secrets without which no pod speaks TLS, and how far the Dukes are to rely on it.
+    /// The Secrets without which no pod speaks TLS.
     fn add_tls(&self, objects: &mut Objects, bundle: &Bundle) {
         objects.tls = Some(hash::stamp(bundle.secret(&self.resolved)));
         let authority = self.authority.as_ref();
         let authority = authority
             .map(|one| render::tls::authority_secret(&self.resolved, one, &bundle.authorities));
         objects.authority = authority.map(hash::stamp);
-        objects.duke_config = self.duke_config(bundle.encryption);
     }
 
     /// What applications are told, if that is known: of a group that is to be encrypted not before it has a certificate.
@@ -50,8 +48,16 @@ impl DesiredState {
         Some(hash::stamp(secret))
     }
 
-    fn duke_config(&self, encryption: Encryption) -> ConfigMap {
-        hash::stamp(render::duke_config::config_map(&self.resolved, encryption))
+    /// What Dukes start with. Until it is known how far the group relies on TLS, they start as they are to be in the end.
+    fn duke_config(&self, input: &RenderInput) -> ConfigMap {
+        let known = input.tls.as_ref().map(|bundle| bundle.encryption);
+        let goal = self.wanted.encryption.as_ref().map(|wish| wish.goal);
+        let encryption = known.or(goal).unwrap_or_default();
+        let resolved = Resolved {
+            durability: input.durability,
+            ..self.resolved.clone()
+        };
+        hash::stamp(render::duke_config::config_map(&resolved, encryption))
     }
 }
 
@@ -88,10 +94,8 @@ impl Render for DesiredState {
         }
         if let Some(bundle) = &input.tls {
             self.add_tls(&mut objects, bundle);
-        } else if let Some(wish) = &self.wanted.encryption {
-            // Until it is known how far the group relies on TLS, Dukes start as they are to be in the end.
-            objects.duke_config = self.duke_config(wish.goal);
         }
+        objects.duke_config = self.duke_config(input);
         let issuer = self.issuer.as_ref();
         let certificate =
             issuer.map(|issuer| render::tls::certificate::wanted(&self.resolved, issuer));

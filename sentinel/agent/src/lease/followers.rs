@@ -27,8 +27,9 @@ fn read_replica(fields: &str, within: Duration) -> Option<SocketAddr> {
         fields.find_map(|(key, value)| (key == name).then_some(value))
     };
     let is_whole = field("state")? == "online" && field("type") != Some("rdb-channel");
-    // The difference of two times in whole seconds, and so up to one too little.
-    let is_heard = field("lag")?.parse::<u64>().ok()? < within.as_secs();
+    // The difference of two times in whole seconds, and so up to one too little. Below zero when the clock was set back.
+    let lag: i64 = field("lag")?.parse().ok()?;
+    let is_heard = u64::try_from(lag).unwrap_or(0) < within.as_secs();
     let ip: IpAddr = field("ip").filter(|_| is_whole && is_heard)?.parse().ok()?;
     Some(SocketAddr::new(ip, field("port")?.parse().ok()?))
 }
@@ -44,10 +45,11 @@ mod tests {
             slave1:ip=fd00::3,port=6380,state=online,offset=70,lag=1,type=replica\r\n\
             slave5:ip=10.0.0.2,port=6379,state=online,offset=7,lag=40\r\n\
             slave6:ip=10.0.0.5,port=6379,state=online,offset=7,lag=2\r\n\
+            slave7:ip=10.0.0.6,port=6379,state=online,offset=7,lag=-9\r\n\
             slave2:ip=10.0.0.4,port=6379,state=wait_bgsave,offset=0,lag=0\r\n\
             slave3:ip=10.0.0.4,port=6379,state=online,offset=0,lag=0,type=rdb-channel\r\n\
             slave4:ip=junk\r\nslave_repl_offset:77\r\n";
-        let expected = ["10.0.0.2:6379", "[fd00::3]:6380"];
+        let expected = ["10.0.0.2:6379", "10.0.0.6:6379", "[fd00::3]:6380"];
         assert_eq!(
             read(text, Duration::from_millis(2_900)),
             expected.map(|address| address.parse().unwrap()).into()

@@ -251,7 +251,6 @@ fn a_group_is_bounded_by_default_until_its_third_pod_has_left() {
     let mut scene = Scene::settled(3, 3);
     scene.wanted.data = 2;
     let option = || "durability".to_owned();
-    scene.wanted.duke_settings = [(option(), "async".to_owned())].into();
     scene.data(1, syncing(0));
     for index in 0..3 {
         scene.report(index).settings = [(option(), "bounded".to_owned())].into();

@@ -53,7 +53,26 @@ async fn a_group_made_smaller_keeps_its_only_good_copy() -> Result<()> {
     .await?;
     bed.kill_server(&group.scene, &master.name).await?;
     group.change(&spec(2)).await?;
+    keeps_bound_until_smaller(&group).await?;
     group.has_kept(KEYS).await?;
     was_served("a client of a group made smaller", &writer.stop().await?)?;
     group.end().await
+}
+
+/// A Duke that starts while the third pod is needed must not find in its file that nothing is bounded.
+async fn keeps_bound_until_smaller(group: &Group<'_>) -> Result<()> {
+    let get = async |object: &str, path: &str| {
+        let output = format!("--output=jsonpath={{{path}}}");
+        let words = ["get", object, "-n", &group.scene.namespace, &output];
+        group.bed.kubectl(&words).await
+    };
+    patiently("the file is that of two pods", 2 * SETTLE, async || {
+        let file = get("configmap/duke-demo", ".data").await?;
+        ensure!(file.contains("durability mymaster async"), "{file}");
+        Ok(())
+    })
+    .await?;
+    let pods = get("statefulset/pipeline-demo", ".spec.replicas").await?;
+    ensure!(pods.trim() == "2", "the bound ended with {pods} pods");
+    Ok(())
 }

@@ -31,7 +31,7 @@ pub(crate) struct Recollection {
     pub(crate) roster: RosterReport,
     /// The data nodes' processes that it knows to have caught up.
     pub(crate) caught_up: Vec<(SocketAddr, String)>,
-    /// Whether it is [bounded](Durability::Bounded) what may be lost, which no Duke's configuration file says.
+    /// Whether it is [bounded](Durability::Bounded) what may be lost, which a new Duke's configuration file may not say yet.
     pub(crate) is_bounded: bool,
 }
 
