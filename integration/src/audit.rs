@@ -1,9 +1,11 @@
-//! The API server's own record of who asked what, for tests that assert on requests.
+//! The API server's own record of who asked what, for tests that assert on requests. That of a data server is in [`acl_log`].
 
 use std::{fmt, fs, path::Path};
 
 use anyhow::{Context, Result};
 use serde_json::Value;
+
+pub mod acl_log;
 
 /// What is recorded: every request, without bodies, once it is answered.
 pub const POLICY: &str = "\

@@ -10,7 +10,6 @@
     )
 )]
 
-pub mod acl_log;
 pub mod audit;
 pub mod bench;
 pub mod build;

@@ -19,7 +19,7 @@ use pipeline_operator::{
 };
 use redis::{FromRedisValue, Value, cmd};
 
-use crate::{acl_log, scene::eventually};
+use crate::{audit::acl_log, scene::eventually};
 
 /// How many Dukes must agree that the master is down, of the three that every group here has.
 const QUORUM: u32 = 2;

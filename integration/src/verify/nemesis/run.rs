@@ -31,7 +31,7 @@ use super::{
     verdict::{Fate, Outcome, Reign},
 };
 use crate::{
-    acl_log,
+    audit::acl_log,
     client::{
         probe::{Report, Write},
         run::Writer,

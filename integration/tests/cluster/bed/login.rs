@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use integration::{
-    acl_log,
+    audit::acl_log,
     scene::{PodView, Scene, patiently},
 };
 use k8s_openapi::api::core::v1::Secret;

@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use integration::{
-    acl_log::{self, Grant},
+    audit::acl_log::{self, Grant},
     scene::{PodView, patiently},
 };
 use k8s_openapi::api::core::v1::Secret;
