@@ -2,8 +2,9 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-/// How far a replica may be behind a master that it is in touch with: what was written longer ago it has.
-const LAG_MAX: Duration = Duration::from_secs(2);
+/// How far a replica may be behind a master that it is in touch with: what was written longer ago it has. A little less than
+/// two periods of questions to the master, so that an answer that came late does not make three of them.
+const LAG_MAX: Duration = Duration::from_millis(1_800);
 
 /// The same where it is bounded what may be lost: a little more than from one question to the master to the next.
 const LAG_BOUNDED: Duration = Duration::from_millis(1_200);
@@ -92,6 +93,18 @@ mod tests {
         assert_eq!(within(&written), [false, false, true]);
         written.note(at(9_000), 201);
         assert_eq!(within(&written), [false; 3], "nobody told of seven seconds");
+    }
+
+    #[test]
+    fn outdated_is_who_lacks_what_was_told_two_questions_before_the_last() {
+        for late in [0, 1, 150] {
+            let mut written = Written::default();
+            for (heard, offset) in [(0, 100), (1_000 + late, 200), (2_000, 300), (3_000, 400)] {
+                written.note(at(heard), offset);
+            }
+            let outdated = [199, 200].map(|part| written.is_outdated(part));
+            assert_eq!(outdated, [true, false], "{late} ms late");
+        }
     }
 
     #[test]
