@@ -372,8 +372,8 @@ mod tests {
             [99, 100, 199, 200].map(|part| history.is_outdated(part))
         };
         assert_eq!(tell("a", 100, 0), [false; 4]);
-        assert_eq!(tell("a", 150, 2_000), [false; 4]);
-        assert_eq!(tell("a", 200, 2_001), [true, false, false, false]);
+        assert_eq!(tell("a", 150, 1_800), [false; 4]);
+        assert_eq!(tell("a", 200, 1_801), [true, false, false, false]);
         assert_eq!(tell("a", 300, 5_000), [true, true, true, false]);
         assert_eq!(tell("b", 50, 9_000), [false; 4], "another history");
     }
