@@ -48,6 +48,7 @@ impl World {
 
     /// Whoever is at an address leaves it: its connections are gone.
     pub(super) fn vacate(&mut self, host: usize) {
+        self.inboxes[host].clear();
         for (id, side) in self.connections_of(host) {
             self.close(id, side, LinkError::Reset);
         }
