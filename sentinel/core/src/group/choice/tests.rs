@@ -3,7 +3,11 @@
 use std::time::Duration;
 
 use super::*;
-use crate::{group::ballot::Electorate, mutation::Broken, time::Time};
+use crate::{
+    group::{ballot::Electorate, history::History},
+    mutation::Broken,
+    time::Time,
+};
 
 const LOST: Order<u64> = Order::History(Reign::Lost);
 const MADE_WAY: Order<u64> = Order::History(Reign::MadeWay(Time::from_millis(1)));
@@ -306,5 +310,20 @@ fn an_empty_copy_of_a_stranger_is_no_successor_of_a_master_with_keys() {
         let mut group = group(STOCK, &nodes);
         group.await_data(false);
         assert_eq!(group.best(), expected, "{history}");
+    }
+}
+
+#[test]
+fn witnesses_are_not_enough_while_another_leader_may_have_promoted_a_node() {
+    let mut info = server("slave", "a", 50);
+    "known".clone_into(&mut info.run_id);
+    let [mut master, mut other] = [0, 1].map(|at| node(at, &info, Data::Sure));
+    master.1.kept = History::default().keeps(&info, master.1.data);
+    other.1.is_fresh = false;
+    for (is_down, successor) in [(false, None), (true, Some(0))] {
+        other.1.is_down = is_down;
+        let mut group = group(MADE_WAY, &[master, other]);
+        group.needed_witnesses = 1;
+        assert_eq!(group.successor(None), successor, "down: {is_down}");
     }
 }

@@ -56,6 +56,9 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         if !self.needs_witnesses() {
             return self.best();
         }
+        if self.may_overlook_heir() {
+            return None;
+        }
         let counts = |said: &NodeView<'_>| aside.is_none_or(|epoch| said.is_aside(epoch));
         let witnesses = self.witnesses().filter(|(_, said)| counts(said));
         let witnesses: Vec<(N, &NodeView<'_>)> = witnesses.collect();
