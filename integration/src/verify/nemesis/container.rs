@@ -5,7 +5,7 @@ use std::{
     path::PathBuf,
     process::{ExitStatus, Stdio},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -49,11 +49,17 @@ pub(super) struct Container {
 #[derive(Debug, Default)]
 struct State {
     process: Mutex<Option<Identity>>,
+    /// The child that was last to be killed. On a busy machine it is listed for a while after that.
+    doomed: Mutex<Option<Identity>>,
     /// Whether it is being started, or runs.
     is_on: AtomicBool,
 }
 
 impl State {
+    fn doomed(&self) -> MutexGuard<'_, Option<Identity>> {
+        self.doomed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn set(&self, process: Option<Identity>) {
         *self.process.lock().unwrap_or_else(PoisonError::into_inner) = process;
     }
@@ -90,7 +96,15 @@ impl Container {
 
     /// The child of its process, if there is one: an agent's server.
     pub(super) fn child(&self) -> Option<Identity> {
-        self.process()?.children().first().copied()
+        let child = self.process()?.children().first().copied();
+        child.filter(|child| *self.state.doomed() != Some(*child))
+    }
+
+    /// Returns the child to a caller that is about to kill it. For everybody else it is gone from now on.
+    pub(super) fn doom_child(&self) -> Option<Identity> {
+        let child = self.child()?;
+        *self.state.doomed() = Some(child);
+        Some(child)
     }
 
     /// Its process and that one's children.
@@ -108,6 +122,7 @@ impl Container {
     /// Kills it, and keeps it from being started before it is [released](Self::release).
     pub(super) async fn kill(&self) -> Result<()> {
         self.hold();
+        self.doom_child();
         self.is_settled().await?;
         // No more children are started by it, and those that there are do not outlive it, as in a container.
         self.signal(Signal::STOP)?;

@@ -182,7 +182,7 @@ impl Nemesis {
             container.release();
             return Ok(true);
         }
-        let Some(server) = container.child() else {
+        let Some(server) = container.doom_child() else {
             return Ok(false);
         };
         if matches!(fault, Fault::EmptyServer(_)) {
