@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use integration::scene::{PodView, patiently};
-use kube::api::DeleteParams;
+use kube::api::{DeleteParams, ListParams};
 use serde_json::{Value, json};
 
 use crate::{
@@ -78,12 +78,26 @@ fn cases() -> Vec<Case> {
     ]
 }
 
+/// Applies an obstacle. The API server lets everything pass a quota until its controller has written the status.
+async fn obstruct(group: &Group<'_>, obstacle: &str) -> Result<()> {
+    group.scene.apply(obstacle).await?;
+    let quotas = group.scene.kind("", "v1", "ResourceQuota").await?;
+    patiently("quotas are enforced", SETTLE, async || {
+        for quota in quotas.list(&ListParams::default()).await? {
+            let status = &quota.data["status"];
+            ensure!(status["used"].is_object(), "the status is {status}");
+        }
+        Ok(())
+    })
+    .await
+}
+
 /// The cause is there from the beginning, is told of, and put right.
 async fn told_and_mended(bed: &Bed, case: &Case) -> Result<()> {
     let scene = bed.scene(&format!("reason-{}", case.name)).await?;
     let group = Group::of(bed, scene);
     if let Some((text, ..)) = case.obstacle {
-        group.scene.apply(text).await?;
+        obstruct(&group, text).await?;
     }
     let begun = Instant::now();
     match group.change(&case.wrong).await {
@@ -176,7 +190,7 @@ async fn a_quota_that_stops_a_roll_is_told_and_costs_no_write() -> Result<()> {
     let group = Group::whole(&bed, "reason-roll", &json!({})).await?;
     let writer = group.writes_by_sentinel(50).await?;
     let before = group.data().await?;
-    group.scene.apply(QUOTA).await?;
+    obstruct(&group, QUOTA).await?;
     let resources = json!({ "requests": { "cpu": "11m", "memory": "33Mi" } });
     group
         .change(&json!({ "pipeline": { "resources": resources } }))
