@@ -20,7 +20,7 @@ async fn a_nemesis_that_is_killed_leaves_no_machines_behind() -> Result<()> {
     let first = place::clusters()?.join(MACHINES).join("node-1");
     ensure!(!first.exists(), "another nemesis has {MACHINES}");
     let mut nemesis = Command::new(place::program()?)
-        .args("nemesis --runs 1 --scope idle --server redis-7.0".split(' '))
+        .args("nemesis --runs 1 --parallel 1 --scope idle --server redis-7.0".split(' '))
         .stdout(Stdio::null())
         .process_group(0)
         .kill_on_drop(true)

@@ -74,7 +74,8 @@ async fn each_right_of_the_groups_own_users_is_needed_and_none_is_lacking() -> R
 #[tokio::test(flavor = "multi_thread")]
 async fn a_story_fails_if_one_of_the_groups_own_users_was_refused_a_command() -> Result<()> {
     let bed = Bed::get().await?;
-    let group = Group::whole(&bed, "refusal", &json!({ "tls": {} })).await?;
+    let group = Group::begin(&bed, "refusal", &json!({ "tls": {} })).await?;
+    group.scene.ready("demo", SETTLE).await?;
     let scene = group.scene.clone();
     let words = ["-s", SOCKET, "DBSIZE"];
     drop(bed.as_operator(&scene, "pipeline-demo-1", &words).await);
