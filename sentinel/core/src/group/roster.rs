@@ -142,7 +142,7 @@ pub struct Roster {
     former: Option<(Version, Members)>,
     /// How many Dukes must find the master down.
     quorum: u32,
-    /// Where this Duke listened when it still belonged to the group.
+    /// Where this Duke listened when it still belonged to the group. It goes on saying hello from there: rule 1 may need its word.
     left: Option<SocketAddr>,
     nodes_version: u64,
     nodes: BTreeSet<SocketAddr>,
@@ -298,7 +298,7 @@ impl Roster {
         } else {
             return Err(Refusal::Unproven(self.version));
         };
-        self.left = members.get(own).copied().or_else(|| self.address_of(own));
+        self.left = self.address_of(own).filter(|_| !members.contains_key(own));
         (self.version, self.members, self.former) = (version, members, former);
         self.quorum = quorum;
         Ok(Some(epoch))
@@ -396,6 +396,9 @@ impl Roster {
             let line = |(name, address)| format!("duke former-member {} {name}", place(address));
             lines.extend(members.iter().map(line));
         }
+        if let Some(address) = &self.left {
+            lines.push(format!("duke former-address {}", place(address)));
+        }
         lines
     }
 
@@ -415,6 +418,7 @@ impl Roster {
             ["sentinel", "known-sentinel", _, ip, port, name] => {
                 self.members.insert((*name).to_owned(), place(ip, port)?);
             }
+            ["duke", "former-address", ip, port] => self.left = Some(place(ip, port)?),
             ["duke", "former-roster", version] => {
                 self.former = Some((version.parse().ok()?, Members::new()));
             }

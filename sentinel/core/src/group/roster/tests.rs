@@ -326,3 +326,20 @@ fn a_duke_hears_new_ones_however_many_have_come_and_gone() {
     }
     assert!(roster.is_held_by("b"), "it belongs to the group");
 }
+
+/// Without an address it says no hello, and the others may need its word to learn that their list is in force.
+#[test]
+fn a_duke_that_was_taken_off_the_list_knows_its_address_after_a_restart() {
+    let mut roster = Roster::default();
+    roster.begin(1, list("abc"), 2);
+    let next = (Version::of(1, 2, &list("ab")), list("ab"), 2);
+    roster.take("c", true, next).unwrap();
+    roster.hear("a", roster.report(1));
+    assert!(roster.settle("c").is_some());
+    let mut restarted = Roster::default();
+    for line in roster.lines("mymaster") {
+        let words: Vec<&str> = line.split(' ').collect();
+        restarted.read_line(&words).unwrap();
+    }
+    assert_eq!(restarted.address_of("c"), Some(list("c")["c"]));
+}
