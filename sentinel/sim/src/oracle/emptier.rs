@@ -115,12 +115,13 @@ impl Oracle {
     }
 }
 
-/// Whether a server has a part of the master's history, or has joined it at its very beginning.
+/// Whether a server has a part of the master's history, or has joined it with a part of the one before.
 fn is_copy_of(master: &Witness, server: &Witness, history: &History) -> bool {
     let follows = server
         .follows
         .is_some_and(|(whom, _)| whom == master.address);
-    let is_at_fork = history.held(master.place, server.place.branch) == Some(server.place.offset);
-    let has_joined = follows && server.synced && is_at_fork;
+    let is_in_its_past =
+        history.held(master.place, server.place.branch) >= Some(server.place.offset);
+    let has_joined = follows && server.synced && is_in_its_past;
     has_joined || history.held(server.place, master.place.branch).is_some()
 }
