@@ -140,7 +140,26 @@ impl Closed {
         let since = if is_reached { down } else { silent };
         let patience = self.master_settings().failover_timeout;
         let is_awaited = since.is_none_or(|since| self.now.since(since) <= patience);
-        said.weighed(is_reached, is_awaited)
+        said.weighed(
+            is_reached,
+            is_awaited || self.has_what_master_lost(node, master),
+        )
+    }
+
+    /// Whether the master is back with a snapshot that lacks more than may be lost where that is bounded, and this node was seen
+    /// to have more. It is then waited for as any [better replica](Self::better_replica) is.
+    fn has_what_master_lost(&self, node: &Node, master: SocketAddr) -> bool {
+        let part = |node: &Node| self.history.part(&node.info, false);
+        let back = self.nodes.get(&master).filter(|_| self.reign.is_lost());
+        let left = back.and_then(part);
+        left.is_some_and(|left| part(node) > Some(left) && self.lacks_too_much(left))
+    }
+
+    /// Whether it is bounded what may be lost, and this `part` of the master's history may lack more than that.
+    fn lacks_too_much(&self, part: u64) -> bool {
+        self.master_settings().durability == Durability::Bounded
+            && !self.broken.is(Mutant::PromoteLeftBehind)
+            && !self.history.is_within_bound(part)
     }
 
     /// Why a node with this `part` of the master's history has to wait for a replica that was seen to have more, in words for people.
@@ -155,9 +174,7 @@ impl Closed {
             let may_lead = other.info.priority > 0 || other.is_away();
             other.address != master && may_lead && has_more
         });
-        let is_bounded = self.master_settings().durability == Durability::Bounded
-            && !self.broken.is(Mutant::PromoteLeftBehind);
-        let lacks_too_much = is_bounded && !self.history.is_within_bound(part);
+        let lacks_too_much = self.lacks_too_much(part);
         let is_hindered = |other: &Node| other.is_away() || self.is_spared(other);
         let loads = |other: &Node| {
             other.info.loads_copy_of(master) && other.info.priority > 0 && other.down.is_none()
