@@ -401,6 +401,13 @@ impl<P> Link<P> {
         self.pings.iter_mut().for_each(|sent| *sent = now);
     }
 
+    /// Somebody else has just heard the peer: its silence counts from now, and it is tried again at once.
+    pub(crate) fn restart_silence(&mut self, now: Time) {
+        self.redate_pings(now);
+        self.waiting = self.waiting.map(|_| now);
+        self.retry(now);
+    }
+
     /// Since when the peer owes an answer.
     pub(crate) fn silent_since(&self) -> Option<Time> {
         match (self.waiting, self.pings.front()) {

@@ -487,6 +487,7 @@ impl Nodes {
                 (node.down, node.lacks, node.next_cut) = (None, None, None);
                 node.standing = Standing::Unseen;
                 node.latency.reset();
+                node.link.restart_silence(now);
             } else if old == Some(node.address) {
                 node.standing = Standing::Former;
                 node.lacks = restarted.then(Lack::default);

@@ -247,6 +247,7 @@ impl Master {
             server.switch(now);
             server.hello_at(now);
         }
+        self.server.command.restart_silence(now);
         if origin != Origin::Promoted {
             // An INFO that is on its way may be of the time before.
             self.server.invalidate_info(now);

@@ -4,6 +4,7 @@ use duke_core::{Input, LinkError, LinkId, LinkInput};
 use duke_resp::Frame;
 
 use crate::{
+    OTHER,
     promotion::{master, replica},
     stage::Stage,
 };
@@ -144,4 +145,28 @@ fn a_replica_that_has_begun_to_refuse_info_keeps_nobody_from_becoming_master() {
         !stage.requests(link, "SLAVEOF").is_empty()
     });
     assert!(is_promoted);
+}
+
+#[test]
+fn silence_from_before_its_promotion_is_not_held_against_a_new_master() {
+    let mut stage = Stage::new(
+        "port 26379\nsentinel monitor pond 10.0.0.1 6379 2\nsentinel down-after-milliseconds pond 1000\n\
+         sentinel known-replica pond 10.0.0.2 6380\n",
+    );
+    stage.written();
+    stage.pass(5_000);
+    stage.ask(&format!(
+        "PUBLISH __sentinel__:hello 10.0.1.2,26379,{OTHER},1,pond,10.0.0.2,6380,1"
+    ));
+    stage.written();
+    let mut is_down_after = |millis| {
+        stage.pass(millis);
+        stage.answers();
+        stage.ask("SENTINEL MASTER pond");
+        let shown = format!("{:?}", stage.answers());
+        assert!(shown.contains("10.0.0.2"), "{shown}");
+        shown.contains("s_down")
+    };
+    assert!(!is_down_after(900));
+    assert!(is_down_after(200));
 }
