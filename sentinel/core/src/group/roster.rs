@@ -353,6 +353,8 @@ impl Roster {
         self.version = Version::of(generation, 1, &members);
         (self.members, self.quorum) = (members, quorum);
         self.former = None;
+        let is_listed = |left: &mut SocketAddr| self.members.values().any(|it| it == left);
+        self.left.take_if(is_listed);
     }
 
     /// Takes a newer list of data nodes; whether it differs. The number of the present one is the error.

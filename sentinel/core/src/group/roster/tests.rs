@@ -342,4 +342,7 @@ fn a_duke_that_was_taken_off_the_list_knows_its_address_after_a_restart() {
         restarted.read_line(&words).unwrap();
     }
     assert_eq!(restarted.address_of("c"), Some(list("c")["c"]));
+    restarted.begin(2, list("abc"), 2);
+    let file = restarted.lines("mymaster").join("\n");
+    assert!(!file.contains("former-address"), "it is back: {file}");
 }
