@@ -17,7 +17,7 @@ use crate::{
     },
     group::{
         choice::{GroupView, NodeView, Order, Terms},
-        history::{Data, Kept, MasterData},
+        history::{Data, Kept, MasterData, holds_all_of},
         ledger::Unsaved,
         standing::{Reign, Standing},
         succession::{
@@ -146,13 +146,26 @@ impl Closed {
         )
     }
 
-    /// Whether the master is back with a snapshot that lacks more than may be lost where that is bounded, and this node was seen
+    /// Whether what is left after the master's restart lacks more than may be lost where that is bounded, and this node was seen
     /// to have more. It is then waited for as any [better replica](Self::better_replica) is.
     fn has_what_master_lost(&self, node: &Node, master: SocketAddr) -> bool {
+        let part = self.history.part(&node.info, false);
+        let left = self.part_left(master);
+        left.is_some_and(|left| part > Some(left) && self.lacks_too_much(left))
+    }
+
+    /// How much of its history a restarted master has, or the best node at hand that has read more of the same from its disk.
+    /// A snapshot of an earlier history has none of it. Of an append-only file that cannot be told.
+    fn part_left(&self, master: SocketAddr) -> Option<u64> {
+        let back = self.nodes.get(&master).filter(|_| self.reign.is_lost())?;
         let part = |node: &Node| self.history.part(&node.info, false);
-        let back = self.nodes.get(&master).filter(|_| self.reign.is_lost());
-        let left = back.and_then(part);
-        left.is_some_and(|left| part(node) > Some(left) && self.lacks_too_much(left))
+        let own = part(back).or((!back.info.logs).then_some(0))?;
+        let may_succeed = |it: &&Node| {
+            let is_able = !it.is_away() && !it.info.loading && it.info.priority > 0;
+            is_able && !self.is_spared(it) && holds_all_of(&it.info, &back.info)
+        };
+        let successors = self.nodes.values().filter(may_succeed);
+        Some(successors.filter_map(part).fold(own, u64::max))
     }
 
     /// Whether it is bounded what may be lost, and this `part` of the master's history may lack more than that.

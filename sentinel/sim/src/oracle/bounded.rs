@@ -3,6 +3,8 @@
 //! A lost master's successor lacks no more than [`BOUND`] of the acknowledged writes that another replica has, as that told the
 //! leader last, however long ago and whether or not it is in reach now. That replica must be the same process still, and one that the
 //! leader saw in touch with the master. What it got after it last told is not known to anybody, and not counted.
+//!
+//! That holds for a restarted master that succeeds itself, too, unless it has read a log: that cannot be compared.
 
 use std::net::SocketAddr;
 
@@ -12,7 +14,7 @@ use super::{Belief, Oracle};
 use crate::{
     history::History,
     queue::{MILLI, Micros},
-    server::{Server, Witness},
+    server::{Persistence, Server, Witness},
 };
 
 /// What Dukes allow, and the second by which a replica may be off when it says how long ago it heard its master.
@@ -34,8 +36,9 @@ impl Oracle {
         nodes: &[Server],
         history: &History,
     ) {
-        let is_outage = belief.master_down && belief.master != Some(target);
-        let chosen = Self::host(nodes, target).filter(|_| is_outage);
+        let has_own_log =
+            |it: &&Server| belief.master == Some(target) && it.persistence == Persistence::Log;
+        let chosen = Self::host(nodes, target).filter(|it| belief.master_down && !has_own_log(it));
         let watch = &self.watches[duke];
         let own = chosen.and_then(|server| watch.said.get(&server.host));
         let (Some(own), Durability::Bounded) = (own, self.durability) else {
