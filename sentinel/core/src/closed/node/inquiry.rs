@@ -75,7 +75,11 @@ impl Node {
             self.vetoes.reset();
             match master {
                 Some(patience) => self.latency.note(waited, patience.down_after),
-                None => self.latency.reset(),
+                None => {
+                    self.latency.reset();
+                    // A replica is back with this, so that a leader waits for its INFO.
+                    self.contact = Contact::Usual;
+                }
             }
         } else if let Some(since) = self.suspected().filter(|_| is_busy && master.is_some()) {
             self.vetoes.note_work(now.since(since), Veto::Busy);

@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use super::*;
 use crate::{
-    group::{ballot::Electorate, history::History},
+    group::{
+        ballot::Electorate,
+        history::History,
+        succession::{Cause, Succession},
+    },
     mutation::Broken,
     time::Time,
 };
@@ -326,4 +330,29 @@ fn witnesses_are_not_enough_while_another_leader_may_have_promoted_a_node() {
         group.needed_witnesses = 1;
         assert_eq!(group.successor(None), successor, "down: {is_down}");
     }
+}
+
+#[test]
+fn a_replica_that_is_back_during_the_selection_is_waited_for_but_not_for_ever() {
+    let [master, less, mut more] = [9, 5, 7].map(|offset| server("slave", "a", offset));
+    more.run_id = "more".to_owned();
+    let selected = |at: u64, has_answered: bool| {
+        let mut nodes = all_useless(&[&master, &less, &more]);
+        nodes[1] = node(1, &less, Data::Sure);
+        for (_, away) in nodes.iter_mut().step_by(2) {
+            (away.is_fresh, away.is_linked, away.is_down) = (false, false, true);
+        }
+        let mut succession = Succession::default();
+        succession.lead(Time::default(), &group(LOST, &nodes), Cause::Outage, (1, 0));
+        succession.heard(1);
+        (nodes[2].1.is_linked, nodes[2].1.is_down) = (true, false);
+        if has_answered {
+            nodes[2] = node(2, &more, Data::Sure);
+        }
+        succession.advance(Time::from_millis(at), &group(LOST, &nodes));
+        succession.leads().unwrap().1
+    };
+    assert_eq!(selected(10, false), None);
+    assert_eq!(selected(10, true), Some(2));
+    assert_eq!(selected(200, false), Some(1));
 }

@@ -83,6 +83,12 @@ impl<'a, N: Ord> GroupView<'a, N> {
         others.any(|(_, said)| !said.is_fresh && !said.is_down && said.data.obstacle().is_none())
     }
 
+    /// Whether a replica is in reach and has yet to say how much it has. It may have come back after the leader asked everybody.
+    pub(crate) fn has_latecomer(&self) -> bool {
+        let mut others = self.nodes.iter().filter(|(node, _)| **node != self.master);
+        others.any(|(_, said)| said.is_linked && !said.is_down && said.owes_word())
+    }
+
     /// Whether the master, which was a replica by its last word, is about to say what it is now. A leader before this one may have
     /// given it its role back, which ends its connections.
     pub(crate) fn may_be_master_again(&self) -> bool {

@@ -86,7 +86,8 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         let waits = (round > 0 && it.asked.iter().any(is_there))
             || group.has_unheard_claim()
             || (group.may_be_master_again() && now.since(it.since) < MASTER_PATIENCE);
-        let all_said = !waits && (it.asked.is_empty() || timed_out);
+        let is_complete = it.asked.is_empty() && (round > 0 || !group.has_latecomer());
+        let all_said = !waits && (is_complete || timed_out);
         if now.since(it.until) > LAPSE || (timed_out && !durable && group.disk_fails) {
             self.give_up(Why::Lapse);
         } else if timed_out && waits {
