@@ -159,7 +159,7 @@ impl Closed {
     fn part_left(&self, master: SocketAddr) -> Option<u64> {
         let back = self.nodes.get(&master).filter(|_| self.reign.is_lost())?;
         let part = |node: &Node| self.history.part(&node.info, false);
-        let own = part(back).or((!back.info.logs).then_some(0))?;
+        let own = part(back).or_else(|| (!back.info.logs).then_some(0))?;
         let may_succeed = |it: &&Node| {
             let is_able = !it.is_away() && !it.info.loading && it.info.priority > 0;
             is_able && !self.is_spared(it) && holds_all_of(&it.info, &back.info)

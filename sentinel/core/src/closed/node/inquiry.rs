@@ -73,13 +73,12 @@ impl Node {
                 self.link.redate_pings(now);
             }
             self.vetoes.reset();
-            match master {
-                Some(patience) => self.latency.note(waited, patience.down_after),
-                None => {
-                    self.latency.reset();
-                    // A replica is back with this, so that a leader waits for its INFO.
-                    self.contact = Contact::Usual;
-                }
+            if let Some(patience) = master {
+                self.latency.note(waited, patience.down_after);
+            } else {
+                self.latency.reset();
+                // A replica is back with this, so that a leader waits for its INFO.
+                self.contact = Contact::Usual;
             }
         } else if let Some(since) = self.suspected().filter(|_| is_busy && master.is_some()) {
             self.vetoes.note_work(now.since(since), Veto::Busy);
