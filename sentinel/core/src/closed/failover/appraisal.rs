@@ -1,0 +1,227 @@
+//! What each data node of a closed group has to offer in the master's place, and who has to wait for a better one.
+
+use std::net::SocketAddr;
+
+use crate::{
+    closed::{
+        Closed,
+        node::{Arrival, Node},
+        settings::Durability,
+    },
+    group::{
+        choice::NodeView,
+        history::{Data, Kept, MasterData, holds_all_of},
+        standing::{Reign, Standing},
+    },
+    info::Info,
+    mutation::Mutant,
+};
+
+impl Closed {
+    /// Whether another server of the group has come to the master's address, as after a power cut: what it has on its disk
+    /// is not what the master had. Servers that are started with files of their own, in one folder, are told apart by these.
+    pub(crate) fn has_displaced_master(&self, node: &Node) -> bool {
+        if !self.reign.is_lost() || self.durable.master != Some(node.address) {
+            return false;
+        }
+        let known = self.durable.config_file.rsplit_once('/');
+        let found = known.zip(node.info.config_file.rsplit_once('/'));
+        found.is_some_and(|((folder, file), (same, other))| folder == same && file != other)
+    }
+
+    /// Whether a node was set aside by an election after the one that made the master.
+    pub(crate) fn is_aside(&self, info: &Info) -> bool {
+        info.role.is_aside_after(self.durable.config_epoch)
+    }
+
+    /// What is known of a node of which `master` is the master.
+    pub(crate) fn node_view<'a>(&self, node: &'a Node, master: SocketAddr) -> NodeView<'a> {
+        let (info, down) = (&node.info, self.master_down());
+        let is_master = node.address == master;
+        let whole = if is_master {
+            let part = self.history.part(info, false);
+            part.map_or(Data::Doubtful(0), Data::Sure)
+        } else {
+            // A node that was set aside counts as following the master that it followed before.
+            let followed = self.is_aside(info) && node.arrival != Arrival::Elsewhere;
+            let follows = info.role.follows(master) || followed;
+            let history = &self.history;
+            history.appraise(info, node.standing, follows, self.broken)
+        };
+        let part = self.history.part_worth(info, whole);
+        let data = match down {
+            _ if is_master => whole,
+            None if !node.replicates(master) => {
+                Data::Useless("has lost touch with the master, which lives")
+            }
+            None => whole,
+            Some(_) if info.loads_copy_of(master) && !self.is_data_back(master) => {
+                Data::Withheld("is loading its data")
+            }
+            Some(_) => match part.and_then(|part| self.better_replica(part, master)) {
+                Some(why) => Data::Withheld(why),
+                None if part.is_some_and(|part| self.history.is_outdated(part)) => {
+                    whole.outdated(self.master_data(master))
+                }
+                None => whole,
+            },
+        };
+        let is_displaced = self.has_displaced_master(node);
+        let said = NodeView {
+            info,
+            is_fresh: node.is_known() && !is_displaced,
+            is_linked: node.link.reached().is_some(),
+            is_down: node.down.is_some(),
+            is_absent: is_displaced || node.is_absent(self.now, self.patience()),
+            is_spared: self.is_spared(node),
+            kept: self.kept(node, master, whole),
+            data,
+        };
+        if is_master {
+            return said;
+        }
+        let is_reached = said.is_fresh && !said.is_down;
+        let silent = node.link.silent_since();
+        let since = if is_reached { down } else { silent };
+        let patience = self.master_settings().failover_timeout;
+        let is_awaited = since.is_none_or(|since| self.now.since(since) <= patience);
+        said.weighed(
+            is_reached,
+            is_awaited || self.has_what_master_lost(node, master),
+        )
+    }
+
+    /// Whether what is left after the master's restart lacks more than may be lost where that is bounded, and this node was seen
+    /// to have more. It is then waited for as any [better replica](Self::better_replica) is.
+    fn has_what_master_lost(&self, node: &Node, master: SocketAddr) -> bool {
+        let part = self.history.part(&node.info, false);
+        let left = self.part_left(master);
+        left.is_some_and(|left| part > Some(left) && self.lacks_too_much(left))
+    }
+
+    /// How much of its history a restarted master has, or the best node at hand that has read more of the same from its disk.
+    /// A snapshot of an earlier history has none of it. Of an append-only file that cannot be told.
+    fn part_left(&self, master: SocketAddr) -> Option<u64> {
+        let back = self.nodes.get(&master).filter(|_| self.reign.is_lost())?;
+        let part = |node: &Node| self.history.part(&node.info, false);
+        let own = part(back).or_else(|| (!back.info.logs).then_some(0))?;
+        let may_succeed = |it: &&Node| {
+            let is_able = !it.is_away() && !it.info.loading && it.info.priority > 0;
+            is_able && !self.is_spared(it) && holds_all_of(&it.info, &back.info)
+        };
+        let successors = self.nodes.values().filter(may_succeed);
+        Some(successors.filter_map(part).fold(own, u64::max))
+    }
+
+    /// Whether it is bounded what may be lost, and this `part` of the master's history may lack more than that.
+    fn lacks_too_much(&self, part: u64) -> bool {
+        self.master_settings().durability == Durability::Bounded
+            && !self.broken.is(Mutant::PromoteLeftBehind)
+            && !self.history.is_within_bound(part)
+    }
+
+    /// Why a node with this `part` of the master's history has to wait for a replica that was seen to have more, in words for people.
+    ///
+    /// That one is waited for until it is found down. Where it is bounded what may be lost, and this node may lack more than that,
+    /// it is waited for until it or the master's data is back, it leaves the group, or a person accepts the loss. One that loads a
+    /// copy does not say how new that is, and is waited for by whoever is far behind.
+    fn better_replica(&self, part: u64, master: SocketAddr) -> Option<&'static str> {
+        let mut better = self.nodes.values().filter(|other| {
+            let has_more = self.history.part(&other.info, false) > Some(part);
+            // One that stops says that it is to be no master, and may be one when it is back.
+            let may_lead = other.info.priority > 0 || other.is_away();
+            other.address != master && may_lead && has_more
+        });
+        let lacks_too_much = self.lacks_too_much(part);
+        let is_hindered = |other: &Node| other.is_away() || self.is_spared(other);
+        let loads = |other: &Node| {
+            other.info.loads_copy_of(master) && other.info.priority > 0 && other.down.is_none()
+        };
+        // Whoever is back from behind a cut may have gone on with the master since it last told.
+        let is_back = |it: &Node| it.address != master && it.link.up().is_some() && it.owes_info();
+        if better.clone().any(Node::owes_info)
+            || (lacks_too_much && self.nodes.values().any(is_back))
+        {
+            Some("may have less than a replica that has yet to answer")
+        } else if self.is_data_back(master) {
+            None
+        } else if lacks_too_much && better.any(is_hindered) {
+            Some("lacks the last second of writes, and a replica that had more is out of reach")
+        } else if (lacks_too_much || self.history.is_outdated(part))
+            && self.nodes.values().any(loads)
+        {
+            Some("lacks the last writes, and another replica is loading a copy that may have them")
+        } else {
+            None
+        }
+    }
+
+    fn is_spared(&self, node: &Node) -> bool {
+        self.tenure
+            .is_spared(self.now, node.address, &node.info, self.master_down())
+    }
+
+    /// Whether the master is back from a restart with all of its data but what may be lost.
+    fn is_data_back(&self, master: SocketAddr) -> bool {
+        let answers = |node: &&Node| node.is_known() && !self.has_displaced_master(node);
+        let back = self
+            .nodes
+            .get(&master)
+            .filter(answers)
+            .filter(|_| self.reign.is_lost());
+        let part = back.and_then(|node| self.history.part(&node.info, false));
+        self.master_data(master) == MasterData::Returned
+            || part.is_some_and(|part| self.history.is_within_bound(part))
+    }
+
+    /// What a node has kept of all that it confirmed, if its data is worth this much. While the master lives others may have
+    /// gone over to another one.
+    fn kept(&self, node: &Node, master: SocketAddr, worth: Data) -> Option<Kept> {
+        let info = &node.info;
+        if node.address == master {
+            let kept = self.history.keeps(info, Data::Sure(info.offset));
+            return kept.filter(|_| !self.reign.is_lost());
+        }
+        let is_aside = self.is_aside(info);
+        let is_near = node.replicates(master) || is_aside;
+        // A former master that is back has lost nothing either, and is still not what the group goes on with.
+        let is_former = node.standing == Standing::Former && (node.is_master() || is_aside);
+        let kept = if is_former {
+            let kept = self.history.keeps(info, Data::Doubtful(info.offset));
+            kept.map(Kept::of_former)
+        } else {
+            let kept = self.history.keeps(info, worth);
+            kept.filter(|_| node.lacks.is_none())
+        };
+        kept.filter(|_| is_near || self.master_down().is_some())
+    }
+
+    /// What became of the data that the master had when it went down.
+    fn master_data(&self, master: SocketAddr) -> MasterData {
+        let Some(node) = self.nodes.get(&master) else {
+            return MasterData::Settled;
+        };
+        let patience = self.master_settings().failover_timeout;
+        let in_time = node
+            .down
+            .is_none_or(|since| self.now.since(since) <= patience);
+        // Its answer is on its way, or it says that it is reading its data.
+        let answers = node.link.up().is_some() && !self.has_displaced_master(node);
+        let (info, is_back) = (&node.info, self.reign != Reign::Holds);
+        match node.informed {
+            Some(_) if answers && is_back && !info.loading => {
+                let is_logged =
+                    info.logs && info.keys > 0 && self.history.part(info, false).is_none();
+                if is_logged {
+                    MasterData::Returned
+                } else {
+                    MasterData::Settled
+                }
+            }
+            Some(_) if answers && is_back => MasterData::Awaited,
+            None if answers => MasterData::Awaited,
+            Some(_) | None if in_time => MasterData::Awaited,
+            Some(_) | None => MasterData::Settled,
+        }
+    }
+}
