@@ -198,8 +198,9 @@ impl Open {
                 if hello.config_epoch >= master.term.leader_epoch {
                     master.ballot.stop_waiting();
                 }
-                // It was made master anew: what it said before is old.
+                // It was made master anew: what it said before is old, and so is its silence.
                 master.server.invalidate_info(now);
+                master.server.command.restart_silence(now);
             } else {
                 self.event(Some(master), "+config-update-from", &witness);
                 self.adopt(master, &to, hello.config_epoch);
