@@ -87,6 +87,13 @@ impl NodeView<'_> {
         !self.is_fresh && !self.info.run_id.is_empty() && !self.info.is_withheld
     }
 
+    /// Whether its offset tells all that it has: it takes no writes, has not gone on from the master's history, and has not read
+    /// an append-only file, which keeps no offset.
+    fn is_comparable(&self) -> bool {
+        let is_old_snapshot = self.part.is_none() && self.info.role.is_blank() && !self.info.logs;
+        self.is_replica() && (self.part == Some(self.info.offset) || is_old_snapshot)
+    }
+
     fn is_ready(&self) -> bool {
         self.is_fresh && !self.info.loading
     }
@@ -106,7 +113,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
             _ if self.broken.is(Mutant::PassOverHeir) => best,
             Order::Stock(_) if !self.is_vacant() => best,
             Order::Stock(Some(leader)) if self.has_taken_over(leader, best) => leader,
-            Order::Stock(_) | Order::History(_) => self.heir(best),
+            Order::Stock(_) | Order::History(_) => self.fullest(self.heir(best)),
         })
     }
 
@@ -270,6 +277,21 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         let heirs = self.nodes.iter();
         let heirs = heirs.filter_map(|(node, said)| takes_over(node, said));
         heirs.max().map_or(chosen, |(_, heir)| heir)
+    }
+
+    /// Whoever has read more of a lost master's history from its disk than the chosen node has. A snapshot may be of any age, and
+    /// gives no claim by itself; but it is not overwritten with less.
+    fn fullest(&self, chosen: N) -> N {
+        let own = self.nodes.get(&chosen);
+        let Some(own) = own.filter(|own| self.is_vacant() && own.is_comparable()) else {
+            return chosen;
+        };
+        let fuller = self.nodes.iter().filter(|(_, said)| {
+            let is_passed_over = matches!(said.data, Data::Useless(_)) && said.is_able();
+            is_passed_over && said.info.keys > 0 && said.part > Some(own.info.offset)
+        });
+        let fullest = fuller.max_by_key(|(_, said)| (said.part, Reverse(said.info.priority)));
+        fullest.map_or(chosen, |(node, _)| *node)
     }
 }
 

@@ -292,6 +292,12 @@ impl History {
         }
     }
 
+    /// How far a node's data goes along the present history and the one before: offsets go on from one to the next.
+    pub(crate) fn reach(&self, info: &Info) -> Option<u64> {
+        let kept = || self.keeps(info, Data::Doubtful(info.offset))?.part;
+        self.part(info, false).or_else(kept)
+    }
+
     /// Whether the present master can go on from where a node's data ends, as long as its backlog reaches that far.
     pub(crate) fn continues(&self, info: &Info) -> bool {
         let part = self

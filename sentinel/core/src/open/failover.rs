@@ -162,6 +162,7 @@ impl Open {
             is_absent: server.command.is_silent(now, master.settings.down_after),
             is_spared: master.tenure.is_spared(now, server.id, info, own.down),
             kept: None,
+            part: None,
             data: worth(info.offset),
         };
         said.weighed(is_up && is_alive && has_told && is_in_touch, true)

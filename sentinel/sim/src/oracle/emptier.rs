@@ -2,8 +2,8 @@
 //!
 //! Poor is a node whose process never had a whole copy of the group's data and never was its master, and a master that
 //! is back without a single write. A leader may promote one only if every other node answered it in the same
-//! election, and none of them holds an acknowledged write that it lacks. Who read more of the master's very history
-//! from its disk than the master itself, which is back, is not poor.
+//! election, and none of them holds an acknowledged write that it lacks. Who has read from its disk all that another one
+//! told of, which is not poor, is as good as that one.
 //!
 //! An open group knows no history, and promises less: until failover-timeout an elected leader does not put a server that
 //! told it of no key, and has nothing of the master's history, in the place of a master that told it of some.
@@ -30,7 +30,6 @@ impl Oracle {
         let (Some(chosen), Some(master)) = (Self::host(nodes, target), belief.master) else {
             return;
         };
-        let in_place = target == master;
         let said = |server: &Server| {
             let mut all = self.watches[duke].witnesses.iter();
             let found = all.find(|(_, witness)| witness.node == server.host);
@@ -41,19 +40,21 @@ impl Oracle {
             return;
         };
         let holds = |witness: &Witness| history.has_writes(witness.place);
-        let poor = if in_place {
-            !holds(&own)
-        } else {
-            !chosen.whole
+        let is_poor = |server: &Server, witness: &Witness| {
+            if server.address == master {
+                !holds(witness)
+            } else {
+                !server.whole
+            }
         };
-        // Of one history with the master, and as much of it: then it is as good as the master in its place.
         let lacks = |witness: &Witness| history.lacks(own.place, witness.place).is_some();
-        let in_step = |witness: Witness| {
-            let same = witness.place.branch == own.place.branch;
-            same && holds(&witness) && witness.place.offset <= own.place.offset
+        let is_matched = |server: &Server| {
+            said(server).is_some_and(|it| {
+                let has_all = history.held(own.place, it.place.branch) >= Some(it.place.offset);
+                has_all && holds(&own) && !it.loading && !is_poor(server, &it)
+            })
         };
-        let back = Self::host(nodes, master).and_then(said);
-        if !poor || (!in_place && back.is_some_and(in_step)) {
+        if !is_poor(chosen, &own) || nodes.iter().any(is_matched) {
             return;
         }
         let better = nodes.iter().find(|server| {

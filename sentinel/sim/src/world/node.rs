@@ -66,7 +66,9 @@ impl World {
     /// What a restart will find.
     fn keep(&mut self, node: usize) {
         use crate::server::Persistence;
-        let due = (self.now / SECOND).is_multiple_of(SNAPSHOT_PERIOD);
+        // A story takes its snapshots by hand.
+        let due = self.options.persistence != Persistence::Log
+            && (self.now / SECOND).is_multiple_of(SNAPSHOT_PERIOD);
         let server = &mut self.nodes[node];
         if server.persistence == Persistence::Log || due {
             server.stored = server.place;

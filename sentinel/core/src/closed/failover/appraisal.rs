@@ -10,7 +10,7 @@ use crate::{
     },
     group::{
         choice::NodeView,
-        history::{Data, Kept, MasterData, holds_all_of},
+        history::{Data, Kept, MasterData},
         standing::{Reign, Standing},
     },
     info::Info,
@@ -75,6 +75,7 @@ impl Closed {
             is_absent: is_displaced || node.is_absent(self.now, self.patience()),
             is_spared: self.is_spared(node),
             kept: self.kept(node, master, whole),
+            part: self.history.reach(info),
             data,
         };
         if is_master {
@@ -94,20 +95,31 @@ impl Closed {
     /// Whether what is left after the master's restart lacks more than may be lost where that is bounded, and this node was seen
     /// to have more. It is then waited for as any [better replica](Self::better_replica) is.
     fn has_what_master_lost(&self, node: &Node, master: SocketAddr) -> bool {
-        let part = self.history.part(&node.info, false);
         let left = self.part_left(master);
-        left.is_some_and(|left| part > Some(left) && self.lacks_too_much(left))
+        left.is_some_and(|left| self.has_more(node, left) && self.lacks_too_much(left))
+    }
+
+    /// Whether a node was seen with more than this `part`, be it before the last change of master. The master that was replaced
+    /// then is not waited for again.
+    fn has_more(&self, node: &Node, part: u64) -> bool {
+        let seen = if node.standing == Standing::Former {
+            self.history.part(&node.info, false)
+        } else {
+            self.history.reach(&node.info)
+        };
+        seen > Some(part)
     }
 
     /// How much of its history a restarted master has, or the best node at hand that has read more of the same from its disk.
-    /// A snapshot of an earlier history has none of it. Of an append-only file that cannot be told.
+    /// A snapshot of a history that is forgotten has none of it. Of an append-only file that cannot be told.
     fn part_left(&self, master: SocketAddr) -> Option<u64> {
         let back = self.nodes.get(&master).filter(|_| self.reign.is_lost())?;
-        let part = |node: &Node| self.history.part(&node.info, false);
+        let part = |node: &Node| self.history.reach(&node.info);
         let own = part(back).or_else(|| (!back.info.logs).then_some(0))?;
         let may_succeed = |it: &&Node| {
             let is_able = !it.is_away() && !it.info.loading && it.info.priority > 0;
-            is_able && !self.is_spared(it) && holds_all_of(&it.info, &back.info)
+            let is_fuller = it.info.keys > 0 && part(it) > Some(back.info.offset);
+            is_able && !self.is_spared(it) && is_fuller
         };
         let successors = self.nodes.values().filter(may_succeed);
         Some(successors.filter_map(part).fold(own, u64::max))
@@ -124,18 +136,20 @@ impl Closed {
     ///
     /// That one is waited for until it is found down. Where it is bounded what may be lost, and this node may lack more than that,
     /// it is waited for until it or the master's data is back, it leaves the group, or a person accepts the loss. One that loads a
-    /// copy does not say how new that is, and is waited for by whoever is far behind.
+    /// copy, or its own snapshot, does not say how new that is, and is waited for by whoever is far behind.
     fn better_replica(&self, part: u64, master: SocketAddr) -> Option<&'static str> {
         let mut better = self.nodes.values().filter(|other| {
-            let has_more = self.history.part(&other.info, false) > Some(part);
             // One that stops says that it is to be no master, and may be one when it is back.
             let may_lead = other.info.priority > 0 || other.is_away();
-            other.address != master && may_lead && has_more
+            other.address != master && may_lead && self.has_more(other, part)
         });
         let lacks_too_much = self.lacks_too_much(part);
         let is_hindered = |other: &Node| other.is_away() || self.is_spared(other);
         let loads = |other: &Node| {
-            other.info.loads_copy_of(master) && other.info.priority > 0 && other.down.is_none()
+            let info = &other.info;
+            let reads_snapshot = info.loading && info.role.is_blank() && !info.logs;
+            let loads = info.loads_copy_of(master) || (reads_snapshot && other.address != master);
+            loads && info.priority > 0 && other.down.is_none()
         };
         // Whoever is back from behind a cut may have gone on with the master since it last told.
         let is_back = |it: &Node| it.address != master && it.link.up().is_some() && it.owes_info();

@@ -34,6 +34,7 @@ fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
         is_absent: false,
         is_spared: false,
         kept: None,
+        part: None,
         data: data(info.offset),
     };
     (at, said)

@@ -47,6 +47,8 @@ pub(crate) struct NodeView<'a> {
     pub(crate) is_spared: bool,
     /// What it has kept of all that it confirmed, if it lost nothing of that.
     pub(crate) kept: Option<Kept>,
+    /// How far its data goes along the master's history and the one before, whatever it is worth. Nothing if that is not known.
+    pub(crate) part: Option<u64>,
     pub(crate) data: Data,
 }
 
