@@ -135,6 +135,12 @@ impl Info {
     pub(crate) fn loads_copy_of(&self, master: SocketAddr) -> bool {
         self.loading && self.copying && self.role.follows(master)
     }
+
+    /// Whether it was just started, and reads what it has on its disk. Until that is done it names a history of its own, no
+    /// offset, and no append-only file (Redis 7.0).
+    pub(crate) fn loads_from_disk(&self) -> bool {
+        self.loading && self.role.is_blank()
+    }
 }
 
 /// The names of a stream of writes: the present one, and the one it was continued from. Servers that

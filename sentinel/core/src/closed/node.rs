@@ -1,5 +1,6 @@
 //! What is known of the data nodes of a closed group, and how each thing that is seen of one changes that. Sends nothing.
 
+mod arrival;
 mod inquiry;
 mod lack;
 mod poll;
@@ -11,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+pub(crate) use self::arrival::Arrival;
 use self::lack::Lack;
 use crate::{
     closed::link::purpose::Purpose,
@@ -30,25 +32,14 @@ use crate::{
 /// After so long a server has tried again to save its data: it does so every five seconds.
 const SAVES_AGAIN: Duration = Duration::from_secs(10);
 
-/// How a node came to the present master in its reign.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) enum Arrival {
-    /// It has followed that address all along: its connection may be older than the reign.
-    #[default]
-    Unseen,
-    /// It follows another address.
-    Elsewhere,
-    /// It was first seen to follow the master at `since`, not yet in touch. If `new`, its process had never been in touch with
-    /// any master.
-    At { since: Time, new: bool },
-}
-
 /// A data node of record.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) address: SocketAddr,
     pub(crate) link: Link<Purpose>,
     pub(crate) info: Info,
+    /// While it [reads its disk](Info::loads_from_disk): what it said before, which may be what it finds there.
+    pub(crate) before_loading: Option<Box<Info>>,
     /// When INFO was last answered.
     pub(crate) informed: Option<Time>,
     next_info: Time,
@@ -126,6 +117,7 @@ impl Node {
             address,
             link: Link::new(now),
             info: Info::default(),
+            before_loading: None,
             informed: None,
             next_info: now,
             role_since: now,
@@ -176,23 +168,6 @@ impl Node {
     /// Whether it takes writes, as far as it said.
     pub(crate) fn is_master(&self) -> bool {
         self.info.role == Role::Master
-    }
-
-    /// Moves its [`Arrival`] on, by whether it `follows` the present master now.
-    fn arrive(&mut self, now: Time, follows: bool) {
-        let is_new = self.info.untouched;
-        self.arrival = match self.arrival {
-            _ if !follows => Arrival::Elsewhere,
-            Arrival::Unseen if !self.info.unsynced => Arrival::Unseen,
-            Arrival::Unseen | Arrival::Elsewhere => Arrival::At {
-                since: now,
-                new: is_new,
-            },
-            Arrival::At { since, new } => Arrival::At {
-                since,
-                new: new || is_new,
-            },
-        };
     }
 
     /// Whether it is in touch with `master`, or was in this reign, as far as was seen. A server that lost touch says how
@@ -257,6 +232,14 @@ impl Node {
         self.link.ignore_pending(&Purpose::Info);
     }
 
+    /// Returns what it said before.
+    fn replace_info(&mut self, info: Info) -> Info {
+        let earlier = self.before_loading.take();
+        let last = || earlier.unwrap_or_else(|| Box::new(self.info.clone()));
+        self.before_loading = info.loads_from_disk().then(last);
+        std::mem::replace(&mut self.info, info)
+    }
+
     /// Takes its answer to INFO.
     fn record_info(&mut self, info: Info, group: Context<'_>) -> Update {
         let Context {
@@ -266,7 +249,7 @@ impl Node {
             ..
         } = group;
         let is_master = master == Some(self.address);
-        let known = std::mem::replace(&mut self.info, info);
+        let known = self.replace_info(info);
         let first = self.informed.is_none() && known.run_id.is_empty();
         let before = if first && is_master {
             group.process
@@ -305,7 +288,7 @@ impl Node {
             .take_if(|lack| group.has_caught_up || lack.is_made_up_by(&self.info));
         let follows = master.is_some_and(|master| self.info.role.follows(master));
         if !is_aside {
-            self.arrive(now, follows);
+            self.arrival = self.arrival.after(now, &self.info, follows);
         }
         let is_behind = follows && !self.info.role.is_in_touch();
         self.behind = is_behind.then(|| self.behind.unwrap_or(now));

@@ -87,11 +87,14 @@ impl NodeView<'_> {
         !self.is_fresh && !self.info.run_id.is_empty() && !self.info.is_withheld
     }
 
-    /// Whether its offset tells all that it has: it takes no writes, has not gone on from the master's history, and has not read
-    /// an append-only file, which keeps no offset.
-    fn is_comparable(&self) -> bool {
-        let is_old_snapshot = self.part.is_none() && self.info.role.is_blank() && !self.info.logs;
-        self.is_replica() && (self.part == Some(self.info.offset) || is_old_snapshot)
+    /// How much it has, to be compared with a snapshot. Nothing if it takes writes, has gone on from the master's history, or has
+    /// read an append-only file, which keeps no offset.
+    fn comparable_part(&self) -> Option<u64> {
+        let is_snapshot = self.info.role.is_blank() && !self.info.logs;
+        let of_forgotten_history = is_snapshot.then_some(self.info.offset);
+        self.part
+            .or(of_forgotten_history)
+            .filter(|_| self.is_replica())
     }
 
     fn is_ready(&self) -> bool {
@@ -113,7 +116,10 @@ impl<N: Copy + Ord> GroupView<'_, N> {
             _ if self.broken.is(Mutant::PassOverHeir) => best,
             Order::Stock(_) if !self.is_vacant() => best,
             Order::Stock(Some(leader)) if self.has_taken_over(leader, best) => leader,
-            Order::Stock(_) | Order::History(_) => self.fullest(self.heir(best)),
+            Order::Stock(_) | Order::History(_) => {
+                let heir = self.heir(best);
+                self.fuller_than(heir).map_or(heir, |node| self.heir(node))
+            }
         })
     }
 
@@ -245,8 +251,12 @@ impl<N: Copy + Ord> GroupView<'_, N> {
             return goes_on.then_some(Title::Itself);
         }
         let has_all = if is_empty {
-            let has_all = |other: &Info| other.keys == 0 || holds_all_of(said.info, other);
-            said.info.keys > 0 && others.all(|(other, it)| *other == node || has_all(it.info))
+            let has_all = |other: &NodeView<'_>| {
+                let is_on_the_way =
+                    other.part == Some(other.info.offset) && other.part <= said.part;
+                other.info.keys == 0 || is_on_the_way || holds_all_of(said.info, other.info)
+            };
+            said.info.keys > 0 && others.all(|(other, it)| *other == node || has_all(it))
         } else {
             said.info.offset > master.info.offset && holds_all_of(said.info, master.info)
         };
@@ -281,17 +291,12 @@ impl<N: Copy + Ord> GroupView<'_, N> {
 
     /// Whoever has read more of a lost master's history from its disk than the chosen node has. A snapshot may be of any age, and
     /// gives no claim by itself; but it is not overwritten with less.
-    fn fullest(&self, chosen: N) -> N {
-        let own = self.nodes.get(&chosen);
-        let Some(own) = own.filter(|own| self.is_vacant() && own.is_comparable()) else {
-            return chosen;
-        };
-        let fuller = self.nodes.iter().filter(|(_, said)| {
-            let is_passed_over = matches!(said.data, Data::Useless(_)) && said.is_able();
-            is_passed_over && said.info.keys > 0 && said.part > Some(own.info.offset)
-        });
-        let fullest = fuller.max_by_key(|(_, said)| (said.part, Reverse(said.info.priority)));
-        fullest.map_or(chosen, |(node, _)| *node)
+    fn fuller_than(&self, chosen: N) -> Option<N> {
+        let own = self.nodes.get(&chosen)?.comparable_part()?;
+        let nodes = self.nodes.iter().filter(|_| self.is_vacant());
+        let fuller = nodes.filter(|(_, said)| said.snapshot > Some(own));
+        let fullest = fuller.max_by_key(|(_, said)| (said.snapshot, Reverse(said.info.priority)));
+        fullest.map(|(node, _)| *node)
     }
 }
 

@@ -134,6 +134,8 @@ pub(crate) struct History {
     heard: Duration,
     /// How far the present master had written, as it and its replicas told in its reign.
     written: Written,
+    /// The same of the master before, until the present one has said where it went on from there.
+    written_before: Written,
     /// The stream of the master before the present one, and how far it had written that when it came back as a master.
     former_end: Option<(String, u64)>,
 }
@@ -142,7 +144,7 @@ impl History {
     /// Another node is master from now on: what is known is the history that it goes on from.
     pub(crate) fn begin_reign(&mut self) {
         self.source = Source::FormerMaster;
-        self.written = Written::default();
+        self.written_before = std::mem::take(&mut self.written);
         self.former_end = None;
         self.former.clone_from(&self.known);
     }
@@ -156,6 +158,10 @@ impl History {
     /// The master names its own, and how far that goes, `heard` after the beginning of time.
     pub(crate) fn told_by_master(&mut self, lineage: &Lineage, offset: u64, heard: Duration) {
         let known = self.rename(lineage, Source::Master, heard);
+        let before = std::mem::take(&mut self.written_before);
+        if lineage.novelty(self.former.as_ref()) == Novelty::Successor {
+            self.written.inherit(before, lineage.left);
+        }
         self.written.note(heard, offset);
         // It may go on under the name that it had before its reign.
         self.former.take_if(|former| former.now == lineage.now);
@@ -261,17 +267,22 @@ impl History {
         known.filter(|_| self.source > Source::FormerMaster)
     }
 
-    /// What a node has kept that lost nothing of what it confirmed, if its data is worth this much.
-    pub(crate) fn keeps(&self, info: &Info, worth: Data) -> Option<Kept> {
-        let present = self.present().filter(|_| info.lineage.is_known());
-        let part = present.and_then(|present| match &info.lineage.now {
+    /// How far a node's data goes along the present history or the one before: offsets go on from one to the next.
+    pub(crate) fn position(&self, info: &Info) -> Option<u64> {
+        let present = self.present().filter(|_| info.lineage.is_known())?;
+        match &info.lineage.now {
             name if *name == present.now => Some(info.offset),
             // Its writes were the group's until the present history began. Only the master itself knows when that was.
             name if *name == present.before && self.source == Source::Master => {
                 Some(info.offset.min(present.left))
             }
             _ => None,
-        });
+        }
+    }
+
+    /// What a node has kept that lost nothing of what it confirmed, if its data is worth this much.
+    pub(crate) fn keeps(&self, info: &Info, worth: Data) -> Option<Kept> {
+        let part = self.position(info);
         match worth {
             Data::Useless(_) | Data::Withheld(_) => None,
             Data::Sure(_) => Some(Kept { part, is_fit: true }),
@@ -292,18 +303,9 @@ impl History {
         }
     }
 
-    /// How far a node's data goes along the present history and the one before: offsets go on from one to the next.
-    pub(crate) fn reach(&self, info: &Info) -> Option<u64> {
-        let kept = || self.keeps(info, Data::Doubtful(info.offset))?.part;
-        self.part(info, false).or_else(kept)
-    }
-
     /// Whether the present master can go on from where a node's data ends, as long as its backlog reaches that far.
     pub(crate) fn continues(&self, info: &Info) -> bool {
-        let part = self
-            .keeps(info, Data::Doubtful(info.offset))
-            .and_then(|kept| kept.part);
-        part == Some(info.offset) && !info.copying
+        self.position(info) == Some(info.offset) && !info.copying
     }
 
     /// Whether so much of the present history ends long before the master was last heard: whoever has no more had lost

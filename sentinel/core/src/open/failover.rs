@@ -163,6 +163,7 @@ impl Open {
             is_spared: master.tenure.is_spared(now, server.id, info, own.down),
             kept: None,
             part: None,
+            snapshot: None,
             data: worth(info.offset),
         };
         said.weighed(is_up && is_alive && has_told && is_in_touch, true)

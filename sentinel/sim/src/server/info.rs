@@ -47,13 +47,13 @@ impl Server {
             "# Server\r\nrun_id:{}\r\n# Persistence\r\nloading:{}\r\naof_enabled:{}\r\n# Replication\r\n",
             self.run_id(),
             u8::from(self.loading),
-            u8::from(self.persistence == Persistence::Log)
+            u8::from(self.persistence == Persistence::Log && !self.loading)
         );
         // How many there are Dukes do not mind, and a server that still loads does not tell.
         if !self.loading && history.has_writes(self.place) {
             let _ok = write!(text, "# Keyspace\r\ndb0:keys=1,expires=0\r\n");
         }
-        let offset = self.place.offset;
+        let offset = if self.loading { 1 } else { self.place.offset };
         let Role::Replica { master, link } = self.role else {
             let _ok = write!(text, "role:master\r\n");
             if self.open.group == Group::Open {
@@ -88,6 +88,15 @@ impl Server {
     fn print_history(&self, text: &mut String) {
         if self.hold.known {
             text.push_str("master_failover_state:no-failover\r\n");
+        }
+        if self.loading {
+            // As Redis 7.0: a history of its own, until it has read which one its data belongs to.
+            let (own, none) = (self.run_id(), digits(0));
+            let _ok = write!(
+                text,
+                "master_replid:{own}\r\nmaster_replid2:{none}\r\nsecond_repl_offset:-1\r\nmaster_repl_offset:0\r\n"
+            );
+            return;
         }
         let before = self.joined.map_or(self.before, |_| Some(self.place));
         let left = before.map_or(-1, |before| {

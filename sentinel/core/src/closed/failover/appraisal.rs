@@ -58,7 +58,7 @@ impl Closed {
             Some(_) if info.loads_copy_of(master) && !self.is_data_back(master) => {
                 Data::Withheld("is loading its data")
             }
-            Some(_) => match part.and_then(|part| self.better_replica(part, master)) {
+            Some(_) => match part.and_then(|part| self.better_replica(node, part, master)) {
                 Some(why) => Data::Withheld(why),
                 None if part.is_some_and(|part| self.history.is_outdated(part)) => {
                     whole.outdated(self.master_data(master))
@@ -75,7 +75,8 @@ impl Closed {
             is_absent: is_displaced || node.is_absent(self.now, self.patience()),
             is_spared: self.is_spared(node),
             kept: self.kept(node, master, whole),
-            part: self.history.reach(info),
+            part: self.history.position(info),
+            snapshot: self.snapshot(node, master),
             data,
         };
         if is_master {
@@ -92,37 +93,57 @@ impl Closed {
         )
     }
 
-    /// Whether what is left after the master's restart lacks more than may be lost where that is bounded, and this node was seen
-    /// to have more. It is then waited for as any [better replica](Self::better_replica) is.
+    /// Whether this node was seen with more than any snapshot that is left after the master's restart, and is waited for: while it
+    /// reads its own, or as any [better replica](Self::better_replica) is. An append-only file cannot be compared.
     fn has_what_master_lost(&self, node: &Node, master: SocketAddr) -> bool {
-        let left = self.part_left(master);
-        left.is_some_and(|left| self.has_more(node, left) && self.lacks_too_much(left))
+        let Some(back) = self.nodes.get(&master).filter(|_| self.reign.is_lost()) else {
+            return false;
+        };
+        let own = self
+            .history
+            .part(&back.info, false)
+            .or_else(|| self.history.position(&back.info));
+        let left = self.or_fuller_snapshot(own.unwrap_or(0), master);
+        let reads = node.info.loading && !node.is_away();
+        (own.is_some() || !back.info.logs)
+            && self.has_more(node, left)
+            && (reads || self.lacks_too_much(left))
     }
 
     /// Whether a node was seen with more than this `part`, be it before the last change of master. The master that was replaced
     /// then is not waited for again.
     fn has_more(&self, node: &Node, part: u64) -> bool {
-        let seen = if node.standing == Standing::Former {
-            self.history.part(&node.info, false)
-        } else {
-            self.history.reach(&node.info)
-        };
-        seen > Some(part)
+        let info = node.before_loading.as_deref().unwrap_or(&node.info);
+        let position = self
+            .history
+            .position(info)
+            .filter(|_| node.standing != Standing::Former);
+        self.history.part(info, false).or(position) > Some(part)
     }
 
-    /// How much of its history a restarted master has, or the best node at hand that has read more of the same from its disk.
-    /// A snapshot of a history that is forgotten has none of it. Of an append-only file that cannot be told.
-    fn part_left(&self, master: SocketAddr) -> Option<u64> {
-        let back = self.nodes.get(&master).filter(|_| self.reign.is_lost())?;
-        let part = |node: &Node| self.history.reach(&node.info);
-        let own = part(back).or_else(|| (!back.info.logs).then_some(0))?;
-        let may_succeed = |it: &&Node| {
-            let is_able = !it.is_away() && !it.info.loading && it.info.priority > 0;
-            let is_fuller = it.info.keys > 0 && part(it) > Some(back.info.offset);
-            is_able && !self.is_spared(it) && is_fuller
+    /// How far the snapshot goes that a node has read, if it has got nothing since and could be master.
+    fn snapshot(&self, node: &Node, master: SocketAddr) -> Option<u64> {
+        let info = &node.info;
+        let is_back = if node.address == master {
+            self.reign.is_lost() && node.is_known() && !self.has_displaced_master(node)
+        } else {
+            !node.is_away()
         };
-        let successors = self.nodes.values().filter(may_succeed);
-        Some(successors.filter_map(part).fold(own, u64::max))
+        let is_unsynced =
+            info.role.is_blank() || (info.unsynced && node.standing == Standing::Stale);
+        let is_able = !info.loading && info.keys > 0 && info.priority > 0 && !self.is_spared(node);
+        self.history
+            .position(info)
+            .filter(|_| is_back && is_unsynced && is_able)
+    }
+
+    /// With how much the group goes on if a node with this `part` is chosen: a fuller snapshot takes its place.
+    fn or_fuller_snapshot(&self, part: u64, master: SocketAddr) -> u64 {
+        let snapshots = self
+            .nodes
+            .values()
+            .filter_map(|it| self.snapshot(it, master));
+        snapshots.fold(part, u64::max)
     }
 
     /// Whether it is bounded what may be lost, and this `part` of the master's history may lack more than that.
@@ -137,18 +158,23 @@ impl Closed {
     /// That one is waited for until it is found down. Where it is bounded what may be lost, and this node may lack more than that,
     /// it is waited for until it or the master's data is back, it leaves the group, or a person accepts the loss. One that loads a
     /// copy, or its own snapshot, does not say how new that is, and is waited for by whoever is far behind.
-    fn better_replica(&self, part: u64, master: SocketAddr) -> Option<&'static str> {
+    fn better_replica(&self, node: &Node, part: u64, master: SocketAddr) -> Option<&'static str> {
         let mut better = self.nodes.values().filter(|other| {
             // One that stops says that it is to be no master, and may be one when it is back.
             let may_lead = other.info.priority > 0 || other.is_away();
             other.address != master && may_lead && self.has_more(other, part)
         });
         let lacks_too_much = self.lacks_too_much(part);
-        let is_hindered = |other: &Node| other.is_away() || self.is_spared(other);
+        let position = self
+            .history
+            .position(&node.info)
+            .filter(|_| !node.is_master());
+        let left = position.map_or(part, |own| self.or_fuller_snapshot(own, master));
+        let is_missed = |it: &Node| (it.is_away() || self.is_spared(it)) && self.has_more(it, left);
         let loads = |other: &Node| {
             let info = &other.info;
-            let reads_snapshot = info.loading && info.role.is_blank() && !info.logs;
-            let loads = info.loads_copy_of(master) || (reads_snapshot && other.address != master);
+            let loads =
+                info.loads_copy_of(master) || (info.loads_from_disk() && other.address != master);
             loads && info.priority > 0 && other.down.is_none()
         };
         // Whoever is back from behind a cut may have gone on with the master since it last told.
@@ -159,7 +185,7 @@ impl Closed {
             Some("may have less than a replica that has yet to answer")
         } else if self.is_data_back(master) {
             None
-        } else if lacks_too_much && better.any(is_hindered) {
+        } else if self.lacks_too_much(left) && better.any(is_missed) {
             Some("lacks the last second of writes, and a replica that had more is out of reach")
         } else if (lacks_too_much || self.history.is_outdated(part))
             && self.nodes.values().any(loads)

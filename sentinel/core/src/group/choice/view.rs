@@ -49,6 +49,8 @@ pub(crate) struct NodeView<'a> {
     pub(crate) kept: Option<Kept>,
     /// How far its data goes along the master's history and the one before, whatever it is worth. Nothing if that is not known.
     pub(crate) part: Option<u64>,
+    /// The same, if it has read that from its disk and could be master with it.
+    pub(crate) snapshot: Option<u64>,
     pub(crate) data: Data,
 }
 

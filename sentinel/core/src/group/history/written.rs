@@ -37,6 +37,18 @@ impl Written {
         }
     }
 
+    /// This history goes on from the one `before` at the offset `fork`: who was far behind there is so here.
+    pub(super) fn inherit(&mut self, before: Self, fork: u64) {
+        for Sample { at, offset, .. } in before.0.into_iter().rev() {
+            let (offset, is_exact) = (offset.min(fork), false);
+            self.0.push_front(Sample {
+                at,
+                offset,
+                is_exact,
+            });
+        }
+    }
+
     /// Whether whoever has no more than `part` is known to lack what was written long before the master was last heard of.
     pub(super) fn is_outdated(&self, part: u64) -> bool {
         let older = self.0.iter().rfind(|sample| self.age(sample) > LAG_MAX);
