@@ -73,17 +73,41 @@ fn a_replica_that_has_the_masters_address_after_a_power_cut_is_not_taken_for_it(
 
 #[test]
 fn a_replica_that_loads_a_copy_is_waited_for_by_one_that_is_far_behind() {
-    let mut world = World::seeded("comeback-loading");
+    is_waited_for_while_it_loads("comeback-loading", |replica| {
+        set(replica, "key-load-delay", "2000");
+        set(replica, "loading-process-events-interval-bytes", "1024");
+        set(replica, "masterauth", REPLICA_PASSWORD);
+    });
+}
+
+#[test]
+fn a_restarted_replica_that_reads_its_snapshot_goes_before_one_that_is_far_behind() {
+    is_waited_for_while_it_loads("comeback-reading", |replica| {
+        set(replica, "masterauth", REPLICA_PASSWORD);
+        wait_for("it to have everything", || {
+            ensure!(info(replica, "master_link_status")? == "up");
+            Ok(())
+        });
+        ask(replica, &["SAVE"]);
+        let conf = File::options().append(true).open(replica.conf());
+        let slowly = "key-load-delay 2000\nloading-process-events-interval-bytes 1024";
+        writeln!(conf.unwrap(), "{slowly}").unwrap();
+        replica.restart();
+    });
+}
+
+/// Both replicas lose touch, one of them is made to `load` all that the master has, and the master dies meanwhile.
+fn is_waited_for_while_it_loads(name: &str, load: impl FnOnce(&mut Node)) {
+    let mut world = World::seeded(name);
     for duke in &world.dukes {
         let patience = ["SENTINEL", "SET", "mymaster", "failover-timeout", "1000"];
         duke.ask(&patience).unwrap();
     }
-    let [master, loading, behind] = &world.nodes[..] else {
+    let [master, loading, behind] = &mut world.nodes[..] else {
         panic!("there are three");
     };
-    let set = |node: &Node, name: &str, value: &str| ask(node, &["CONFIG", "SET", name, value]);
     ask(master, &["SET", "old", "x"]);
-    for replica in [loading, behind] {
+    for replica in [&*loading, &*behind] {
         wait_for("a replica to have a key", || info(replica, "db0"));
         set(replica, "masterauth", "wrong");
         ask(replica, &["CLIENT", "KILL", "TYPE", "master"]);
@@ -92,15 +116,13 @@ fn a_replica_that_loads_a_copy_is_waited_for_by_one_that_is_far_behind() {
     set(master, "repl-backlog-size", "16384");
     let fill = "for key = 1, 2500 do redis.call('SET', key, string.rep('x', 19)) end";
     ask(master, &["EVAL", fill, "0"]);
-    set(loading, "key-load-delay", "2000");
-    set(loading, "loading-process-events-interval-bytes", "1024");
     wait_for("the other one to be far behind", || {
         let seconds = info(behind, "master_link_down_since_seconds")?;
         ensure!(seconds.parse::<u64>()? >= LONG_AGO / 2, "{seconds} s");
         Ok(())
     });
-    set(loading, "masterauth", REPLICA_PASSWORD);
-    wait_for("it to load its copy", || {
+    load(loading);
+    wait_for("it to load", || {
         ensure!(info(loading, "loading")? == "1");
         Ok(())
     });
@@ -186,6 +208,10 @@ fn goes_on(disk: Disk) {
 
 fn ask(node: &Node, words: &[&str]) {
     node.login().unwrap().ask(words).unwrap();
+}
+
+fn set(node: &Node, name: &str, value: &str) {
+    ask(node, &["CONFIG", "SET", name, value]);
 }
 
 /// One field of INFO.
