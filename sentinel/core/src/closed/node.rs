@@ -165,6 +165,11 @@ impl Node {
         self.down.is_some_and(|since| !has_spoken(since))
     }
 
+    /// Whether it reads its disk, and kept no append-only file there.
+    pub(crate) fn reads_snapshot(&self) -> bool {
+        self.before_loading.as_ref().is_some_and(|said| !said.logs)
+    }
+
     /// Whether it takes writes, as far as it said.
     pub(crate) fn is_master(&self) -> bool {
         self.info.role == Role::Master

@@ -104,7 +104,7 @@ impl Closed {
             .part(&back.info, false)
             .or_else(|| self.history.position(&back.info));
         let left = self.or_fuller_snapshot(own.unwrap_or(0), master);
-        let reads = node.info.loading && !node.is_away();
+        let reads = node.reads_snapshot() && !node.is_away();
         (own.is_some() || !back.info.logs)
             && self.has_more(node, left)
             && (reads || self.lacks_too_much(left))
@@ -174,7 +174,7 @@ impl Closed {
         let loads = |other: &Node| {
             let info = &other.info;
             let loads =
-                info.loads_copy_of(master) || (info.loads_from_disk() && other.address != master);
+                info.loads_copy_of(master) || (other.reads_snapshot() && other.address != master);
             loads && info.priority > 0 && other.down.is_none()
         };
         // Whoever is back from behind a cut may have gone on with the master since it last told.
