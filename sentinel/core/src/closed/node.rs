@@ -328,6 +328,12 @@ impl Node {
         stood && self.contact == Contact::Ended
     }
 
+    /// It showed life, and is not the master. It is back with that, so that a leader waits for its INFO.
+    fn replica_answered(&mut self) {
+        self.latency.reset();
+        self.contact = Contact::Usual;
+    }
+
     /// Marks it down or back; `role_lost` if it is the master and has lost its role. Returns whether that is a change.
     pub(crate) fn judge(
         &mut self,

@@ -76,9 +76,7 @@ impl Node {
             if let Some(patience) = master {
                 self.latency.note(waited, patience.down_after);
             } else {
-                self.latency.reset();
-                // A replica is back with this, so that a leader waits for its INFO.
-                self.contact = Contact::Usual;
+                self.replica_answered();
             }
         } else if let Some(since) = self.suspected().filter(|_| is_busy && master.is_some()) {
             self.vetoes.note_work(now.since(since), Veto::Busy);
