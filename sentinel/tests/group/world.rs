@@ -427,11 +427,11 @@ pub(crate) fn wait_for<T: Debug>(what: &str, mut attempt: impl FnMut() -> Result
     }
 }
 
-/// Seven loopback addresses no other test of this machine uses.
+/// Six loopback addresses no other test of this machine uses.
 fn addresses() -> impl Iterator<Item = Ipv4Addr> {
     static WORLDS: AtomicU8 = AtomicU8::new(0);
     let world = WORLDS.fetch_add(1, Ordering::Relaxed);
-    assert!(world < 32, "more worlds than addresses");
+    assert!(world < 42, "more worlds than addresses");
     let [.., high, low] = std::process::id().to_be_bytes();
-    (1..=7).map(move |host| Ipv4Addr::new(127, high.max(1), low, world * 8 + host))
+    (1..=6).map(move |host| Ipv4Addr::new(127, high.max(1), low, world * 6 + host))
 }
