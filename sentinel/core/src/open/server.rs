@@ -326,7 +326,9 @@ impl Server {
         let role_changed = slave != self.reports_slave;
         if role_changed {
             (self.reports_slave, self.role_since) = (slave, now);
-            // Its next INFO was planned for a server that has settled.
+        }
+        if role_changed || self.info.loading {
+            // Its next INFO was planned for a server that has settled. One that loads knows neither its keys nor their history.
             self.next_info = self.next_info.min(now.after(INFO_UNSETTLED));
         }
         if let Some(settings) = as_master.filter(|_| restarted) {
