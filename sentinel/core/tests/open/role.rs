@@ -24,6 +24,16 @@ fn watching(quorum: u32) -> (Stage, LinkId) {
     (stage, link)
 }
 
+/// A Duke that knows of its master and one replica, and has heard neither.
+fn knowing_a_replica(quorum: u32) -> Stage {
+    let mut stage = Stage::new(&format!(
+        "port 26379\nsentinel monitor pond 10.0.0.1 6379 {quorum}\nsentinel down-after-milliseconds pond 1000\n\
+         sentinel known-replica pond 10.0.0.2 6380\n"
+    ));
+    stage.written();
+    stage
+}
+
 fn restarted(stage: &mut Stage, link: LinkId, says: &Frame) -> LinkId {
     stage.tell(Input::Link(link, LinkInput::Down(LinkError::Reset)));
     stage.pass(1);
@@ -122,11 +132,7 @@ fn a_master_that_became_a_replica_is_made_master_again_if_nobody_else_is_left() 
 
 #[test]
 fn a_replica_that_has_begun_to_refuse_info_keeps_nobody_from_becoming_master() {
-    let mut stage = Stage::new(
-        "port 26379\nsentinel monitor pond 10.0.0.1 6379 1\nsentinel down-after-milliseconds pond 1000\n\
-         sentinel known-replica pond 10.0.0.2 6380\n",
-    );
-    stage.written();
+    let mut stage = knowing_a_replica(1);
     let link = stage.command_link(6379, &master("a"));
     let other = stage.command_link(6380, &replica("c"));
     stage.pass(200);
@@ -149,11 +155,7 @@ fn a_replica_that_has_begun_to_refuse_info_keeps_nobody_from_becoming_master() {
 
 #[test]
 fn silence_from_before_its_promotion_is_not_held_against_a_new_master() {
-    let mut stage = Stage::new(
-        "port 26379\nsentinel monitor pond 10.0.0.1 6379 2\nsentinel down-after-milliseconds pond 1000\n\
-         sentinel known-replica pond 10.0.0.2 6380\n",
-    );
-    stage.written();
+    let mut stage = knowing_a_replica(2);
     stage.pass(5_000);
     stage.ask(&format!(
         "PUBLISH __sentinel__:hello 10.0.1.2,26379,{OTHER},1,pond,10.0.0.2,6380,1"
