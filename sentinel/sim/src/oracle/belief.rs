@@ -151,6 +151,17 @@ impl Oracle {
         }
     }
 
+    /// A Duke's disk is gone, and the others have `kept` this generation at most. A later one has died out with the few Dukes that
+    /// its seeding reached: the group goes on with the masters of the one that is left.
+    pub(crate) fn wiped(&mut self, kept: Option<u64>) {
+        let beliefs = self.watches.iter().filter_map(|it| it.belief.as_ref());
+        let newest = beliefs.map(|it| it.generation).chain(kept).max();
+        if let Some(newest @ 1..) = newest {
+            self.masters
+                .retain(|(generation, _), _| *generation <= newest);
+        }
+    }
+
     /// Where the data of the newest master ends, if that was made in a later epoch than this.
     pub(super) fn newest_before(&self, epoch: Epoch, nodes: &[Server]) -> Option<Place> {
         let (newest, master) = self.masters.last_key_value()?;

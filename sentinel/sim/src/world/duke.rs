@@ -218,6 +218,8 @@ impl World {
 
     pub(super) fn wipe(&mut self, duke: usize) {
         self.dukes[duke].disk.wipe();
+        let kept = self.dukes.iter().filter_map(|duke| duke.disk.kept());
+        self.oracle.wiped(kept.map(|kept| kept.generation).max());
     }
 
     /// A Duke's clock jumps ahead.
