@@ -21,6 +21,10 @@ pub(crate) struct Deadlock {
     pub(crate) condition: Condition,
     /// Whether the rival's address comes before that of the own master.
     pub(crate) is_first: bool,
+    /// How many other Dukes have lately named a master of this epoch, whichever.
+    pub(crate) heard: usize,
+    /// How many of those have named the own master.
+    pub(crate) allies: usize,
 }
 
 /// What is seen of the rival of a master that is down.
@@ -43,11 +47,15 @@ impl Rival {
         let Some(Deadlock {
             condition,
             is_first,
+            heard,
+            allies,
         }) = self.deadlock
         else {
             return has_majority;
         };
-        let could_have = self.named_by.saturating_add(1) >= self.majority;
+        let suffice = |others: usize| others.saturating_add(1) >= self.majority;
+        // With Dukes lost, those that are left may be a majority only if they all go to one side.
+        let could_have = suffice(self.named_by) || (suffice(heard) && !suffice(allies));
         // Where neither is of use they must not be exchanged for ever: all go to the first, find it down together, and elect.
         match condition {
             Condition::Demoted => is_first,
@@ -62,11 +70,18 @@ impl Rival {
 mod tests {
     use super::*;
 
-    /// Among five Dukes.
+    /// Among five Dukes that all hear each other.
     fn prevails(named_by: usize, seen: Option<(Condition, bool)>) -> bool {
+        prevails_among(4, named_by, seen)
+    }
+
+    /// Among five Dukes, of which so many others are `heard`.
+    fn prevails_among(heard: usize, named_by: usize, seen: Option<(Condition, bool)>) -> bool {
         let deadlock = seen.map(|(condition, is_first)| Deadlock {
             condition,
             is_first,
+            heard,
+            allies: heard.saturating_sub(named_by),
         });
         Rival {
             named_by,
@@ -87,6 +102,20 @@ mod tests {
         assert!(prevails(1, Some((Condition::Followed, false))));
         assert!(prevails(2, Some((Condition::Up, false))));
         assert!(!prevails(1, Some((Condition::Up, true))));
+    }
+
+    #[test]
+    fn two_go_over_to_one_if_only_all_three_are_a_majority() {
+        assert!(prevails_among(2, 1, Some((Condition::Up, false))));
+        assert!(prevails_among(2, 1, Some((Condition::Down, true))));
+        assert!(!prevails_among(2, 1, Some((Condition::Down, false))));
+    }
+
+    #[test]
+    fn a_minority_that_is_cut_off_stays_as_it_is() {
+        for condition in [Condition::Up, Condition::Down] {
+            assert!(!prevails_among(1, 1, Some((condition, true))));
+        }
     }
 
     #[test]

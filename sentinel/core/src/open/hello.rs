@@ -30,18 +30,13 @@ fn is_id(text: &str) -> bool {
 }
 
 /// What is seen of the rival of a master that is down.
-fn deadlock(master: &Master, rival: &Address) -> Deadlock {
+fn condition(master: &Master, rival: &Address) -> Condition {
     let own = &master.server;
-    let condition = match master.replicas.values().find(|it| it.address.same(rival)) {
+    match master.replicas.values().find(|it| it.address.same(rival)) {
         Some(known) if own.reports_slave && known.reports_slave => Condition::Demoted,
         _ if own.reports_slave && own.follows(rival) => Condition::Followed,
         Some(known) if known.down.is_none() => Condition::Up,
         Some(_) | None => Condition::Down,
-    };
-    let is_first = (&rival.host, rival.port) < (&own.address.host, own.address.port);
-    Deadlock {
-        condition,
-        is_first,
     }
 }
 
@@ -231,24 +226,34 @@ impl Open {
         }
         let now = self.now;
         let life = self.periods.publish.saturating_mul(2);
+        let (own, epoch) = (&master.server.address, master.term.config_epoch);
+        let witnesses = master.sentinels.values();
+        let fresh = witnesses.filter(|it| now.since(it.last_hello) <= life);
+        let allies = fresh
+            .clone()
+            .filter(|it| it.believes == Some(epoch))
+            .count();
         let named = |witness: &Witness| {
-            let fresh = now.since(witness.last_hello) <= life;
-            let (epoch, address) = witness.differs.clone()?;
-            (fresh && epoch == master.term.config_epoch).then_some(address)
+            let (made, address) = witness.differs.clone()?;
+            (made == epoch).then_some(address)
         };
-        let all: Vec<Address> = master.sentinels.values().filter_map(named).collect();
+        let all: Vec<Address> = fresh.filter_map(named).collect();
         let agreed = all.iter().find(|one| {
             let rival = Rival {
                 named_by: all.iter().filter(|other| other.same(one)).count(),
                 majority: master.majority(),
-                deadlock: Some(deadlock(master, one)),
+                deadlock: Some(Deadlock {
+                    condition: condition(master, one),
+                    is_first: (&one.host, one.port) < (&own.host, own.port),
+                    heard: all.len().saturating_add(allies),
+                    allies,
+                }),
             };
             rival.prevails()
         });
         if let Some(to) = agreed.cloned() {
             let ip = self.resolve(&to.host);
             let to = Address::new(&to.host, to.port, ip);
-            let epoch = master.term.config_epoch;
             self.adopt(master, &to, epoch);
         }
     }
