@@ -153,22 +153,30 @@ fn a_replica_that_has_begun_to_refuse_info_keeps_nobody_from_becoming_master() {
     assert!(is_promoted);
 }
 
-#[test]
-fn silence_from_before_its_promotion_is_not_held_against_a_new_master() {
+/// Whether the master at this address, of which a hello tells after a long silence, is down 900 and 1,100 ms later.
+fn is_down_after_promotion(host: &str, port: u16) -> [bool; 2] {
     let mut stage = knowing_a_replica(2);
     stage.pass(5_000);
     stage.ask(&format!(
-        "PUBLISH __sentinel__:hello 10.0.1.2,26379,{OTHER},1,pond,10.0.0.2,6380,1"
+        "PUBLISH __sentinel__:hello 10.0.1.2,26379,{OTHER},1,pond,{host},{port},1"
     ));
     stage.written();
-    let mut is_down_after = |millis| {
+    [900, 200].map(|millis| {
         stage.pass(millis);
         stage.answers();
         stage.ask("SENTINEL MASTER pond");
         let shown = format!("{:?}", stage.answers());
-        assert!(shown.contains("10.0.0.2"), "{shown}");
+        assert!(shown.contains(host), "{shown}");
         shown.contains("s_down")
-    };
-    assert!(!is_down_after(900));
-    assert!(is_down_after(200));
+    })
+}
+
+#[test]
+fn silence_from_before_its_promotion_is_not_held_against_a_new_master() {
+    assert_eq!(is_down_after_promotion("10.0.0.2", 6380), [false, true]);
+}
+
+#[test]
+fn silence_is_not_held_against_a_master_that_was_made_anew_at_its_address() {
+    assert_eq!(is_down_after_promotion("10.0.0.1", 6379), [false, true]);
 }
