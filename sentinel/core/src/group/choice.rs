@@ -89,10 +89,10 @@ impl NodeView<'_> {
 
     /// How much it has, to be compared with a snapshot. Nothing if it takes writes, has gone on from the master's history, or has
     /// read an append-only file, which keeps no offset.
-    fn comparable_part(&self) -> Option<u64> {
+    fn comparable_position(&self) -> Option<u64> {
         let is_snapshot = self.info.role.is_blank() && !self.info.logs;
         let of_forgotten_history = is_snapshot.then_some(self.info.offset);
-        self.part
+        self.position
             .or(of_forgotten_history)
             .filter(|_| self.is_replica())
     }
@@ -253,7 +253,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         let has_all = if is_empty {
             let has_all = |other: &NodeView<'_>| {
                 let is_on_the_way =
-                    other.part == Some(other.info.offset) && other.part <= said.part;
+                    other.position == Some(other.info.offset) && other.position <= said.position;
                 other.info.keys == 0 || is_on_the_way || holds_all_of(said.info, other.info)
             };
             said.info.keys > 0 && others.all(|(other, it)| *other == node || has_all(it))
@@ -292,7 +292,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
     /// Whoever has read more of a lost master's history from its disk than the chosen node has. A snapshot may be of any age, and
     /// gives no claim by itself; but it is not overwritten with less.
     fn fuller_than(&self, chosen: N) -> Option<N> {
-        let own = self.nodes.get(&chosen)?.comparable_part()?;
+        let own = self.nodes.get(&chosen)?.comparable_position()?;
         let nodes = self.nodes.iter().filter(|_| self.is_vacant());
         let fuller = nodes.filter(|(_, said)| said.snapshot > Some(own));
         let fullest = fuller.max_by_key(|(_, said)| (said.snapshot, Reverse(said.info.priority)));

@@ -162,7 +162,7 @@ impl Open {
             is_absent: server.command.is_silent(now, master.settings.down_after),
             is_spared: master.tenure.is_spared(now, server.id, info, own.down),
             kept: None,
-            part: None,
+            position: None,
             snapshot: None,
             data: worth(info.offset),
         };

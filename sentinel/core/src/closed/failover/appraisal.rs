@@ -75,7 +75,7 @@ impl Closed {
             is_absent: is_displaced || node.is_absent(self.now, self.patience()),
             is_spared: self.is_spared(node),
             kept: self.kept(node, master, whole),
-            part: self.history.position(info),
+            position: self.history.position(info),
             snapshot: self.snapshot(node, master),
             data,
         };

@@ -34,7 +34,7 @@ fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
         is_absent: false,
         is_spared: false,
         kept: None,
-        part: None,
+        position: None,
         snapshot: None,
         data: data(info.offset),
     };

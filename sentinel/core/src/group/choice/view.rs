@@ -48,7 +48,7 @@ pub(crate) struct NodeView<'a> {
     /// What it has kept of all that it confirmed, if it lost nothing of that.
     pub(crate) kept: Option<Kept>,
     /// How far its data goes along the master's history and the one before, whatever it is worth. Nothing if that is not known.
-    pub(crate) part: Option<u64>,
+    pub(crate) position: Option<u64>,
     /// The same, if it has read that from its disk and could be master with it.
     pub(crate) snapshot: Option<u64>,
     pub(crate) data: Data,
@@ -100,11 +100,12 @@ impl<'a, N: Ord> GroupView<'a, N> {
         master.is_some_and(|it| it.is_replica() && it.owes_word() && !it.is_absent)
     }
 
-    /// Keeps nodes from being chosen that are empty and no whole copy of the master, if anybody was seen with keys: who comes
-    /// back with them would copy the empty one. The same if the group `is_forgotten`, and anybody may have some. For groups that
-    /// know no history of their data.
+    /// Keeps nodes from being chosen that are empty and no whole copy of the master, if anybody was seen with keys or loading
+    /// some: who comes back with them would copy the empty one. The same if the group `is_forgotten`, and anybody may have some.
+    /// For groups that know no history of their data.
     pub(crate) fn await_data(&mut self, is_forgotten: bool) {
-        let has_keys = is_forgotten || self.nodes.values().any(|said| said.info.keys > 0);
+        let has_data = |said: &NodeView<'_>| said.info.keys > 0 || said.info.loading;
+        let has_keys = is_forgotten || self.nodes.values().any(has_data);
         if !has_keys || self.broken.is(Mutant::PromoteHalfSynced) {
             return;
         }
