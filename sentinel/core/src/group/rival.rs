@@ -2,7 +2,7 @@
 //!
 //! Votes never make two. A roster that reached only some Dukes can, or two orders that need no election: `DUKE SEED`, or
 //! `SENTINEL FAILOVER` in an open group. No hello says which is the newer. A Duke does not confirm a master that it does not
-//! name, so nobody gives orders for a minority meanwhile.
+//! name, so nobody gives orders for a minority meanwhile; in an open group only for as long as stock waits with them.
 
 /// A master that others name in the epoch of this Duke's own.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +25,8 @@ pub(crate) struct Deadlock {
     pub(crate) heard: usize,
     /// How many of those have named the own master.
     pub(crate) allies: usize,
+    /// The own master has been down for longer than failover-timeout.
+    pub(crate) is_overdue: bool,
 }
 
 /// What is seen of the rival of a master that is down.
@@ -49,13 +51,15 @@ impl Rival {
             is_first,
             heard,
             allies,
+            is_overdue,
         }) = self.deadlock
         else {
             return has_majority;
         };
         let suffice = |others: usize| others.saturating_add(1) >= self.majority;
         // With Dukes lost, those that are left may be a majority only if they all go to one side.
-        let could_have = suffice(self.named_by) || (suffice(heard) && !suffice(allies));
+        let could_have =
+            suffice(self.named_by) || (is_overdue && suffice(heard) && !suffice(allies));
         // Where neither is of use they must not be exchanged for ever: all go to the first, find it down together, and elect.
         match condition {
             Condition::Demoted => is_first,
@@ -82,6 +86,7 @@ mod tests {
             is_first,
             heard,
             allies: heard.saturating_sub(named_by),
+            is_overdue: true,
         });
         Rival {
             named_by,

@@ -131,7 +131,13 @@ impl Open {
         // An order accepts that the data is lost.
         if cause == Cause::Outage && own.down.is_some_and(|at| self.now.since(at) <= timeout) {
             // As after `SENTINEL RESET`: only a master tells who its replicas are.
-            group.await_data(own.last_master.is_none() && master.replicas.is_empty());
+            let is_forgotten = own.last_master.is_none() && master.replicas.is_empty();
+            let follows = |id: &u64| {
+                master
+                    .server_of(*id)
+                    .is_some_and(|it| it.follows(&own.address))
+            };
+            group.await_data(is_forgotten, follows);
         }
         group
     }

@@ -221,9 +221,9 @@ impl Open {
         let succession = &master.succession;
         let idle = succession.leads().is_none() && succession.following().is_none();
         // One that is well may have been given by `SENTINEL MONITOR`, and the others not be told yet.
-        if master.server.down.is_none() || !idle {
+        let Some(down) = master.server.down.filter(|_| idle) else {
             return;
-        }
+        };
         let now = self.now;
         let life = self.periods.publish.saturating_mul(2);
         let (own, epoch) = (&master.server.address, master.term.config_epoch);
@@ -247,6 +247,7 @@ impl Open {
                     is_first: (&one.host, one.port) < (&own.host, own.port),
                     heard: all.len().saturating_add(allies),
                     allies,
+                    is_overdue: now.since(down) > master.settings.failover_timeout,
                 }),
             };
             rival.prevails()

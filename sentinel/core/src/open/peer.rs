@@ -230,6 +230,6 @@ impl Witness {
     /// The master is another one: what it said of the one before tells nothing.
     pub(crate) fn switch(&mut self) {
         self.opinion.forget();
-        self.differs = None;
+        (self.believes, self.differs, self.heard) = (None, None, None);
     }
 }

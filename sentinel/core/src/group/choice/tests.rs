@@ -314,7 +314,7 @@ fn an_empty_copy_of_a_stranger_is_no_successor_of_a_master_with_keys() {
             .map(|(at, info)| node(at, info, Data::Sure));
         nodes[0].1.is_down = true;
         let mut group = group(STOCK, &nodes);
-        group.await_data(false);
+        group.await_data(false, |_| false);
         assert_eq!(group.best(), expected, "{history}");
     }
 }

@@ -102,18 +102,21 @@ impl<'a, N: Ord> GroupView<'a, N> {
 
     /// Keeps nodes from being chosen that are empty and no whole copy of the master, if anybody was seen with keys or loading
     /// some: who comes back with them would copy the empty one. The same if the group `is_forgotten`, and anybody may have some.
+    /// Of a master that was never heard it is not known what it has: whoever is in sync and `follows` it counts as its copy.
     /// For groups that know no history of their data.
-    pub(crate) fn await_data(&mut self, is_forgotten: bool) {
+    pub(crate) fn await_data(&mut self, is_forgotten: bool, follows: impl Fn(&N) -> bool) {
+        let master = self.nodes.get(&self.master).map(|master| master.info);
+        let is_unheard = master.is_some_and(|it| it.role == Role::Unknown);
         let has_data = |said: &NodeView<'_>| said.info.keys > 0 || said.info.loading;
-        let has_keys = is_forgotten || self.nodes.values().any(has_data);
+        let has_keys = is_forgotten || is_unheard || self.nodes.values().any(has_data);
         if !has_keys || self.broken.is(Mutant::PromoteHalfSynced) {
             return;
         }
-        let master = self.nodes.get(&self.master).map(|master| master.info);
-        for said in self.nodes.values_mut() {
+        for (node, said) in &mut self.nodes {
             // A server that was started anew may follow an empty one, as its file says.
             let shares = master.is_some_and(|it| it.lineage.now == said.info.lineage.now);
-            let is_copy = said.is_replica() && !said.info.unsynced && shares;
+            let is_its_own = shares || (is_unheard && follows(node));
+            let is_copy = said.is_replica() && !said.info.unsynced && is_its_own;
             if said.info.keys == 0 && !is_copy && !matches!(said.data, Data::Useless(_)) {
                 said.data = Data::Withheld("is empty, and a server that has data may come back");
             }
