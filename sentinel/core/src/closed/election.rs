@@ -1,7 +1,8 @@
 //! Elections in a closed group: who takes part, how quick they are, and what is written down and said of them.
 //!
 //! A Duke without memory, or whose disk takes nothing, neither stands nor votes. Whoever asks must belong to the group,
-//! and hold the same list of Dukes ([`crate::group::roster`]).
+//! and hold the same list of Dukes ([`crate::group::roster`]). A candidate gets no vote for a replica that the voter has seen
+//! fall far behind, while better data is waited for.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -168,9 +169,15 @@ impl Closed {
         self.carry_out();
     }
 
-    /// Gives or refuses the vote in `epoch` that `candidate` asks for, who holds `theirs`; answers whom this Duke
-    /// voted for last, and when.
-    pub(crate) fn vote(&mut self, epoch: u64, candidate: &str, theirs: Version) -> (String, u64) {
+    /// Gives or refuses the vote in `epoch` that `candidate` asks for, who holds `theirs` and would promote `nominee`; answers
+    /// whom this Duke voted for last, and when.
+    pub(crate) fn vote(
+        &mut self,
+        epoch: u64,
+        candidate: &str,
+        theirs: Version,
+        nominee: Option<SocketAddr>,
+    ) -> (String, u64) {
         let member = self.peers.contains_key(candidate) || self.broken.is(Mutant::CountStrangers);
         let (id, generation) = (&self.durable.id, self.durable.generation);
         let agrees = self.durable.roster.may_vote(id, generation, theirs)
@@ -184,7 +191,7 @@ impl Closed {
             oldest: self.durable.current_epoch,
         };
         let is_free = member && self.is_reasonable(epoch) && self.leadership().may_vote(request);
-        if is_free && memory && agrees {
+        if is_free && memory && agrees && !nominee.is_some_and(|node| self.holds_back(node)) {
             if epoch > self.durable.current_epoch {
                 self.publish("+new-epoch", &epoch.to_string());
             }

@@ -230,7 +230,7 @@ impl Closed {
         Count::decisive(down, gone, || self.is_death_confirmed())
     }
 
-    /// Asks one Duke whether it finds the master down, and for its vote in `epoch`.
+    /// Asks one Duke whether it finds the master down, and for its vote in `epoch`. In an outage a candidate says whom it would promote.
     pub(crate) fn ask_opinion(&mut self, id: &str, epoch: Option<u64>) {
         let Some(master) = self.durable.master else {
             return;
@@ -245,7 +245,10 @@ impl Closed {
             None if self.finding().down => "*".to_owned(),
             None => GONE.to_owned(),
         };
-        let words = [
+        let nominates = epoch.filter(|_| self.agreement.is_reached());
+        let nominee = nominates.and_then(|_| self.group_view(master).successor(None));
+        let nominee = nominee.map(|node| node.to_string());
+        let mut words = vec![
             "SENTINEL",
             "is-master-down-by-addr",
             &ip,
@@ -255,6 +258,7 @@ impl Closed {
             &generation,
             &roster,
         ];
+        words.extend(nominee.as_deref());
         self.ask_peer(id, Purpose::Opinion(epoch), &words);
         let told = self.death_told();
         if let Some(peer) = self.peers.get_mut(id) {

@@ -42,6 +42,8 @@ pub(crate) struct Node {
     pub(crate) before_loading: Option<Box<Info>>,
     /// When INFO was last answered.
     pub(crate) informed: Option<Time>,
+    /// The same, whether or not that answer still counts.
+    last_informed: Option<Time>,
     next_info: Time,
     /// When its present role was first reported.
     pub(crate) role_since: Time,
@@ -119,6 +121,7 @@ impl Node {
             info: Info::default(),
             before_loading: None,
             informed: None,
+            last_informed: None,
             next_info: now,
             role_since: now,
             down: None,
@@ -163,6 +166,12 @@ impl Node {
                 .is_some_and(|at: Time| at.since(since) >= SAVES_AGAIN)
         };
         self.down.is_some_and(|since| !has_spoken(since))
+    }
+
+    /// Whether it has answered INFO since it was found down, and `within` this time: so does a master whose disk is full.
+    pub(crate) fn still_tells(&self, now: Time, within: Duration) -> bool {
+        let times = self.last_informed.zip(self.down);
+        times.is_some_and(|(told, down)| told > down && now.since(told) <= within)
     }
 
     /// Whether it reads its disk, and kept no append-only file there.
@@ -270,7 +279,7 @@ impl Node {
         if process == Process::Same && self.info.offset > known.offset {
             self.advanced = self.informed;
         }
-        self.informed = Some(now);
+        (self.informed, self.last_informed) = (Some(now), Some(now));
         self.contact = Contact::default();
         self.testimony = self.testimony.given();
         self.pointing = false;

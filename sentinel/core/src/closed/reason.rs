@@ -94,6 +94,8 @@ impl Closed {
                 "was the master's address, and is another server's now"
             } else if node.info.loading {
                 "the master, is loading its data"
+            } else if node.is_master() {
+                "the master, has its data but does not answer PING, as with a full disk"
             } else if node.info.keys == 0 {
                 "the master, is back without a key"
             } else {

@@ -288,7 +288,7 @@ fn a_duke_of_before_takes_the_word_for_a_death_for_no_member() {
     let before = (duke.durable.leader_epoch, duke.durable.current_epoch);
     let roster = duke.durable.roster.version();
     // What it does with any name that does not stand for a question without a vote.
-    let (leader, _) = duke.vote(9, crate::group::evidence::GONE, roster);
+    let (leader, _) = duke.vote(9, crate::group::evidence::GONE, roster, None);
     assert_ne!(leader, crate::group::evidence::GONE);
     let after = (duke.durable.leader_epoch, duke.durable.current_epoch);
     assert_eq!(after, before);

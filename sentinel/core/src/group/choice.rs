@@ -118,7 +118,9 @@ impl<N: Copy + Ord> GroupView<'_, N> {
             Order::Stock(Some(leader)) if self.has_taken_over(leader, best) => leader,
             Order::Stock(_) | Order::History(_) => {
                 let heir = self.heir(best);
-                self.fuller_than(heir).map_or(heir, |node| self.heir(node))
+                let fuller = self.fuller_than(heir).map_or(heir, |node| self.heir(node));
+                self.further_than(fuller)
+                    .map_or(fuller, |node| self.heir(node))
             }
         })
     }
@@ -297,6 +299,28 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         let fuller = nodes.filter(|(_, said)| said.snapshot > Some(own));
         let fullest = fuller.max_by_key(|(_, said)| (said.snapshot, Reverse(said.info.priority)));
         fullest.map(|(node, _)| *node)
+    }
+
+    /// Whoever says that it is further along the very history that the chosen node names, in a closed group without a master. It has
+    /// all of that one's data and more, whatever this Duke remembers of either: so has a master that made way for one that is lost.
+    fn further_than(&self, chosen: N) -> Option<N> {
+        let own = self.nodes.get(&chosen).filter(|it| it.is_replica())?.info;
+        let compares = matches!(self.order, Order::History(_))
+            && self.is_vacant()
+            && own.lineage.is_known()
+            && !self.broken.is(Mutant::PromoteLowest);
+        let further = self.nodes.iter().filter(|(node, said)| {
+            let info = said.info;
+            // The master is down by its role alone.
+            let is_able = said.is_able()
+                || (**node == self.master && said.is_ready() && !said.is_absent && !said.is_spared);
+            let has_more =
+                info.lineage.now == own.lineage.now && info.offset > own.offset && info.keys > 0;
+            compares && is_able && info.priority > 0 && said.is_replica() && has_more
+        });
+        let furthest =
+            further.max_by_key(|(_, said)| (said.info.offset, Reverse(said.info.priority)));
+        furthest.map(|(node, _)| *node)
     }
 }
 

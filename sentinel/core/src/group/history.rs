@@ -143,8 +143,10 @@ pub(crate) struct History {
 impl History {
     /// Another node is master from now on: what is known is the history that it goes on from.
     pub(crate) fn begin_reign(&mut self) {
-        self.source = Source::FormerMaster;
-        self.written_before = std::mem::take(&mut self.written);
+        // Of a master that nobody has told of there is nothing to keep.
+        if std::mem::replace(&mut self.source, Source::FormerMaster) != Source::FormerMaster {
+            self.written_before = std::mem::take(&mut self.written);
+        }
         self.former_end = None;
         self.former.clone_from(&self.known);
     }
@@ -159,7 +161,9 @@ impl History {
     pub(crate) fn told_by_master(&mut self, lineage: &Lineage, offset: u64, heard: Duration) {
         let known = self.rename(lineage, Source::Master, heard);
         let before = std::mem::take(&mut self.written_before);
-        if lineage.novelty(self.former.as_ref()) == Novelty::Successor {
+        // It goes on from the former master's history, or from the one that this had gone on from.
+        let goes_on = |former: &Lineage| [&former.now, &former.before].contains(&&lineage.before);
+        if self.former.as_ref().is_some_and(goes_on) {
             self.written.inherit(before, lineage.left);
         }
         self.written.note(heard, offset);
@@ -314,6 +318,15 @@ impl History {
         self.written.is_outdated(part)
     }
 
+    /// The same of a node's data and the master before, while nothing is known of the present one's history.
+    pub(crate) fn was_outdated(&self, info: &Info) -> bool {
+        let former = self
+            .newest()
+            .filter(|_| self.source == Source::FormerMaster);
+        former.is_some_and(|it| it.now == info.lineage.now)
+            && self.written_before.is_outdated(info.offset)
+    }
+
     /// Whether so much of the present history is known to be enough where it is bounded what may be lost.
     pub(crate) fn is_within_bound(&self, part: u64) -> bool {
         self.written.is_within_bound(part)
@@ -349,13 +362,13 @@ impl History {
         let part = part.or_else(|| broken.is(Mutant::IgnoreLineage).then_some(info.offset));
         let meets = |known: &Lineage| known.meets(&info.lineage);
         match (standing, part) {
+            (Standing::Former, _) if !has_followed => {
+                Data::Useless("was master before and has not been in sync since")
+            }
             _ if info.role.is_blank() || (standing == Standing::Stale && !has_followed) => {
                 Data::Useless("was started anew and has not been in sync since")
             }
             _ if info.unsynced && !keeps => Data::Useless("has not got its first copy of the data"),
-            (Standing::Former, _) if !has_followed => {
-                Data::Useless("was master before and has not been in sync since")
-            }
             (_, Some(part)) => Data::Sure(part),
             (_, None) if self.newest().is_some_and(meets) => Data::Doubtful(info.offset),
             (_, None) => Data::Useless("has data of another history"),
@@ -364,125 +377,4 @@ impl History {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::info;
-
-    #[test]
-    fn data_is_outdated_that_ends_long_before_the_master_was_last_heard() {
-        let lineage = |now: &str| Lineage {
-            now: now.to_owned(),
-            ..Lineage::default()
-        };
-        let mut history = History::default();
-        let mut tell = |name: &str, offset, at| {
-            history.told_by_master(&lineage(name), offset, Duration::from_millis(at));
-            [99, 100, 199, 200].map(|part| history.is_outdated(part))
-        };
-        assert_eq!(tell("a", 100, 0), [false; 4]);
-        assert_eq!(tell("a", 150, 1_800), [false; 4]);
-        assert_eq!(tell("a", 200, 1_801), [true, false, false, false]);
-        assert_eq!(tell("a", 300, 5_000), [true, true, true, false]);
-        assert_eq!(tell("b", 50, 9_000), [false; 4], "another history");
-    }
-
-    #[test]
-    fn what_a_former_master_wrote_beyond_the_present_history_is_given_up() {
-        let lineage = |now: &str, before: &str, left| Lineage {
-            now: now.to_owned(),
-            before: before.to_owned(),
-            left,
-        };
-        let former = |now: &str, offset| Info {
-            lineage: lineage(now, "", 0),
-            offset,
-            ..Info::default()
-        };
-        let mut history = History::default();
-        history.told_by_master(&lineage("a", "", 0), 90, Duration::ZERO);
-        history.begin_reign();
-        history.told_by_former_master(&former("a", 95));
-        assert_eq!(
-            history.given_up(),
-            None,
-            "the present history is not known yet"
-        );
-        history.told_by_master(&lineage("b", "a", 80), 81, Duration::ZERO);
-        assert_eq!(history.given_up(), Some(15));
-        history.told_by_former_master(&former("c", 95));
-        assert_eq!(history.given_up(), None, "it was made anew");
-        history.begin_reign();
-        assert_eq!(history.given_up(), None);
-    }
-
-    #[test]
-    fn what_a_master_had_before_it_restarted_is_no_news() {
-        let lineage = |now: &str| Lineage {
-            now: now.to_owned(),
-            ..Lineage::default()
-        };
-        let at = Duration::from_secs;
-        let mut history = History::default();
-        history.told_by_master(&lineage("a"), 7, at(0));
-        // It restarted, twice; made master anew in its place, it goes on with what it has.
-        let former = |name: &str| Lineage {
-            before: name.to_owned(),
-            ..lineage("c")
-        };
-        history.told_by_master(&former("x"), 6, at(0));
-        history.told_by_master(&lineage("b"), 5, at(1));
-        history.begin_reign();
-        history.told_by_master(&lineage("b"), 9, at(2));
-        // Whoever took the connection to its former process for alive has heard that just now, as it says.
-        for name in ["b", "a", "c", "x"] {
-            history.told_by_replica(&lineage(name), 0, at(3));
-            assert_eq!(history.present(), Some(&lineage("b")));
-        }
-    }
-
-    #[test]
-    fn data_counts_that_is_whole_and_of_the_group_s_history() {
-        let lineage = |now: &str, before: &str| Lineage {
-            now: now.to_owned(),
-            before: before.to_owned(),
-            left: 40,
-        };
-        let mut history = History::default();
-        history.told_by_master(&lineage("b", "a"), 0, Duration::ZERO);
-        let replica = |now: &str, before: &str, more: &str| {
-            let text = format!(
-                "role:slave\r\nmaster_host:10.0.0.1\r\nslave_repl_offset:70\r\ndb0:keys=1\r\n{more}"
-            );
-            Info {
-                lineage: lineage(now, before),
-                ..info::read(text.as_bytes())
-            }
-        };
-        let (present, older, foreign) = (
-            replica("b", "a", ""),
-            replica("a", "", ""),
-            replica("x", "", ""),
-        );
-        let copying = replica("b", "a", "master_sync_in_progress:1\r\n");
-        let blank = replica("b", "a", "master_host:127.0.0.1\r\nmaster_port:1\r\n");
-        let successor = replica("c", "b", "");
-        let cases = [
-            (&present, Standing::Unseen, false, Some(Data::Sure(70))),
-            (&successor, Standing::Whole, false, Some(Data::Sure(40))),
-            (&older, Standing::Unseen, false, Some(Data::Doubtful(70))),
-            (&foreign, Standing::Whole, true, None),
-            (&present, Standing::Stale, false, None),
-            (&present, Standing::Stale, true, Some(Data::Sure(70))),
-            (&present, Standing::Former, false, None),
-            (&present, Standing::Former, true, Some(Data::Sure(70))),
-            (&copying, Standing::Unseen, true, None),
-            (&copying, Standing::Whole, true, Some(Data::Sure(70))),
-            (&blank, Standing::Whole, false, None),
-        ];
-        for (info, standing, follows, worth) in cases {
-            let data = history.appraise(info, standing, follows, Broken::default());
-            let useful = Some(data).filter(|data| !matches!(data, Data::Useless(_)));
-            assert_eq!(useful, worth, "{standing:?} {follows} {info:?}");
-        }
-    }
-}
+mod tests;

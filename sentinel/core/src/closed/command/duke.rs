@@ -264,7 +264,11 @@ impl Closed {
         let caught_up = durable.caught_up.iter();
         let caught_up = caught_up.map(|(node, run_id)| format!("{run_id}@{node}"));
         let durability = self.master_settings().durability.as_str().to_owned();
-        let all = said.into_iter().chain(caught_up).chain([durability]);
+        let witnesses = format!("{WITNESSES}={}", self.master_settings().witnesses);
+        let all = said
+            .into_iter()
+            .chain(caught_up)
+            .chain([durability, witnesses]);
         Frame::Array(all.map(Frame::bulk).collect())
     }
 

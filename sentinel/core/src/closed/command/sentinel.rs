@@ -106,7 +106,7 @@ impl Closed {
             ("get-master-addr-by-name" | "get-primary-addr-by-name", 3) => {
                 self.master_address(transport, words)
             }
-            ("is-master-down-by-addr" | "is-primary-down-by-addr", 6..=8) => {
+            ("is-master-down-by-addr" | "is-primary-down-by-addr", 6..=9) => {
                 self.tell_opinion(client, words)
             }
             ("master" | "primary", 3) => self
@@ -140,7 +140,7 @@ impl Closed {
         address_reply(master.map(|master| self.announced(transport, master)))
     }
 
-    /// `is-master-down-by-addr ip port epoch id [generation roster]`: our opinion, and our vote.
+    /// `is-master-down-by-addr ip port epoch id [generation roster [nominee]]`: our opinion, and our vote.
     fn tell_opinion(&mut self, client: ClientId, words: Words<'_>) -> Frame {
         let (port, epoch) = (words.text(3).parse::<u16>(), words.text(4).parse::<u64>());
         let (Ok(port), Ok(epoch)) = (port, epoch) else {
@@ -168,7 +168,7 @@ impl Closed {
             // A vote it gave just before may never get to the disk.
             ("*".to_owned(), 0)
         } else if (same && current) || self.broken.is(Mutant::VoteWithoutMemory) {
-            self.vote(epoch, &candidate, roster)
+            self.vote(epoch, &candidate, roster, words.text(8).parse().ok())
         } else {
             ("*".to_owned(), self.durable.leader_epoch)
         };

@@ -34,20 +34,50 @@ impl Closed {
         info.role.is_aside_after(self.durable.config_epoch)
     }
 
+    /// What a node's data is worth by itself, whatever others have.
+    fn worth(&self, node: &Node, master: SocketAddr) -> Data {
+        let (info, history) = (&node.info, &self.history);
+        if node.address == master {
+            return history
+                .part(info, false)
+                .map_or(Data::Doubtful(0), Data::Sure);
+        }
+        // A node that was set aside counts as following the master that it followed before.
+        let followed = self.is_aside(info) && node.arrival != Arrival::Elsewhere;
+        let follows = info.role.follows(master) || followed;
+        history.appraise(info, node.standing, follows, self.broken)
+    }
+
+    /// Whether a node with this `part` lacks what was written long before the master, or the one before it, was last heard.
+    fn is_outdated(&self, node: &Node, part: u64) -> bool {
+        self.history.is_outdated(part) || self.history.was_outdated(&node.info)
+    }
+
+    /// Whether this Duke keeps the replica at this address from a lost master's place because it lags far behind. A Duke that has
+    /// not seen it fall behind would promote it.
+    pub(crate) fn holds_back(&self, replica: SocketAddr) -> bool {
+        let (Some(master), Some(down)) = (self.durable.master, self.master_down()) else {
+            return false;
+        };
+        let mut replicas = self.nodes.values().filter(|it| it.address != master);
+        let are_heard = !replicas.clone().any(Node::owes_info);
+        let Some(node) = replicas.find(|it| it.address == replica) else {
+            return false;
+        };
+        let part = self
+            .history
+            .part_worth(&node.info, self.worth(node, master));
+        let lags =
+            part.is_some_and(|part| self.is_outdated(node, part) || self.lacks_too_much(part));
+        let is_current = are_heard && !node.is_away() && node.informed > Some(down);
+        is_current && lags && self.node_view(node, master).data.obstacle().is_some()
+    }
+
     /// What is known of a node of which `master` is the master.
     pub(crate) fn node_view<'a>(&self, node: &'a Node, master: SocketAddr) -> NodeView<'a> {
         let (info, down) = (&node.info, self.master_down());
         let is_master = node.address == master;
-        let whole = if is_master {
-            let part = self.history.part(info, false);
-            part.map_or(Data::Doubtful(0), Data::Sure)
-        } else {
-            // A node that was set aside counts as following the master that it followed before.
-            let followed = self.is_aside(info) && node.arrival != Arrival::Elsewhere;
-            let follows = info.role.follows(master) || followed;
-            let history = &self.history;
-            history.appraise(info, node.standing, follows, self.broken)
-        };
+        let whole = self.worth(node, master);
         let part = self.history.part_worth(info, whole);
         let data = match down {
             _ if is_master => whole,
@@ -60,7 +90,7 @@ impl Closed {
             }
             Some(_) => match part.and_then(|part| self.better_replica(node, part, master)) {
                 Some(why) => Data::Withheld(why),
-                None if part.is_some_and(|part| self.history.is_outdated(part)) => {
+                None if part.is_some_and(|part| self.is_outdated(node, part)) => {
                     whole.outdated(self.master_data(master))
                 }
                 None => whole,
@@ -224,8 +254,13 @@ impl Closed {
         }
         let is_aside = self.is_aside(info);
         let is_near = node.replicates(master) || is_aside;
-        // A former master that is back has lost nothing either, and is still not what the group goes on with.
-        let is_former = node.standing == Standing::Former && (node.is_master() || is_aside);
+        // A copy that has begun leaves a node no offset but the first.
+        let is_untouched =
+            node.lacks.is_none() && !info.copying && info.keys > 0 && info.offset > 1;
+        let made_way = is_untouched && matches!(worth, Data::Useless(_));
+        // A former master that is back, or made way, has lost nothing either, and is still not what the group goes on with.
+        let is_former =
+            node.standing == Standing::Former && (node.is_master() || is_aside || made_way);
         let kept = if is_former {
             let kept = self.history.keeps(info, Data::Doubtful(info.offset));
             kept.map(Kept::of_former)
@@ -248,6 +283,7 @@ impl Closed {
         // Its answer is on its way, or it says that it is reading its data.
         let answers = node.link.up().is_some() && !self.has_displaced_master(node);
         let (info, is_back) = (&node.info, self.reign != Reign::Holds);
+        let is_bounded = self.master_settings().durability == Durability::Bounded;
         match node.informed {
             Some(_) if answers && is_back && !info.loading => {
                 let is_logged =
@@ -260,7 +296,11 @@ impl Closed {
             }
             Some(_) if answers && is_back => MasterData::Awaited,
             None if answers => MasterData::Awaited,
-            Some(_) | None if in_time => MasterData::Awaited,
+            Some(_) | None
+                if in_time || (is_bounded && !is_back && node.still_tells(self.now, patience)) =>
+            {
+                MasterData::Awaited
+            }
             Some(_) | None => MasterData::Settled,
         }
     }

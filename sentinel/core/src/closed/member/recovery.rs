@@ -9,7 +9,7 @@ use crate::{
         Closed,
         epoch::STEP,
         link::purpose::Purpose,
-        settings::{Durability, MasterSettings},
+        settings::{Durability, MasterSettings, WITNESSES},
     },
     group::{ballot::epoch, roster::RosterReport},
     mutation::Mutant,
@@ -33,6 +33,8 @@ pub(crate) struct Recollection {
     pub(crate) caught_up: Vec<(SocketAddr, String)>,
     /// Whether it is [bounded](Durability::Bounded) what may be lost, which a new Duke's configuration file may not say yet.
     pub(crate) is_bounded: bool,
+    /// Likewise, how many [witnesses](MasterSettings::witnesses) a failover needs.
+    pub(crate) witnesses: u32,
 }
 
 impl Closed {
@@ -74,6 +76,13 @@ impl Closed {
             let (run_id, node) = word.split_once('@')?;
             Some((node.parse().ok()?, run_id.to_owned()))
         };
+        let witnesses = |index| {
+            text(index)?
+                .strip_prefix(WITNESSES)?
+                .strip_prefix('=')?
+                .parse()
+                .ok()
+        };
         let bounded = Durability::Bounded.as_str();
         let read = (|| {
             Some(Recollection {
@@ -91,6 +100,7 @@ impl Closed {
                 is_bounded: (10..items.len())
                     .filter_map(text)
                     .any(|word| word == bounded),
+                witnesses: (10..items.len()).find_map(witnesses).unwrap_or(0),
             })
         })();
 
@@ -138,14 +148,22 @@ impl Closed {
         let epoch = highest(|past| past.current_epoch).max(highest(|past| past.leader_epoch));
         let configured = (newest.generation, newest.config_epoch);
         let caught_up = told.iter().flat_map(|past| past.caught_up.iter().cloned());
-        let bounded = MasterSettings {
-            durability: Durability::Bounded,
-            ..self.master_settings()
+        let own = self.master_settings();
+        let is_bounded = told.iter().any(|past| past.is_bounded);
+        let witnesses = told.iter().map(|past| past.witnesses).max().unwrap_or(0);
+        let strictest = MasterSettings {
+            durability: if is_bounded {
+                Durability::Bounded
+            } else {
+                own.durability
+            },
+            witnesses: witnesses.max(own.witnesses),
+            ..own
         };
         let unsaved = self.durable.change(|state| {
             state.recover(configured, epoch, caught_up);
-            if told.iter().any(|past| past.is_bounded) {
-                state.override_settings(bounded);
+            if is_bounded || witnesses > own.witnesses {
+                state.override_settings(strictest);
             }
         });
         self.history.forget();

@@ -93,6 +93,7 @@ fn a_closed_group_goes_by_history_then_by_data_then_by_priority() {
         priority: 0,
         ..more.clone()
     };
+    let foreign = server("slave", "b", 9);
     let order = Order::History(Reign::Holds);
     let sure = |at, info| (at, node(at, info, Data::Sure).1.weighed(true, true));
     let cases = [
@@ -100,13 +101,14 @@ fn a_closed_group_goes_by_history_then_by_data_then_by_priority() {
         (vec![sure(1, &preferred), sure(2, &more)], Some(2)),
         (vec![sure(1, &less), sure(2, &preferred)], Some(2)),
         (
-            vec![sure(1, &less), node(2, &more, Data::Doubtful)],
+            vec![sure(1, &less), node(2, &foreign, Data::Doubtful)],
             Some(1),
         ),
         (
-            vec![node(1, &less, Data::Doubtful), node(2, &more, useless)],
+            vec![node(1, &less, Data::Doubtful), node(2, &foreign, useless)],
             Some(1),
         ),
+        (vec![sure(1, &less), node(2, &more, useless)], Some(2)),
         (vec![sure(1, &less), sure(2, &never)], Some(1)),
         (vec![node(2, &more, useless)], None),
     ];
