@@ -130,24 +130,23 @@ fn hear(stage: &mut Stage, epoch: u64, config_epoch: u64, master: &str) {
     stage.ask(&format!("PUBLISH __sentinel__:hello {hello}"));
 }
 
-#[test]
-fn who_says_it_is_master_is_taken_if_nobody_else_is_left() {
+/// Whether the only other server, which says this of itself, soon takes the place of a master that has never answered.
+fn succeeds_unheard_master(says: &Frame) -> bool {
     let mut stage = Stage::new(POND);
     stage.written();
-    let links = stage.connections(6380);
-    for link in &links {
-        stage.connect(*link);
-    }
-    for _ in 0..200 {
-        stage.pass(10);
-        stage.written();
-        for link in &links {
-            stage.reply(*link, "PING", &Frame::simple("PONG"));
-            stage.reply(*link, "INFO", &master("a"));
-        }
-        stage.written();
-    }
-    assert!(links.iter().any(|link| order(&stage, *link)));
+    let link = stage.command_link(6380, says);
+    is_promoted_within(&mut stage, link, says, 2_000)
+}
+
+#[test]
+fn who_says_it_is_master_is_taken_if_nobody_else_is_left() {
+    let says = Frame::bulk("run_id:a\r\nrole:master\r\ndb0:keys=5\r\n");
+    assert!(succeeds_unheard_master(&says));
+}
+
+#[test]
+fn an_empty_server_waits_for_a_master_that_was_never_heard() {
+    assert!(!succeeds_unheard_master(&master("a")));
 }
 
 /// The master, which has keys, falls silent; its only replica says this of itself.
