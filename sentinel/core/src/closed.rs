@@ -152,6 +152,9 @@ impl Closed {
             due: None,
             broken: Broken::default(),
         };
+        if let Some(record) = &engine.durable.history {
+            engine.history.recall(record);
+        }
         if let Some(unsaved) = named {
             engine.persist(unsaved);
         }
@@ -369,8 +372,21 @@ impl Closed {
     /// Makes a changed state durable before anything emitted from now on leaves; says under which number.
     pub(crate) fn persist(&mut self, unsaved: Unsaved) -> u64 {
         unsaved.settle();
-        self.outbox
-            .persist(self.durable.print(&self.settings.group))
+        let state = self.state_with_history();
+        self.outbox.persist(state)
+    }
+
+    /// Writes the history down. No order waits for that, so that a Duke whose disk fails goes on steering.
+    fn persist_history(&mut self) {
+        let state = self.state_with_history();
+        self.outbox.persist_in_background(state);
+    }
+
+    /// The text to write. The history goes with every write, so that the one on disk is always that of the master on disk.
+    fn state_with_history(&mut self) -> String {
+        let history = self.history.record();
+        self.durable.note(|state| state.record_history(history));
+        self.durable.print(&self.settings.group)
     }
 
     /// Whether everything up to this number is durable.

@@ -131,6 +131,12 @@ impl Info {
         self.run_id.clear();
     }
 
+    /// Whether it has not given up its data for a copy. One that was broken off may have left it nothing, and one that has begun
+    /// leaves it no offset but the first.
+    pub(crate) fn has_data_left(&self) -> bool {
+        self.keys > 0 && self.offset > 1
+    }
+
     /// Whether it has received a whole new data set from `master`, and reads that. It needs nobody for the rest.
     pub(crate) fn loads_copy_of(&self, master: SocketAddr) -> bool {
         self.loading && self.copying && self.role.follows(master)
@@ -196,6 +202,11 @@ impl Lineage {
         let theirs = [&other.now, &other.before];
         ours.iter().any(|id| named(id) && theirs.contains(id))
     }
+}
+
+/// Whether a server's name for its process or its history can be kept as one word. Real ones have 40 characters.
+pub(crate) fn is_id(name: &str) -> bool {
+    (1..=64).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
 /// Reads INFO's text; unknown lines are skipped.

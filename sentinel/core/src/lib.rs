@@ -66,7 +66,10 @@ pub use closed::{
     view::View,
 };
 pub use engine::Engine;
-pub use group::roster::{Members, Roster, Version};
+pub use group::{
+    history::Record,
+    roster::{Members, Roster, Version},
+};
 pub use id::{ClientId, LinkId, RequestId, ScriptId};
 pub use input::{ClientInput, DiskInput, ErrandInput, Input, LinkError, LinkInput, ScriptEnd};
 pub use mutation::{DriverMutant, Mutant};

@@ -39,6 +39,8 @@ pub(crate) struct Outbox {
     state: Option<String>,
     /// Of the newest state.
     sequence: u64,
+    /// Of the newest one that anything has to wait for.
+    barrier: u64,
     durable: u64,
     /// An earlier state is still being written: the newest one is not given yet.
     writing: bool,
@@ -67,10 +69,10 @@ struct Backlog {
 impl Outbox {
     /// Adds what must wait for the disk, if anything is still to be written.
     pub(crate) fn hold(&mut self, output: Output) {
-        if self.held.is_empty() && self.is_durable(self.sequence) {
+        if self.held.is_empty() && self.is_settled() {
             return self.overtake(output);
         }
-        self.hold_until(self.sequence, output);
+        self.hold_until(self.barrier, output);
     }
 
     /// Adds an answer that names a master which is not on disk yet. If the disk fails the client is cut off instead, since it
@@ -79,7 +81,7 @@ impl Outbox {
         if self.failing {
             return self.cut_off(client);
         }
-        self.seekers.insert(client, self.sequence);
+        self.seekers.insert(client, self.barrier);
         self.hold(Output::Answer { client, reply });
     }
 
@@ -91,7 +93,7 @@ impl Outbox {
     /// Adds what must wait for the disk, and nothing else for it.
     pub(crate) fn hold_apart(&mut self, output: Output) {
         self.held.push_back(Held {
-            needed: self.sequence,
+            needed: self.barrier,
             output,
             keeps_place: false,
         });
@@ -147,9 +149,15 @@ impl Outbox {
 
     /// Remembers `state` before anything held from now on leaves; says under which sequence.
     pub(crate) fn persist(&mut self, state: String) -> u64 {
+        self.persist_in_background(state);
+        self.barrier = self.sequence;
+        self.sequence
+    }
+
+    /// Remembers a `state` that promises no more than the one before: only the next state waits for it.
+    pub(crate) fn persist_in_background(&mut self, state: String) {
         self.sequence = self.sequence.saturating_add(1);
         self.state = Some(state);
-        self.sequence
     }
 
     /// Everything up to `sequence` is durable.
@@ -244,9 +252,9 @@ impl Outbox {
         self.durable >= sequence
     }
 
-    /// Whether nothing is still to be written.
+    /// Whether nothing has to wait for the disk.
     pub(crate) fn is_settled(&self) -> bool {
-        self.is_durable(self.sequence)
+        self.is_durable(self.barrier)
     }
 
     /// Everything up to this sequence is durable.

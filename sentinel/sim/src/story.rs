@@ -39,6 +39,8 @@
 //! `leader` is the Duke that is replacing the master. In questions `@n1` stands for its address in two words, `#d1` for
 //! a Duke's id, `#n1` for a server's run id, `&d1` for id and address, and `#roster` for the list of Dukes that d1 holds.
 
+mod interrupted;
+
 use std::{collections::BTreeMap, fmt::Write as _, fs, panic::catch_unwind, path::Path};
 
 use duke_resp::Frame;

@@ -24,12 +24,64 @@ enum Disk {
 
 #[test]
 fn a_snapshot_that_is_newer_than_all_replicas_goes_on() {
-    goes_on(Disk::Snapshot);
+    goes_on("comeback-snapshot", Disk::Snapshot, |_| ());
 }
 
 #[test]
 fn a_log_that_is_newer_than_all_replicas_goes_on() {
-    goes_on(Disk::Log);
+    goes_on("comeback-log", Disk::Log, |_| ());
+}
+
+#[test]
+fn dukes_that_were_all_restarted_still_know_that_the_replicas_lag() {
+    goes_on("comeback-remembered", Disk::Snapshot, |dukes| {
+        for duke in &mut *dukes {
+            duke.process.kill();
+        }
+        dukes.iter_mut().for_each(Duke::restart);
+        for duke in dukes {
+            wait_for("the Duke to refuse", || {
+                let reason = duke.status("reason")?;
+                ensure!(reason.contains("lacks what the master wrote"), "{reason:?}");
+                Ok(())
+            });
+        }
+    });
+}
+
+#[test]
+fn a_master_that_made_way_returns_if_its_successor_dies_before_anybody_has_followed() {
+    let mut world = World::seeded("comeback-predecessor");
+    let (first, second) = (world.nodes[0].address(), world.nodes[1].address());
+    ask(&world.nodes[0], &["SET", "old", "x"]);
+    set(&world.nodes[2], "replica-priority", "0");
+    ask(&world.nodes[1], &["ACL", "SETUSER", "replica", "resetpass"]);
+    for duke in &world.dukes {
+        duke.ask(&["SENTINEL", "SET", "mymaster", "witnesses", "2"])
+            .unwrap();
+        wait_for("all witnesses to be on disk", || {
+            let state = std::fs::read_to_string(duke.state())?;
+            let is_named = |node: &Node| state.contains(&format!("caught-up {}", node.address()));
+            ensure!(world.nodes.iter().all(is_named), "{state}");
+            Ok(())
+        });
+    }
+    world.dukes[0]
+        .ask(&["SENTINEL", "FAILOVER", "mymaster"])
+        .unwrap();
+    assert_eq!(world.next_master(first), second);
+    for duke in &world.dukes {
+        wait_for("the Duke to know", || {
+            ensure!(duke.master()? == Some(second));
+            Ok(())
+        });
+    }
+
+    world.dukes.iter_mut().for_each(|duke| duke.process.kill());
+    world.node(second).process.kill();
+    world.dukes.iter_mut().for_each(Duke::restart);
+    assert_eq!(world.next_master(second), first);
+    assert!(info(&world.nodes[0], "db0").unwrap().starts_with("keys=1,"));
 }
 
 #[test]
@@ -166,8 +218,8 @@ fn last_word_on(duke: &Duke, run_id: &str) -> Result<String> {
     row.and_then(<[_]>::last).map(text).context("no such row")
 }
 
-fn goes_on(disk: Disk) {
-    let mut world = World::seeded(&format!("comeback-{disk:?}"));
+fn goes_on(name: &str, disk: Disk, while_it_is_down: impl FnOnce(&mut [Duke])) {
+    let mut world = World::seeded(name);
     let master = world.nodes[0].address();
     ask(&world.nodes[0], &["SET", "old", "x"]);
     if matches!(disk, Disk::Log) {
@@ -195,6 +247,7 @@ fn goes_on(disk: Disk) {
         ensure!(world.dukes.iter().all(found));
         Ok(())
     });
+    while_it_is_down(&mut world.dukes);
     world.node(master).restart();
     world.settled(master);
     for node in &world.nodes {

@@ -9,11 +9,13 @@ use thiserror::Error;
 
 use crate::{
     closed::settings::{self, MasterSettings},
-    group::roster::{Members, Roster},
+    group::{
+        history::Record,
+        roster::{Members, Roster},
+    },
+    info::is_id,
 };
 
-/// The longest run id that is remembered; servers' have 40 characters.
-const RUN_ID_MAX: usize = 64;
 /// The longest path that is remembered.
 const PATH_MAX: usize = 255;
 
@@ -45,6 +47,8 @@ pub struct Durable {
     /// The data nodes' processes, by address and run id, that were seen with all that their master had written before they
     /// started. Any other one may lack writes that a former process of it confirmed. Kept where clients rely on confirmations.
     pub caught_up: BTreeSet<(SocketAddr, String)>,
+    /// What was known of the history of the data when this was written.
+    pub history: Option<Record>,
     /// Who belongs to the group.
     pub roster: Roster,
     /// Settings changed at run time.
@@ -84,6 +88,7 @@ impl Durable {
         if !self.config_file.is_empty() {
             lines.push(format!("duke config-file {}", self.config_file));
         }
+        lines.extend(self.history.iter().map(|it| format!("duke history {it}")));
         let caught_up = self.caught_up.iter();
         lines.extend(caught_up.map(|(node, run_id)| format!("duke caught-up {node} {run_id}")));
         lines.push(format!(
@@ -169,7 +174,7 @@ impl Durable {
     ) {
         self.memory = true;
         self.caught_up
-            .extend(caught_up.filter(|(_, run_id)| is_process_name(run_id)));
+            .extend(caught_up.filter(|(_, run_id)| is_id(run_id)));
         self.configure(configured);
         self.vote(epoch, "");
     }
@@ -206,7 +211,7 @@ impl Durable {
 
     /// Whether [`Durable::record_caught_up`] would learn something from these.
     pub(crate) fn is_newly_caught_up(&self, node: SocketAddr, run_id: &str) -> bool {
-        is_process_name(run_id) && !self.has_caught_up(node, run_id)
+        is_id(run_id) && !self.has_caught_up(node, run_id)
     }
 
     /// This process has caught up. Former ones at its address are forgotten, and those of nodes that have left the group.
@@ -215,6 +220,11 @@ impl Durable {
         self.caught_up
             .retain(|(at, _)| *at != node && nodes.contains(at));
         self.caught_up.insert((node, run_id.to_owned()));
+    }
+
+    /// This is known of the history now.
+    pub(crate) fn record_history(&mut self, history: Option<Record>) {
+        self.history = history;
     }
 
     /// These settings replace those of the configuration file.
@@ -231,6 +241,7 @@ impl Durable {
             ["duke", "leader", id] => (*id).clone_into(&mut self.leader),
             ["duke", "process", id] => (*id).clone_into(&mut self.process),
             ["duke", "config-file", path] => (*path).clone_into(&mut self.config_file),
+            ["duke", "history", word] => self.history = Some(Record::read(word)?),
             ["duke", "caught-up", node, id] => {
                 self.caught_up
                     .insert((node.parse().ok()?, (*id).to_owned()));
@@ -252,11 +263,7 @@ impl Durable {
 
 /// A run id as the state can hold it: nothing, if the server says something else in its place.
 fn process_name(run_id: &str) -> &str {
-    if is_process_name(run_id) { run_id } else { "" }
-}
-
-fn is_process_name(run_id: &str) -> bool {
-    (1..=RUN_ID_MAX).contains(&run_id.len()) && run_id.bytes().all(|b| b.is_ascii_alphanumeric())
+    if is_id(run_id) { run_id } else { "" }
 }
 
 /// A path as the state can hold it.
@@ -293,6 +300,7 @@ mod tests {
             nodes in proptest::collection::btree_set(any_address(), 0..4),
             caught_up in proptest::collection::btree_set((any_address(), "[0-9a-f]{40}"), 0..4),
             changed in any::<bool>(),
+            history in proptest::option::of("(former-master|replica|master)(,[0-9a-f]{40}){2}(,[0-9]{1,9}){2}"),
         ) {
             let settings = changed.then(MasterSettings::default);
             let mut roster = Roster::default();
@@ -303,7 +311,7 @@ mod tests {
             prop_assert!(roster.take_nodes(version, nodes).is_ok() || version == 0);
             let durable = Durable {
                 id, memory, generation, current_epoch, config_epoch, leader_epoch, leader, master, process,
-                config_file, caught_up, roster, settings,
+                config_file, caught_up, roster, settings, history: history.map(|word| Record::read(&word).unwrap()),
             };
             prop_assert_eq!(Durable::read(&durable.print("mymaster")), Ok(durable));
         }

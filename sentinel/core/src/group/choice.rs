@@ -118,8 +118,10 @@ impl<N: Copy + Ord> GroupView<'_, N> {
             Order::Stock(Some(leader)) if self.has_taken_over(leader, best) => leader,
             Order::Stock(_) | Order::History(_) => {
                 let heir = self.heir(best);
-                let fuller = self.fuller_than(heir).map_or(heir, |node| self.heir(node));
-                self.further_than(fuller)
+                let fuller = self
+                    .fuller_snapshot(heir)
+                    .map_or(heir, |node| self.heir(node));
+                self.further_in_same_history(fuller)
                     .map_or(fuller, |node| self.heir(node))
             }
         })
@@ -158,8 +160,9 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         }
         // The lower number wins, as in Sentinel. A master that made way comes behind whoever has as much.
         let priority = u64::from(u32::MAX.saturating_sub(info.priority));
+        let made_way = is_itself || (title == Title::Doubtful && info.untouched);
         let weights = match self.order {
-            Order::History(_) => [amount, if is_itself { 0 } else { priority }],
+            Order::History(_) => [amount, if made_way { 0 } else { priority }],
             Order::Stock(_) => [priority, amount],
         };
         Some(Claim {
@@ -293,7 +296,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
 
     /// Whoever has read more of a lost master's history from its disk than the chosen node has. A snapshot may be of any age, and
     /// gives no claim by itself; but it is not overwritten with less.
-    fn fuller_than(&self, chosen: N) -> Option<N> {
+    fn fuller_snapshot(&self, chosen: N) -> Option<N> {
         let own = self.nodes.get(&chosen)?.comparable_position()?;
         let nodes = self.nodes.iter().filter(|_| self.is_vacant());
         let fuller = nodes.filter(|(_, said)| said.snapshot > Some(own));
@@ -303,7 +306,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
 
     /// Whoever says that it is further along the very history that the chosen node names, in a closed group without a master. It has
     /// all of that one's data and more, whatever this Duke remembers of either: so has a master that made way for one that is lost.
-    fn further_than(&self, chosen: N) -> Option<N> {
+    fn further_in_same_history(&self, chosen: N) -> Option<N> {
         let own = self.nodes.get(&chosen).filter(|it| it.is_replica())?.info;
         let compares = matches!(self.order, Order::History(_))
             && self.is_vacant()

@@ -2,10 +2,12 @@
 //!
 //! Servers name their stream of writes, and the one before it ([`Lineage`]); offsets mean something only within one.
 
+mod record;
 mod written;
 
 use std::{collections::VecDeque, time::Duration};
 
+pub use self::record::Record;
 use self::written::Written;
 use super::standing::Standing;
 use crate::{
@@ -48,6 +50,10 @@ pub(crate) enum MasterData {
 }
 
 impl Data {
+    /// That of a former master which may lack any amount of its successor's writes.
+    pub(crate) const FORMER: Self =
+        Self::Useless("was master before and has not been in sync since");
+
     /// The same of a node that lacks what the master had written long before that went down: as long as the master may
     /// come back with it, the node does not take its place.
     pub(crate) fn outdated(self, master: MasterData) -> Self {
@@ -138,9 +144,33 @@ pub(crate) struct History {
     written_before: Written,
     /// The stream of the master before the present one, and how far it had written that when it came back as a master.
     former_end: Option<(String, u64)>,
+    /// The name is from a [`Record`], and no server has confirmed it: the master may have taken another one since.
+    is_recalled: bool,
 }
 
 impl History {
+    /// What to write down of it, if anything is known.
+    pub(crate) fn record(&self) -> Option<Record> {
+        let written = match self.source {
+            Source::FormerMaster => &self.written_before,
+            Source::Replica | Source::Master => &self.written,
+        };
+        Record::new(self.source, self.known.clone()?, written.floor())
+    }
+
+    /// Takes what an earlier life of this Duke, or another Duke, knew in the present reign.
+    pub(crate) fn recall(&mut self, record: &Record) {
+        let (lineage, written) = (&record.lineage, Written::recall(record.floor));
+        (self.known, self.source) = (Some(lineage.clone()), record.source);
+        self.past = VecDeque::from([lineage.before.clone()]);
+        self.is_recalled = true;
+        if record.source == Source::FormerMaster {
+            (self.former, self.written_before) = (Some(lineage.clone()), written);
+        } else {
+            self.written = written;
+        }
+    }
+
     /// Another node is master from now on: what is known is the history that it goes on from.
     pub(crate) fn begin_reign(&mut self) {
         // Of a master that nobody has told of there is nothing to keep.
@@ -207,6 +237,7 @@ impl History {
             self.rename(lineage, Source::Replica, heard);
         }
         if self.is_present(lineage) {
+            self.is_recalled = false;
             self.written.note_at_least(heard, offset);
         }
         asks
@@ -252,7 +283,7 @@ impl History {
         if !self.is_present(lineage) {
             self.written = Written::default();
         }
-        (self.source, self.heard) = (source, heard);
+        (self.source, self.heard, self.is_recalled) = (source, heard, false);
         self.known.replace(lineage.clone())
     }
 
@@ -269,6 +300,23 @@ impl History {
     pub(crate) fn present(&self) -> Option<&Lineage> {
         let known = self.known.as_ref().filter(|known| known.is_known());
         known.filter(|_| self.source > Source::FormerMaster)
+    }
+
+    /// Whether a node names the last history that is known, while nothing is known of the present master's.
+    fn is_last_known(&self, info: &Info) -> bool {
+        let newest = self.newest().filter(|known| known.is_known());
+        self.source == Source::FormerMaster && newest.is_some_and(|it| it.now == info.lineage.now)
+    }
+
+    /// Whether a node names the history that the present master has gone on from, for all that is known.
+    pub(crate) fn is_of_reign_before(&self, info: &Info) -> bool {
+        let present = self.present().filter(|_| info.lineage.is_known());
+        self.is_last_known(info) || present.is_some_and(|it| it.before == info.lineage.now)
+    }
+
+    /// Whether a node may have a name of the present history that this Duke has missed, with offsets of its own.
+    fn may_be_renamed(&self, info: &Info) -> bool {
+        self.is_recalled && self.present().is_some_and(|it| !it.meets(&info.lineage))
     }
 
     /// How far a node's data goes along the present history or the one before: offsets go on from one to the next.
@@ -292,7 +340,7 @@ impl History {
             Data::Sure(_) => Some(Kept { part, is_fit: true }),
             Data::Doubtful(_) => Some(Kept {
                 part,
-                is_fit: part.is_some(),
+                is_fit: part.is_some() || self.is_last_known(info),
             }),
         }
     }
@@ -312,19 +360,21 @@ impl History {
         self.position(info) == Some(info.offset) && !info.copying
     }
 
-    /// Whether so much of the present history ends long before the master was last heard: whoever has no more had lost
-    /// touch with it by then, or lags far behind.
-    pub(crate) fn is_outdated(&self, part: u64) -> bool {
-        self.written.is_outdated(part)
+    /// Whether a node with this `part` of the present history lacks what was written long before the master was last heard: it had
+    /// lost touch by then, or lags far behind. While that history is not known, the same of the master before.
+    pub(crate) fn is_outdated(&self, info: &Info, part: u64) -> bool {
+        if self.is_last_known(info) {
+            return self.written_before.is_outdated(info.offset);
+        }
+        self.written.is_outdated(part) && !self.may_be_renamed(info)
     }
 
-    /// The same of a node's data and the master before, while nothing is known of the present one's history.
-    pub(crate) fn was_outdated(&self, info: &Info) -> bool {
-        let former = self
-            .newest()
-            .filter(|_| self.source == Source::FormerMaster);
-        former.is_some_and(|it| it.now == info.lineage.now)
-            && self.written_before.is_outdated(info.offset)
+    /// Whether a node is outdated, and has not even got to where the present master took over, or has never followed that one.
+    pub(crate) fn was_left_behind(&self, info: &Info) -> bool {
+        let position = self.position(info);
+        let fork = self.present().map(|present| present.left);
+        let is_before = self.is_of_reign_before(info) || (position.is_some() && position < fork);
+        is_before && self.is_outdated(info, position.unwrap_or(0))
     }
 
     /// Whether so much of the present history is known to be enough where it is bounded what may be lost.
@@ -336,7 +386,7 @@ impl History {
     /// history, or of one that goes on from it. Where one of them names none it has at least been in touch since it was
     /// told to follow; but perhaps with an earlier process at that address, whose history ended when it was made anew.
     pub(crate) fn part(&self, info: &Info, follows: bool) -> Option<u64> {
-        match self.present() {
+        match self.present().filter(|_| !self.may_be_renamed(info)) {
             Some(known) if info.lineage.is_known() => info.lineage.part_of(&known.now, info.offset),
             Some(_) | None => follows.then_some(info.offset),
         }
@@ -356,15 +406,12 @@ impl History {
     ) -> Data {
         let follows = follows && !info.unsynced;
         let has_followed = follows && self.is_present(&info.lineage);
-        // A copy that was broken off may have left it nothing, and one that has begun leaves it no offset but the first.
-        let keeps = standing == Standing::Whole && info.keys > 0 && info.offset > 1;
+        let keeps = standing == Standing::Whole && info.has_data_left();
         let part = self.part(info, follows);
         let part = part.or_else(|| broken.is(Mutant::IgnoreLineage).then_some(info.offset));
         let meets = |known: &Lineage| known.meets(&info.lineage);
         match (standing, part) {
-            (Standing::Former, _) if !has_followed => {
-                Data::Useless("was master before and has not been in sync since")
-            }
+            (Standing::Former, _) if !has_followed => Data::FORMER,
             _ if info.role.is_blank() || (standing == Standing::Stale && !has_followed) => {
                 Data::Useless("was started anew and has not been in sync since")
             }

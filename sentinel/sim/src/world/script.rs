@@ -292,11 +292,26 @@ impl World {
 
     // --- who is what ---
 
+    /// How many acknowledged writes each node holds, or held when it died.
+    pub(crate) fn held_writes(&self) -> Vec<usize> {
+        let nodes = self.nodes.iter();
+        nodes.map(|it| self.history.held_writes(it.place)).collect()
+    }
+
+    /// The node that takes writes, if all Dukes with memory name it and all other living nodes are in touch with it.
+    pub(crate) fn sole_master(&self) -> Option<usize> {
+        let living = || self.nodes.iter().filter(|it| it.alive);
+        let master = living().find(|it| it.role == Role::Master)?.address;
+        let mut views = self.dukes.iter().filter_map(Duke::view);
+        let is_named = views.all(|view| !view.memory || view.master == Some(master));
+        let is_followed = living().all(|it| it.address == master || it.in_touch() == Some(master));
+        self.node_at(master).filter(|_| is_named && is_followed)
+    }
+
     /// Tells who is what.
     pub(crate) fn show(&mut self) {
-        for node in 0..self.options.nodes {
+        for (node, writes) in self.held_writes().into_iter().enumerate() {
             let (server, host) = (&self.nodes[node], self.options.dukes + node);
-            let writes = self.history.held_writes(server.place);
             let is = match server.role {
                 _ if server.squatter.is_some() => "somebody else's server".to_owned(),
                 _ if !server.alive => format!("dead, writes: {writes}"),

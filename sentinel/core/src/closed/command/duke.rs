@@ -265,10 +265,12 @@ impl Closed {
         let caught_up = caught_up.map(|(node, run_id)| format!("{run_id}@{node}"));
         let durability = self.master_settings().durability.as_str().to_owned();
         let witnesses = format!("{WITNESSES}={}", self.master_settings().witnesses);
+        let history = self.history.record().map(|it| format!("history={it}"));
         let all = said
             .into_iter()
             .chain(caught_up)
-            .chain([durability, witnesses]);
+            .chain([durability, witnesses])
+            .chain(history);
         Frame::Array(all.map(Frame::bulk).collect())
     }
 

@@ -42,15 +42,31 @@ impl Closed {
                 .part(info, false)
                 .map_or(Data::Doubtful(0), Data::Sure);
         }
+        if self.is_predecessor(node) {
+            return self.worth_of_predecessor(info);
+        }
         // A node that was set aside counts as following the master that it followed before.
         let followed = self.is_aside(info) && node.arrival != Arrival::Elsewhere;
         let follows = info.role.follows(master) || followed;
         history.appraise(info, node.standing, follows, self.broken)
     }
 
-    /// Whether a node with this `part` lacks what was written long before the master, or the one before it, was last heard.
-    fn is_outdated(&self, node: &Node, part: u64) -> bool {
-        self.history.is_outdated(part) || self.history.was_outdated(&node.info)
+    /// Whether a node is the master before the present one, is master still or made way, and has got nothing from its successor.
+    fn is_predecessor(&self, node: &Node) -> bool {
+        let info = &node.info;
+        let made_way = node.has_lived_on() && (node.standing == Standing::Former || info.untouched);
+        (node.is_master() || made_way) && self.history.is_of_reign_before(info)
+    }
+
+    /// It is as good as a replica that was not told of the change, where witnesses show what it lacks. Elsewhere nothing does: its
+    /// successor may have taken writes for any time since this Duke last heard of it.
+    fn worth_of_predecessor(&self, info: &Info) -> Data {
+        let part = self.history.position(info).unwrap_or(0);
+        if self.master_settings().witnesses > 0 && !self.history.is_outdated(info, part) {
+            Data::Doubtful(info.offset)
+        } else {
+            Data::FORMER
+        }
     }
 
     /// Whether this Duke keeps the replica at this address from a lost master's place because it lags far behind. A Duke that has
@@ -67,10 +83,13 @@ impl Closed {
         let part = self
             .history
             .part_worth(&node.info, self.worth(node, master));
-        let lags =
-            part.is_some_and(|part| self.is_outdated(node, part) || self.lacks_too_much(part));
+        let data = self.node_view(node, master).data;
+        let lags = part.is_some_and(|part| {
+            self.history.is_outdated(&node.info, part) || self.lacks_too_much(part)
+        });
         let is_current = are_heard && !node.is_away() && node.informed > Some(down);
-        is_current && lags && self.node_view(node, master).data.obstacle().is_some()
+        let is_own_choice = || self.group_view(master).successor(None) == Some(replica);
+        is_current && lags && data.obstacle().is_some() && !is_own_choice()
     }
 
     /// What is known of a node of which `master` is the master.
@@ -90,7 +109,7 @@ impl Closed {
             }
             Some(_) => match part.and_then(|part| self.better_replica(node, part, master)) {
                 Some(why) => Data::Withheld(why),
-                None if part.is_some_and(|part| self.is_outdated(node, part)) => {
+                None if part.is_some_and(|part| self.history.is_outdated(&node.info, part)) => {
                     whole.outdated(self.master_data(master))
                 }
                 None => whole,
@@ -161,10 +180,9 @@ impl Closed {
         };
         let is_unsynced =
             info.role.is_blank() || (info.unsynced && node.standing == Standing::Stale);
-        let is_able = !info.loading && info.keys > 0 && info.priority > 0 && !self.is_spared(node);
         self.history
             .position(info)
-            .filter(|_| is_back && is_unsynced && is_able)
+            .filter(|_| is_back && is_unsynced && self.could_lead(node))
     }
 
     /// With how much the group goes on if a node with this `part` is chosen: a fuller snapshot takes its place.
@@ -217,13 +235,36 @@ impl Closed {
             None
         } else if self.lacks_too_much(left) && better.any(is_missed) {
             Some("lacks the last second of writes, and a replica that had more is out of reach")
-        } else if (lacks_too_much || self.history.is_outdated(part))
+        } else if lacks_too_much && self.is_master_the_better_replica(node, master) {
+            Some("is far behind, and has got nothing that was written since the master took over")
+        } else if (lacks_too_much || self.history.is_outdated(&node.info, part))
             && self.nodes.values().any(loads)
         {
             Some("lacks the last writes, and another replica is loading a copy that may have them")
         } else {
             None
         }
+    }
+
+    /// Whether a node would have to wait for the master if that were a replica still: its promotion must not end that wait. It ends
+    /// when somebody is there who was not left behind, and would be promoted in this node's place.
+    fn is_master_the_better_replica(&self, node: &Node, master: SocketAddr) -> bool {
+        let may_return = !self.reign.is_lost() && self.durable.roster.nodes().contains(&master);
+        let stands_in = |other: &Node| {
+            let is_alike = other.info.lineage.now == node.info.lineage.now && !other.is_away();
+            let is_able =
+                (is_alike && self.could_lead(other)) || self.snapshot(other, master).is_some();
+            is_able && other.address != master && !self.history.was_left_behind(&other.info)
+        };
+        may_return
+            && self.history.was_left_behind(&node.info)
+            && !self.nodes.values().any(stands_in)
+    }
+
+    /// Whether a node has data to go on with, and nothing keeps it from being master.
+    fn could_lead(&self, node: &Node) -> bool {
+        let info = &node.info;
+        !info.loading && info.keys > 0 && info.priority > 0 && !self.is_spared(node)
     }
 
     fn is_spared(&self, node: &Node) -> bool {
@@ -254,13 +295,9 @@ impl Closed {
         }
         let is_aside = self.is_aside(info);
         let is_near = node.replicates(master) || is_aside;
-        // A copy that has begun leaves a node no offset but the first.
-        let is_untouched =
-            node.lacks.is_none() && !info.copying && info.keys > 0 && info.offset > 1;
-        let made_way = is_untouched && matches!(worth, Data::Useless(_));
-        // A former master that is back, or made way, has lost nothing either, and is still not what the group goes on with.
+        // A former master that is not what the group goes on with has lost nothing either, and bears witness.
         let is_former =
-            node.standing == Standing::Former && (node.is_master() || is_aside || made_way);
+            worth == Data::FORMER && (node.is_master() || is_aside || node.has_lived_on());
         let kept = if is_former {
             let kept = self.history.keeps(info, Data::Doubtful(info.offset));
             kept.map(Kept::of_former)

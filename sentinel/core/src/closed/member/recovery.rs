@@ -11,7 +11,7 @@ use crate::{
         link::purpose::Purpose,
         settings::{Durability, MasterSettings, WITNESSES},
     },
-    group::{ballot::epoch, roster::RosterReport},
+    group::{ballot::epoch, history::Record, roster::RosterReport},
     mutation::Mutant,
     output::{Control, Output},
 };
@@ -35,6 +35,8 @@ pub(crate) struct Recollection {
     pub(crate) is_bounded: bool,
     /// Likewise, how many [witnesses](MasterSettings::witnesses) a failover needs.
     pub(crate) witnesses: u32,
+    /// What it knows of the history of the data.
+    pub(crate) history: Option<Record>,
 }
 
 impl Closed {
@@ -76,12 +78,9 @@ impl Closed {
             let (run_id, node) = word.split_once('@')?;
             Some((node.parse().ok()?, run_id.to_owned()))
         };
-        let witnesses = |index| {
-            text(index)?
-                .strip_prefix(WITNESSES)?
-                .strip_prefix('=')?
-                .parse()
-                .ok()
+        let named = |name: &str| {
+            let mut words = (10..items.len()).filter_map(text);
+            words.find_map(|word| Some(word.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
         };
         let bounded = Durability::Bounded.as_str();
         let read = (|| {
@@ -100,7 +99,8 @@ impl Closed {
                 is_bounded: (10..items.len())
                     .filter_map(text)
                     .any(|word| word == bounded),
-                witnesses: (10..items.len()).find_map(witnesses).unwrap_or(0),
+                witnesses: named(WITNESSES).and_then(|it| it.parse().ok()).unwrap_or(0),
+                history: named("history").and_then(|word| Record::read(&word)),
             })
         })();
 
@@ -134,13 +134,16 @@ impl Closed {
         let told = epoch::reasonable(told, needed, STEP, |past| {
             (past.generation, past.current_epoch)
         });
-        if told.len() < needed {
-            return;
+        if told.len() >= needed {
+            self.take_past(&told);
         }
+    }
+
+    /// Takes the newest master, the highest epoch and the strictest settings that were told.
+    fn take_past(&mut self, told: &[Recollection]) {
         let Some(newest) = told
             .iter()
             .max_by_key(|past| (past.generation, past.config_epoch))
-            .cloned()
         else {
             return;
         };
@@ -171,6 +174,13 @@ impl Closed {
             self.adopt(master, unsaved);
         } else {
             self.persist(unsaved);
+        }
+        let current = told
+            .iter()
+            .filter(|past| (past.generation, past.config_epoch) == configured);
+        if let Some(record) = Record::best(current.filter_map(|past| past.history.as_ref())) {
+            self.history.recall(record);
+            self.persist_history();
         }
         self.emit(Output::Control(Control::Ready(true)));
     }

@@ -31,6 +31,13 @@ impl Lack {
     }
 }
 
+impl Node {
+    /// Whether it has all that it ever had: it was not restarted, or has caught up since, and has given nothing up for a copy.
+    pub(crate) fn has_lived_on(&self) -> bool {
+        self.lacks.is_none() && self.info.has_data_left() && !self.info.copying
+    }
+}
+
 impl Nodes {
     /// The `master` has said how much there is to have.
     pub(super) fn measure_lacks(&mut self, master: &Info) {

@@ -206,10 +206,26 @@ impl Closed {
             }
             if !self.reign.is_lost() {
                 self.remember_process();
+                self.remember_history();
             }
         }
         if self.reign.is_lost() && !was_lost {
             self.publish_node("+reboot", address);
+        }
+    }
+
+    /// Writes the history down if a restart would cost this Duke its name, or the knowledge that a node lags. Not during an election,
+    /// which needs the disk.
+    fn remember_history(&mut self) {
+        if self.succession.is_on() || self.waits_for_another() {
+            return;
+        }
+        let nodes = self.nodes.values();
+        let positions = nodes.map(|node| self.history.position(&node.info).unwrap_or(0));
+        let saved = self.durable.history.as_ref();
+        let record = self.history.record();
+        if record.is_some_and(|record| saved.is_none_or(|saved| record.adds_to(saved, positions))) {
+            self.persist_history();
         }
     }
 

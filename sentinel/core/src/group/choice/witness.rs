@@ -75,8 +75,13 @@ impl<N: Copy + Ord> GroupView<'_, N> {
                 both.is_some_and(|(kept, theirs)| kept.includes(said.info, theirs, other.info))
             };
             let held = witnesses.iter().filter(includes).count();
-            // Of those that have as much the master itself goes first: then there is nothing to copy.
-            let preferred = (*node == self.master, Reverse(said.info.priority));
+            // Of those that have as much the master itself goes first: then there is nothing to copy. Its predecessor goes
+            // last: it may have made way because its pod is leaving.
+            let preferred = (
+                *node == self.master,
+                !said.info.untouched,
+                Reverse(said.info.priority),
+            );
             let claim = (held, preferred, Reverse(&said.info.run_id), *node);
             (held >= needed).then_some(claim)
         });

@@ -12,7 +12,7 @@ fn data_is_outdated_that_ends_long_before_the_master_was_last_heard() {
     let mut history = History::default();
     let mut tell = |name: &str, offset, at| {
         history.told_by_master(&lineage(name), offset, Duration::from_millis(at));
-        [99, 100, 199, 200].map(|part| history.is_outdated(part))
+        [99, 100, 199, 200].map(|part| history.is_outdated(&Info::default(), part))
     };
     assert_eq!(tell("a", 100, 0), [false; 4]);
     assert_eq!(tell("a", 150, 1_800), [false; 4]);

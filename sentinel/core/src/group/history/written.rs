@@ -19,11 +19,24 @@ struct Sample {
     is_exact: bool,
 }
 
-/// What was told of one history, the oldest first. Reaches just beyond [`LAG_MAX`].
+/// What was told of one history.
 #[derive(Debug, Default)]
-pub(super) struct Written(VecDeque<Sample>);
+pub(super) struct Written {
+    /// The oldest first. They reach just beyond [`LAG_MAX`].
+    samples: VecDeque<Sample>,
+    /// The [floor](Self::floor) until a sample is old enough: that of a record, or of the history before.
+    first_floor: u64,
+}
 
 impl Written {
+    /// All that is known is that so much was written long ago.
+    pub(super) fn recall(floor: u64) -> Self {
+        Self {
+            samples: VecDeque::new(),
+            first_floor: floor,
+        }
+    }
+
     /// The master says how far it is.
     pub(super) fn note(&mut self, heard: Duration, offset: u64) {
         self.push(heard, offset, true);
@@ -31,17 +44,18 @@ impl Written {
 
     /// A replica says how far it is, which last heard the master at `heard`. That is news only if nobody has told of as much.
     pub(super) fn note_at_least(&mut self, heard: Duration, offset: u64) {
-        if self.0.iter().all(|sample| sample.offset < offset) {
-            let last = self.0.back().map_or(heard, |last| last.at);
+        if self.samples.iter().all(|sample| sample.offset < offset) {
+            let last = self.samples.back().map_or(heard, |last| last.at);
             self.push(heard.max(last), offset, false);
         }
     }
 
     /// This history goes on from the one `before` at the offset `fork`: who was far behind there is so here.
     pub(super) fn inherit(&mut self, before: Self, fork: u64) {
-        for Sample { at, offset, .. } in before.0.into_iter().rev() {
+        self.first_floor = self.first_floor.max(before.floor().min(fork));
+        for Sample { at, offset, .. } in before.samples.into_iter().rev() {
             let (offset, is_exact) = (offset.min(fork), false);
-            self.0.push_front(Sample {
+            self.samples.push_front(Sample {
                 at,
                 offset,
                 is_exact,
@@ -51,36 +65,45 @@ impl Written {
 
     /// Whether whoever has no more than `part` is known to lack what was written long before the master was last heard of.
     pub(super) fn is_outdated(&self, part: u64) -> bool {
-        let older = self.0.iter().rfind(|sample| self.age(sample) > LAG_MAX);
-        older.is_some_and(|sample| part < sample.offset)
+        part < self.floor()
+    }
+
+    /// How much is known to have been written that long before.
+    pub(super) fn floor(&self) -> u64 {
+        let older = self.samples.iter().rfind(|it| self.age(it) > LAG_MAX);
+        older.map_or(self.first_floor, |sample| sample.offset)
     }
 
     /// Whether it is known to lack no more than may be lost where that is bounded. What was written while the master did not
     /// tell of it may be of any age.
     pub(super) fn is_within_bound(&self, part: u64) -> bool {
-        let has_all = self.0.back().is_some_and(|last| last.offset <= part);
+        let has_all = self.samples.back().is_some_and(|last| last.offset <= part);
         let is_matched = |sample: &Sample| sample.is_exact && sample.offset <= part;
         has_all
             || self
-                .0
+                .samples
                 .iter()
                 .any(|sample| is_matched(sample) && self.age(sample) <= LAG_BOUNDED)
     }
 
     fn push(&mut self, at: Duration, offset: u64, is_exact: bool) {
-        self.0.push_back(Sample {
+        self.samples.push_back(Sample {
             at,
             offset,
             is_exact,
         });
-        while self.0.get(1).is_some_and(|next| self.age(next) > LAG_MAX) {
-            self.0.pop_front();
+        while self
+            .samples
+            .get(1)
+            .is_some_and(|next| self.age(next) > LAG_MAX)
+        {
+            self.samples.pop_front();
         }
     }
 
     /// How long before the last one a sample was taken.
     fn age(&self, sample: &Sample) -> Duration {
-        let last = self.0.back().map_or(sample.at, |last| last.at);
+        let last = self.samples.back().map_or(sample.at, |last| last.at);
         last.saturating_sub(sample.at)
     }
 }

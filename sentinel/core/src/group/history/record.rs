@@ -1,0 +1,104 @@
+//! What a Duke writes down of its group's history, and tells one that recovers. A dead master cannot be asked for it again.
+
+use std::fmt;
+
+use super::Source;
+use crate::info::{Lineage, is_id};
+
+/// The newest history that a Duke knows, as one word: `source,name,name-before,fork,floor`.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Record {
+    pub(super) source: Source,
+    pub(super) lineage: Lineage,
+    /// Whoever has less of it lags far behind.
+    pub(super) floor: u64,
+}
+
+impl Record {
+    /// Nothing if a server has given names that could not be read back.
+    pub(super) fn new(source: Source, lineage: Lineage, floor: u64) -> Option<Self> {
+        (is_id(&lineage.now) && is_id(&lineage.before)).then_some(Self {
+            source,
+            lineage,
+            floor,
+        })
+    }
+
+    /// Reads what was displayed.
+    pub(crate) fn read(word: &str) -> Option<Self> {
+        let [source, now, before, left, floor] = word.split(',').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let sources = [Source::FormerMaster, Source::Replica, Source::Master];
+        let source = sources.into_iter().find(|it| it.word() == source)?;
+        let lineage = Lineage {
+            now: now.to_owned(),
+            before: before.to_owned(),
+            left: left.parse().ok()?,
+        };
+        Self::new(source, lineage, floor.parse().ok()?)
+    }
+
+    /// Of several records of one reign, the one that tells most.
+    pub(crate) fn best<'a>(all: impl Iterator<Item = &'a Self>) -> Option<&'a Self> {
+        all.max_by_key(|it| (it.source, it.floor))
+    }
+
+    /// Whether this is worth a write in the place of `saved`: it names another history, or shows of one of the nodes' `positions`
+    /// that it lags, or twice as much as before: a node that is out of reach may have more than it told last. So a group whose
+    /// replicas keep up writes nothing, and one that has lost a replica writes ever more seldom.
+    pub(crate) fn adds_to(&self, saved: &Self, mut positions: impl Iterator<Item = u64>) -> bool {
+        let lag = |record: &Self, position| record.floor.saturating_sub(position);
+        (self.source, &self.lineage) != (saved.source, &saved.lineage)
+            || positions.any(|at| lag(self, at) > lag(saved, at).saturating_mul(2))
+    }
+}
+
+impl fmt::Display for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (source, floor) = (self.source.word(), self.floor);
+        let Lineage { now, before, left } = &self.lineage;
+        write!(f, "{source},{now},{before},{left},{floor}")
+    }
+}
+
+impl Source {
+    fn word(self) -> &'static str {
+        match self {
+            Self::FormerMaster => "former-master",
+            Self::Replica => "replica",
+            Self::Master => "master",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_another_name_or_a_node_that_fell_behind_is_worth_a_write() {
+        let saved = Record::read("master,b,a,7,100").unwrap();
+        let adds = |word, positions: [u64; 2]| {
+            let record = Record::read(word).unwrap();
+            record.adds_to(&saved, positions.into_iter())
+        };
+        assert!(!adds("master,b,a,7,500", [500, 600]));
+        assert!(!adds("master,b,a,7,150", [50, 600]), "known to lag");
+        assert!(adds("master,b,a,7,151", [50, 600]));
+        assert!(adds("master,b,a,7,500", [100, 600]));
+        assert!(adds("master,c,b,9,100", [500, 600]));
+    }
+
+    #[test]
+    fn a_name_that_would_damage_the_state_is_not_recorded() {
+        for now in ["", "a b", "a,b", &"a".repeat(65)] {
+            let lineage = Lineage {
+                now: now.to_owned(),
+                before: "0".to_owned(),
+                left: 0,
+            };
+            assert_eq!(Record::new(Source::Master, lineage, 0), None);
+        }
+    }
+}
