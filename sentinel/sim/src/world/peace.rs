@@ -3,7 +3,10 @@
 mod last_death;
 
 use super::World;
-use crate::{queue::SECOND, server::Role};
+use crate::{
+    queue::SECOND,
+    server::{Role, Server, nowhere},
+};
 
 impl World {
     /// Why the group has not settled; nothing if it has.
@@ -23,7 +26,7 @@ impl World {
         let address = self.nodes[master].address;
         for (node, server) in self.nodes.iter().enumerate() {
             let follows = node == master || server.in_touch() == Some(address);
-            if !follows && !self.lost[server.host] {
+            if !follows && !self.lost[server.host] && !self.must_stay_aside(server) {
                 let name = node + 1;
                 return Some(format!("n{name} does not follow n{}", master + 1));
             }
@@ -53,6 +56,13 @@ impl World {
             return Some(why);
         }
         self.unserved(master)
+    }
+
+    /// Whether a server was set aside by an election that too few are left to finish: the lost ones may have a master of their own.
+    fn must_stay_aside(&self, server: &Server) -> bool {
+        let is_aside = matches!(server.role, Role::Replica { master, .. } if master.ip().is_loopback() && master != nowhere());
+        let lost = self.nodes.iter().filter(|it| self.lost[it.host]).count();
+        is_aside && self.options.confirmations.is_some_and(|count| lost > count)
     }
 
     /// Which Duke of a closed group does not know who belongs to it, if one does not.
