@@ -144,6 +144,8 @@ pub(crate) struct History {
     written_before: Written,
     /// The stream of the master before the present one, and how far it had written that when it came back as a master.
     former_end: Option<(String, u64)>,
+    /// The stream that another node was last seen to lead in this reign.
+    stray: Option<String>,
     /// The name is from a [`Record`], and no server has confirmed it: the master may have taken another one since.
     is_recalled: bool,
 }
@@ -177,7 +179,7 @@ impl History {
         if std::mem::replace(&mut self.source, Source::FormerMaster) != Source::FormerMaster {
             self.written_before = std::mem::take(&mut self.written);
         }
-        self.former_end = None;
+        (self.former_end, self.stray) = (None, None);
         self.former.clone_from(&self.known);
     }
 
@@ -206,6 +208,11 @@ impl History {
         }
         self.past.retain(|name| *name != lineage.now);
         self.past.truncate(PAST_MAX);
+    }
+
+    /// Another node than the master takes writes. A replica that names its stream has that from there, whomever it follows by now.
+    pub(crate) fn told_by_stray_master(&mut self, lineage: &Lineage) {
+        self.stray = Some(lineage.now.clone());
     }
 
     /// Who was master before says so still, and how far it has written.
@@ -273,7 +280,8 @@ impl History {
             Source::Replica => known.is_none_or(newer),
             Source::Master => {
                 let other = known.is_none_or(|known| known.now != lineage.now);
-                other && later && novelty(lineage) != Novelty::Former
+                let is_stray = self.stray.as_ref() == Some(&lineage.now);
+                other && later && !is_stray && novelty(lineage) != Novelty::Former
             }
         }
     }
