@@ -223,6 +223,11 @@ pub(crate) fn nowhere() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 1))
 }
 
+/// Whether whoever follows this address was set aside for an election.
+pub(crate) fn is_aside(followed: SocketAddr) -> bool {
+    followed.ip().is_loopback() && followed != nowhere()
+}
+
 impl Server {
     /// A server that starts for the first time.
     #[must_use]

@@ -21,7 +21,7 @@ use crate::{
     history::History,
     network::Host,
     queue::{Micros, SECOND},
-    server::{Role, Server, Witness, nowhere},
+    server::{Role, Server, Witness, is_aside},
 };
 
 /// For so long a leader leaves a node alone that did not become master.
@@ -125,7 +125,7 @@ impl Oracle {
         let touched = watch.touched.get(&witness.node) == Some(&witness.life);
         let in_touch = up || belief.master_down;
         // Who was set aside was in touch until then.
-        let is_aside = follows.ip().is_loopback() && follows != nowhere();
+        let is_aside = is_aside(follows);
         let is_replica = Some(follows) == belief.master && witness.synced;
         let is_measured = !self.confirms || !watch.unmeasured.contains(&witness.node);
         ((is_replica && is_measured) || is_aside)

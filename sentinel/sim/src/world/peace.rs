@@ -5,7 +5,7 @@ mod last_death;
 use super::World;
 use crate::{
     queue::SECOND,
-    server::{Role, Server, nowhere},
+    server::{Role, Server, is_aside},
 };
 
 impl World {
@@ -60,7 +60,7 @@ impl World {
 
     /// Whether a server was set aside by an election that too few are left to finish: the lost ones may have a master of their own.
     fn must_stay_aside(&self, server: &Server) -> bool {
-        let is_aside = matches!(server.role, Role::Replica { master, .. } if master.ip().is_loopback() && master != nowhere());
+        let is_aside = matches!(server.role, Role::Replica { master, .. } if is_aside(master));
         let lost = self.nodes.iter().filter(|it| self.lost[it.host]).count();
         is_aside && self.options.confirmations.is_some_and(|count| lost > count)
     }

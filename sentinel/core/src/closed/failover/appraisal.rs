@@ -83,13 +83,15 @@ impl Closed {
         let part = self
             .history
             .part_worth(&node.info, self.worth(node, master));
-        let data = self.node_view(node, master).data;
         let lags = part.is_some_and(|part| {
             self.history.is_outdated(&node.info, part) || self.lacks_too_much(part)
         });
         let is_current = are_heard && !node.is_away() && node.informed > Some(down);
         let is_own_choice = || self.group_view(master).successor(None) == Some(replica);
-        is_current && lags && data.obstacle().is_some() && !is_own_choice()
+        is_current
+            && lags
+            && self.node_view(node, master).data.obstacle().is_some()
+            && !is_own_choice()
     }
 
     /// What is known of a node of which `master` is the master.
