@@ -189,6 +189,7 @@ fn is_waited_for_while_it_loads(name: &str, load: impl FnOnce(&mut Node)) {
 #[test]
 fn a_replica_that_crashed_is_told_to_have_caught_up_only_once_it_has() {
     let mut world = World::seeded("comeback-caught-up");
+    let master = world.nodes[0].address();
     let (duke, replica) = (&world.dukes[0], &mut world.nodes[1]);
     let is_told = |replica: &Node, word: &str| {
         wait_for("the Duke to say so", || {
@@ -202,6 +203,10 @@ fn a_replica_that_crashed_is_told_to_have_caught_up_only_once_it_has() {
     let conf = File::options().append(true).open(replica.conf());
     writeln!(conf.unwrap(), "masterauth wrong").unwrap();
     replica.restart();
+    wait_for("it to be told to follow the master", || {
+        ensure!(info(replica, "master_host")? == master.ip().to_string());
+        Ok(())
+    });
     is_told(replica, "no");
     ask(replica, &["CONFIG", "SET", "masterauth", REPLICA_PASSWORD]);
     is_told(replica, "yes");
@@ -259,8 +264,9 @@ fn goes_on(name: &str, disk: Disk, while_it_is_down: impl FnOnce(&mut [Duke])) {
     }
 }
 
+/// Gives a command that does no harm twice: each order of a Duke cuts the server's clients off, this one among them.
 fn ask(node: &Node, words: &[&str]) {
-    node.login().unwrap().ask(words).unwrap();
+    wait_for(&words.join(" "), || node.login()?.ask(words));
 }
 
 fn set(node: &Node, name: &str, value: &str) {
