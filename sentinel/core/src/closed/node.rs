@@ -184,16 +184,6 @@ impl Node {
         self.info.role == Role::Master
     }
 
-    /// Whether it is in touch with `master`, or was in this reign, as far as was seen. A server that lost touch says how
-    /// long ago, in whole seconds, but not with whom: that may have been the master it followed before.
-    fn has_touched(&self, now: Time, master: SocketAddr) -> bool {
-        let lost = Duration::from_secs(self.info.link_down_seconds.saturating_add(1));
-        let was_there =
-            matches!(self.arrival, Arrival::At { since, new } if new || now.since(since) >= lost);
-        let has = was_there && self.info.role.follows(master) && !self.info.unsynced;
-        has || self.replicates(master)
-    }
-
     /// Seconds since it last heard its master.
     pub(crate) fn unheard_seconds(&self) -> u64 {
         let up = self.info.role.is_in_touch();
@@ -301,12 +291,14 @@ impl Node {
         self.lacks
             .take_if(|lack| group.has_caught_up || lack.is_made_up_by(&self.info));
         let follows = master.is_some_and(|master| self.info.role.follows(master));
+        let is_in_touch = self.info.role.is_in_touch();
+        let has_touched =
+            follows && (is_in_touch || self.arrival.was_in_touch_between(&known, &self.info));
         if !is_aside {
-            self.arrival = self.arrival.after(now, &self.info, follows);
+            self.arrival = self.arrival.after(&self.info, follows);
         }
-        let is_behind = follows && !self.info.role.is_in_touch();
+        let is_behind = follows && !is_in_touch;
         self.behind = is_behind.then(|| self.behind.unwrap_or(now));
-        let has_touched = master.is_some_and(|master| self.has_touched(now, master));
         if has_touched && !self.follows_wrong_port(group.tls.by_group) {
             self.stray = None;
         }
