@@ -13,7 +13,7 @@ use crate::{
         history::{Data, Kept, MasterData},
         standing::{Reign, Standing},
     },
-    info::Info,
+    info::{Info, Role},
     mutation::Mutant,
 };
 
@@ -215,6 +215,7 @@ impl Closed {
             other.address != master && may_lead && self.has_more(other, part)
         });
         let lacks_too_much = self.lacks_too_much(part);
+        let is_outdated = self.history.is_outdated(&node.info, part);
         let position = self
             .history
             .position(&node.info)
@@ -237,15 +238,22 @@ impl Closed {
             None
         } else if self.lacks_too_much(left) && better.any(is_missed) {
             Some("lacks the last second of writes, and a replica that had more is out of reach")
+        } else if self.lacks_too_much(left) && is_outdated && self.has_unheard_replica(master) {
+            Some("is far behind, and a replica that may have more was never heard")
         } else if lacks_too_much && self.is_master_the_better_replica(node, master) {
             Some("is far behind, and has got nothing that was written since the master took over")
-        } else if (lacks_too_much || self.history.is_outdated(&node.info, part))
-            && self.nodes.values().any(loads)
-        {
+        } else if (lacks_too_much || is_outdated) && self.nodes.values().any(loads) {
             Some("lacks the last writes, and another replica is loading a copy that may have them")
         } else {
             None
         }
+    }
+
+    /// Whether a replica has not said what it has since this Duke began to run. That another one lags is written down, or told by
+    /// other Dukes; who does not lag is not.
+    fn has_unheard_replica(&self, master: SocketAddr) -> bool {
+        let mut replicas = self.nodes.values().filter(|it| it.address != master);
+        replicas.any(|it| it.info.role == Role::Unknown)
     }
 
     /// Whether a node would have to wait for the master if that were a replica still: its promotion must not end that wait. It ends
