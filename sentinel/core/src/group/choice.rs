@@ -160,9 +160,8 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         }
         // The lower number wins, as in Sentinel. A master that made way comes behind whoever has as much.
         let priority = u64::from(u32::MAX.saturating_sub(info.priority));
-        let made_way = is_itself || (title == Title::Doubtful && info.untouched);
         let weights = match self.order {
-            Order::History(_) => [amount, if made_way { 0 } else { priority }],
+            Order::History(_) => [amount, if is_itself { 0 } else { priority }],
             Order::Stock(_) => [priority, amount],
         };
         Some(Claim {
