@@ -41,6 +41,40 @@ fn dukes_alone_replace_a_killed_master() {
 }
 
 #[test]
+fn a_promoted_server_is_master_after_its_restart() {
+    let mut world = World::new("rewritten", &[Duke]);
+    let old = world.settled();
+    world.server(old).process.kill();
+    let new = world.next_master(old);
+    wait_for("it to have written its file", || {
+        let counts = world::ask(new, &["INFO", "commandstats"]);
+        counts.is_ok_and(|counts| wire::text(&counts).contains("config|rewrite"))
+    });
+    world.sentinels[0].process.kill();
+    let server = world.server(new);
+    server.process.kill();
+    server.restart();
+    wait_for("it to answer", || server.info("role").is_some());
+    assert_eq!(server.info("role").as_deref(), Some("master"));
+}
+
+#[test]
+fn servers_that_may_not_write_their_files_are_given_their_roles_all_the_same() {
+    let mut world = World::new("unwritten", &[Duke]);
+    let old = world.settled();
+    for server in &world.servers {
+        world::ask(server.port, &["ACL", "SETUSER", "default", "-config"]).unwrap();
+    }
+    world.server(old).process.kill();
+    let new = world.next_master(old);
+    world.server(old).restart();
+    world.follows(new);
+    wait_for("each refusal to be told once", || {
+        world.sentinels[0].logged("a right is missing there") == 2
+    });
+}
+
+#[test]
 fn a_master_that_hung_with_its_memory_full_is_demoted() {
     let mut world = World::new("full", &[Duke]);
     let old = world.settled();
