@@ -179,6 +179,11 @@ impl Node {
         self.before_loading.as_ref().is_some_and(|said| !said.logs)
     }
 
+    /// The last INFO in which it said what it has.
+    pub(crate) fn last_holdings(&self) -> &Info {
+        self.before_loading.as_deref().unwrap_or(&self.info)
+    }
+
     /// Whether it takes writes, as far as it said.
     pub(crate) fn is_master(&self) -> bool {
         self.info.role == Role::Master

@@ -13,7 +13,7 @@ use crate::{
         history::{Data, Kept, MasterData},
         standing::{Reign, Standing},
     },
-    info::{Info, Role},
+    info::Info,
     mutation::Mutant,
 };
 
@@ -144,8 +144,8 @@ impl Closed {
         )
     }
 
-    /// Whether this node was seen with more than any snapshot that is left after the master's restart, and is waited for: while it
-    /// reads its own, or as any [better replica](Self::better_replica) is. An append-only file cannot be compared.
+    /// Whether this node was never heard, or seen with more than any snapshot that is left after the master's restart, and is waited
+    /// for: while it reads its own, or as any [better replica](Self::better_replica) is. An append-only file cannot be compared.
     fn has_what_master_lost(&self, node: &Node, master: SocketAddr) -> bool {
         let Some(back) = self.nodes.get(&master).filter(|_| self.reign.is_lost()) else {
             return false;
@@ -157,14 +157,14 @@ impl Closed {
         let left = self.or_fuller_snapshot(own.unwrap_or(0), master);
         let reads = node.reads_snapshot() && !node.is_away();
         (own.is_some() || !back.info.logs)
-            && self.has_more(node, left)
+            && (self.has_more(node, left) || node.is_unheard())
             && (reads || self.lacks_too_much(left))
     }
 
     /// Whether a node was seen with more than this `part`, be it before the last change of master. The master that was replaced
     /// then is not waited for again.
     fn has_more(&self, node: &Node, part: u64) -> bool {
-        let info = node.before_loading.as_deref().unwrap_or(&node.info);
+        let info = node.last_holdings();
         let position = self
             .history
             .position(info)
@@ -207,7 +207,8 @@ impl Closed {
     ///
     /// That one is waited for until it is found down. Where it is bounded what may be lost, and this node may lack more than that,
     /// it is waited for until it or the master's data is back, it leaves the group, or a person accepts the loss. One that loads a
-    /// copy, or its own snapshot, does not say how new that is, and is waited for by whoever is far behind.
+    /// copy, or its own snapshot, does not say how new that is, and is waited for by whoever is far behind. Where loss is bounded, so
+    /// is one that may have got more unseen.
     fn better_replica(&self, node: &Node, part: u64, master: SocketAddr) -> Option<&'static str> {
         let mut better = self.nodes.values().filter(|other| {
             // One that stops says that it is to be no master, and may be one when it is back.
@@ -228,6 +229,7 @@ impl Closed {
                 info.loads_copy_of(master) || (other.reads_snapshot() && other.address != master);
             loads && info.priority > 0 && other.down.is_none()
         };
+        let is_unseen = |it: &Node| it.address != master && it.may_have_gone_on_with(master);
         // Whoever is back from behind a cut may have gone on with the master since it last told.
         let is_back = |it: &Node| it.address != master && it.link.up().is_some() && it.owes_info();
         if better.clone().any(Node::owes_info)
@@ -238,22 +240,15 @@ impl Closed {
             None
         } else if self.lacks_too_much(left) && better.any(is_missed) {
             Some("lacks the last second of writes, and a replica that had more is out of reach")
-        } else if self.lacks_too_much(left) && is_outdated && self.has_unheard_replica(master) {
-            Some("is far behind, and a replica that may have more was never heard")
         } else if lacks_too_much && self.is_master_the_better_replica(node, master) {
             Some("is far behind, and has got nothing that was written since the master took over")
         } else if (lacks_too_much || is_outdated) && self.nodes.values().any(loads) {
             Some("lacks the last writes, and another replica is loading a copy that may have them")
+        } else if is_outdated && self.lacks_too_much(left) && self.nodes.values().any(is_unseen) {
+            Some("is far behind, and a replica that may have more is out of reach")
         } else {
             None
         }
-    }
-
-    /// Whether a replica has not said what it has since this Duke began to run. That another one lags is written down, or told by
-    /// other Dukes; who does not lag is not.
-    fn has_unheard_replica(&self, master: SocketAddr) -> bool {
-        let mut replicas = self.nodes.values().filter(|it| it.address != master);
-        replicas.any(|it| it.info.role == Role::Unknown)
     }
 
     /// Whether a node would have to wait for the master if that were a replica still: its promotion must not end that wait. It ends

@@ -1,8 +1,11 @@
-//! How a data node came to follow the present master, as far as this Duke saw, and whether it got in touch unseen.
+//! How a data node came to follow the present master, as far as this Duke saw, and what it may have got from it unseen.
 //!
 //! A server that lost touch says how long ago, but not with whom, and by a clock of its own. Only its data is evidence.
 
-use crate::info::Info;
+use std::net::SocketAddr;
+
+use super::Node;
+use crate::info::{Info, Role};
 
 /// How a node came to the present master in its reign.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -30,6 +33,18 @@ impl Arrival {
     pub(super) fn was_in_touch_between(self, one: &Info, next: &Info) -> bool {
         let has_got_more = next.offset > one.offset || next.lineage.now != one.lineage.now;
         self == Self::Seen && !next.unsynced && (one.untouched || has_got_more)
+    }
+}
+
+impl Node {
+    /// Whether it has never told this process of the Duke what it has.
+    pub(crate) fn is_unheard(&self) -> bool {
+        self.last_holdings().role == Role::Unknown
+    }
+
+    /// Whether it may have any amount of `master`'s writes: it was never heard, or followed that one when it went out of sight.
+    pub(crate) fn may_have_gone_on_with(&self, master: SocketAddr) -> bool {
+        self.is_unheard() || (self.is_away() && self.last_holdings().role.follows(master))
     }
 }
 
