@@ -148,6 +148,8 @@ pub(crate) struct History {
     stray: Option<String>,
     /// The name is from a [`Record`], and no server has confirmed it: the master may have taken another one since.
     is_recalled: bool,
+    /// How far the group had written when this process of the Duke first heard a master.
+    first_offset: Option<u64>,
 }
 
 impl History {
@@ -186,6 +188,7 @@ impl History {
     /// The group was given a new beginning.
     pub(crate) fn forget(&mut self) {
         (self.known, self.written) = (None, Written::default());
+        self.first_offset = None;
         self.past.clear();
     }
 
@@ -199,6 +202,7 @@ impl History {
             self.written.inherit(before, lineage.left);
         }
         self.written.note(heard, offset);
+        self.first_offset.get_or_insert(offset);
         // It may go on under the name that it had before its reign.
         self.former.take_if(|former| former.now == lineage.now);
         let ended = known.into_iter().map(|known| known.now);
@@ -383,6 +387,11 @@ impl History {
         let fork = self.present().map(|present| present.left);
         let is_before = self.is_of_reign_before(info) || (position.is_some() && position < fork);
         is_before && self.is_outdated(info, position.unwrap_or(0))
+    }
+
+    /// Whether more than this `part` may have been written before this Duke began to watch: a node that it has never heard may have that.
+    pub(crate) fn predates_watch(&self, part: u64) -> bool {
+        self.first_offset.is_none_or(|first| part < first)
     }
 
     /// Whether so much of the present history is known to be enough where it is bounded what may be lost.

@@ -144,8 +144,8 @@ impl Closed {
         )
     }
 
-    /// Whether this node was never heard, or seen with more than any snapshot that is left after the master's restart, and is waited
-    /// for: while it reads its own, or as any [better replica](Self::better_replica) is. An append-only file cannot be compared.
+    /// Whether this node may have more than any snapshot that is left after the master's restart, and is waited for: while it
+    /// reads its own, or as any [better replica](Self::better_replica) is. An append-only file cannot be compared.
     fn has_what_master_lost(&self, node: &Node, master: SocketAddr) -> bool {
         let Some(back) = self.nodes.get(&master).filter(|_| self.reign.is_lost()) else {
             return false;
@@ -156,8 +156,9 @@ impl Closed {
             .or_else(|| self.history.position(&back.info));
         let left = self.or_fuller_snapshot(own.unwrap_or(0), master);
         let reads = node.reads_snapshot() && !node.is_away();
+        let may_have_more = node.is_unheard() && self.history.predates_watch(left);
         (own.is_some() || !back.info.logs)
-            && (self.has_more(node, left) || node.is_unheard())
+            && (may_have_more || self.has_more(node, left))
             && (reads || self.lacks_too_much(left))
     }
 
@@ -229,7 +230,6 @@ impl Closed {
                 info.loads_copy_of(master) || (other.reads_snapshot() && other.address != master);
             loads && info.priority > 0 && other.down.is_none()
         };
-        let is_unseen = |it: &Node| it.address != master && it.may_have_gone_on_with(master);
         // Whoever is back from behind a cut may have gone on with the master since it last told.
         let is_back = |it: &Node| it.address != master && it.link.up().is_some() && it.owes_info();
         if better.clone().any(Node::owes_info)
@@ -244,11 +244,25 @@ impl Closed {
             Some("is far behind, and has got nothing that was written since the master took over")
         } else if (lacks_too_much || is_outdated) && self.nodes.values().any(loads) {
             Some("lacks the last writes, and another replica is loading a copy that may have them")
-        } else if is_outdated && self.lacks_too_much(left) && self.nodes.values().any(is_unseen) {
+        } else if is_outdated && self.awaits_unseen_replica(part, left, master) {
             Some("is far behind, and a replica that may have more is out of reach")
         } else {
             None
         }
+    }
+
+    /// Whether a node with this `part` waits for a replica that nobody saw get more, when the group would go on with what is `left`.
+    /// If that is a snapshot beside a restarted master, the node waits no longer than that one does.
+    fn awaits_unseen_replica(&self, part: u64, left: u64, master: SocketAddr) -> bool {
+        let mut replicas = self.nodes.values().filter(|it| it.address != master);
+        let is_awaited = |replica: &Node| {
+            if self.reign.is_lost() && left > part {
+                self.has_what_master_lost(replica, master)
+            } else {
+                replica.may_have_gone_on_with(master)
+            }
+        };
+        self.lacks_too_much(left) && replicas.any(is_awaited)
     }
 
     /// Whether a node would have to wait for the master if that were a replica still: its promotion must not end that wait. It ends
