@@ -256,11 +256,8 @@ async fn ensure_built(recipe: &Recipe) -> Result<PathBuf> {
     };
     let what = format!("{verb} {}", recipe.folder);
     progress::step(&what, async {
-        // Another testbed may be at it; locking blocks this thread only for that long.
-        let lock_folder = programs.clone();
-        let lock_name = recipe.folder.clone();
-        let lock =
-            tokio::task::spawn_blocking(move || place::lock(&lock_folder, &lock_name)).await??;
+        // Another testbed may be at it.
+        let lock = place::wait_for_lock(&programs, &recipe.folder).await?;
         if !target.is_dir() {
             let partial = programs.join(format!("{name}.partial"));
             make(recipe, &source, &partial).await?;

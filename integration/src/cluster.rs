@@ -123,9 +123,8 @@ impl Cluster {
         let programs = build::ensure_programs(&settings.kubernetes).await?;
         let archives = image::ensure(&programs).await?;
         let folder = place::clusters()?;
-        let lock_name = settings.name.to_string();
         // Whoever is bringing the same cluster up at this moment will be done, and we verify.
-        let lock = tokio::task::spawn_blocking(move || place::lock(&folder, &lock_name)).await??;
+        let lock = place::wait_for_lock(&folder, &settings.name.to_string()).await?;
         if let Some(cluster) = Self::standing(settings, &programs).await? {
             cluster.load_images(&archives).await?;
             return Ok(cluster);

@@ -104,3 +104,12 @@ pub fn lock(folder: &Path, name: &str) -> Result<File> {
         .with_context(|| format!("locking {}", path.display()))?;
     Ok(file)
 }
+
+/// The same as [`lock`], while other tasks go on: one of them may hold what the other process waits for.
+///
+/// # Errors
+/// As [`lock`].
+pub async fn wait_for_lock(folder: &Path, name: &str) -> Result<File> {
+    let (folder, name) = (folder.to_owned(), name.to_owned());
+    tokio::task::spawn_blocking(move || lock(&folder, &name)).await?
+}

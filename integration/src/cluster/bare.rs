@@ -60,8 +60,7 @@ pub(crate) struct Wire {
 impl Wire {
     /// Lays it for so many machines, in place of whatever is left of this name.
     pub(crate) async fn lay(name: ClusterName, machines: usize) -> Result<Self> {
-        let (folder, lock) = (place::clusters()?, name.to_string());
-        let lock = tokio::task::spawn_blocking(move || place::lock(&folder, &lock)).await??;
+        let lock = place::wait_for_lock(&place::clusters()?, &name.to_string()).await?;
         sweep::remove(&name).await?;
         network::create(&name, machines).await?;
         Ok(Self { name, _lock: lock })

@@ -4,7 +4,7 @@
 //! a folder of the cache that goes away with the value that stands for it.
 
 use std::{
-    fs,
+    fs::{self, File},
     path::{Path, PathBuf},
 };
 
@@ -24,6 +24,8 @@ pub(super) const UNSTABLE: &str = "sid";
 pub(super) struct Workshop {
     suite: String,
     folder: PathBuf,
+    /// Keeps other workshops of the suite waiting, of this process or another: they share its lists of packages.
+    _lock: File,
 }
 
 impl Drop for Workshop {
@@ -34,13 +36,15 @@ impl Drop for Workshop {
 }
 
 impl Workshop {
-    /// An empty one. `name` tells it from others of the same suite.
-    pub(super) fn new(suite: &str, name: &str) -> Result<Self> {
+    /// An empty one, when no other one of the suite is left. `name` says what it is for.
+    pub(super) async fn new(suite: &str, name: &str) -> Result<Self> {
         ensure!(
             Path::new("/usr/bin/apt-get").exists() && Path::new("/usr/bin/dpkg-deb").exists(),
             "images and stock programs are made of Debian's packages: apt and dpkg are needed"
         );
-        let folder = place::cache()?.join("apt").join(format!("{suite}-{name}"));
+        let all = place::folder(place::cache()?.join("apt"))?;
+        let lock = place::wait_for_lock(&all, suite).await?;
+        let folder = all.join(format!("{suite}-{name}"));
         if folder.exists() {
             fs::remove_dir_all(&folder)
                 .with_context(|| format!("removing {}", folder.display()))?;
@@ -52,6 +56,7 @@ impl Workshop {
         Ok(Self {
             suite: suite.to_owned(),
             folder,
+            _lock: lock,
         })
     }
 
@@ -239,6 +244,18 @@ fn translated(stanza: &str, own: &str, wanted: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn two_that_fetch_the_same_do_not_take_each_others_files() {
+        let fetch = async |name: &str| {
+            let workshop = Workshop::new("none", "twice").await.unwrap();
+            let file = workshop.folder().join(name);
+            fs::write(&file, "").unwrap();
+            tokio::task::yield_now().await;
+            assert!(file.exists(), "{name}");
+        };
+        tokio::join!(fetch("one"), fetch("other"));
+    }
 
     #[test]
     fn a_source_is_translated_to_another_suite_and_strangers_are_left_out() {

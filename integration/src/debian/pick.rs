@@ -32,7 +32,7 @@ pub(crate) async fn layer(selection: &Selection<'_>) -> Result<Layer> {
         .packages
         .first()
         .context("a selection has packages")?;
-    let workshop = Workshop::new(selection.suite, first)?;
+    let workshop = Workshop::new(selection.suite, first).await?;
     let archives = workshop.packages(selection.packages).await?;
     let root = unpack(&archives, workshop.folder()).await?;
     pick(selection, &root).await

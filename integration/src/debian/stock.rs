@@ -107,7 +107,7 @@ impl Stock {
     /// When packages cannot be fetched or unpacked.
     pub async fn ensure(self) -> Result<Unpacked> {
         let all = place::folder(place::cache()?.join("stock"))?;
-        let _lock = place::lock(&all, self.name)?;
+        let _lock = place::wait_for_lock(&all, self.name).await?;
         let folder = all.join(format!("{}-{FORMAT}", self.name));
         if !folder.exists() {
             let what = format!("unpacking {} and its tests", self.name);
@@ -120,7 +120,7 @@ impl Stock {
     }
 
     async fn unpack(self, folder: &Path) -> Result<()> {
-        let workshop = Workshop::new(self.suite, self.name)?;
+        let workshop = Workshop::new(self.suite, self.name).await?;
         let archives = workshop.packages(self.packages).await?;
         let published = workshop.source(self.family).await?;
         // Made aside and renamed: what is there is whole.
