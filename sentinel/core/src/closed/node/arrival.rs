@@ -29,7 +29,8 @@ impl Arrival {
         }
     }
 
-    /// Whether a node that had arrived so when it said one thing, and follows the master still, was in touch with it until it said the next.
+    /// Whether a node that had arrived so when it said one thing, and follows the master still, was in touch with it at
+    /// some time before it said the next.
     pub(super) fn was_in_touch_between(self, one: &Info, next: &Info) -> bool {
         let has_got_more = next.offset > one.offset || next.lineage.now != one.lineage.now;
         self == Self::Seen && !next.unsynced && (one.untouched || has_got_more)
