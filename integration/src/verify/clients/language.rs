@@ -95,7 +95,7 @@ impl Language {
         }
         let all = place::folder(place::cache()?.join("clients"))?;
         let name = self.name();
-        let _lock = place::lock(&all, name)?;
+        let _lock = place::wait_for_lock(&all, name).await?;
         let folder = all.join(format!("{name}-{}", short(&digest.finalize())));
         if !folder.exists() {
             let made = folder.with_extension("new");
