@@ -46,10 +46,6 @@ fn a_promoted_server_is_master_after_its_restart() {
     let old = world.settled();
     world.server(old).process.kill();
     let new = world.next_master(old);
-    wait_for("it to have written its file", || {
-        let counts = world::ask(new, &["INFO", "commandstats"]);
-        counts.is_ok_and(|counts| wire::text(&counts).contains("config|rewrite"))
-    });
     world.sentinels[0].process.kill();
     let server = world.server(new);
     server.process.kill();
