@@ -126,6 +126,9 @@ enum Source {
 /// How many names of the past are kept in mind.
 const PAST_MAX: usize = 8;
 
+/// By how much a replica may overstate the time since it heard its master: its clock counts whole seconds.
+const ROUNDING: Duration = Duration::from_secs(1);
+
 /// The history of the group's data, as far as this Duke was told.
 #[derive(Debug, Default)]
 pub(crate) struct History {
@@ -234,7 +237,7 @@ impl History {
     }
 
     /// A replica that was in touch with the master in its reign, last at `heard`, tells of the master's history, as long
-    /// as the master itself has not; and after that if it heard the master later than this Duke did: a master names its
+    /// as the master itself has not; and after that if it may have heard the master later than this Duke did: a master names its
     /// history anew when its first replica comes. Says whether the master is to be asked for its own word.
     pub(crate) fn told_by_replica(
         &mut self,
@@ -260,7 +263,6 @@ impl History {
     /// others, or, where nothing is known of the one before, has not heard of the master for long.
     fn believes_replica(&self, lineage: &Lineage, heard: Duration) -> bool {
         let former = self.former.as_ref();
-        let later = heard >= self.heard;
         let novelty = |lineage: &Lineage| {
             if self.past.contains(&lineage.now) {
                 Novelty::Former
@@ -275,7 +277,7 @@ impl History {
                 (_, Novelty::Successor) => false,
                 (_, _) => {
                     let (one, other) = (novelty(lineage), novelty(known));
-                    one > other || (one == other && later)
+                    one > other || (one == other && heard >= self.heard)
                 }
             };
         let known = self.known.as_ref();
@@ -285,7 +287,8 @@ impl History {
             Source::Master => {
                 let other = known.is_none_or(|known| known.now != lineage.now);
                 let is_stray = self.stray.as_ref() == Some(&lineage.now);
-                other && later && !is_stray && novelty(lineage) != Novelty::Former
+                let may_be_later = heard.saturating_add(ROUNDING) >= self.heard;
+                other && may_be_later && !is_stray && novelty(lineage) != Novelty::Former
             }
         }
     }

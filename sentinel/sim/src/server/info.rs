@@ -31,7 +31,7 @@ impl Server {
             text
         };
         // So does how long nothing has been heard on one that stands.
-        let silent = now.saturating_sub(self.heard) / SECOND;
+        let silent = seconds_between(self.heard, now);
         if self.in_touch().is_none() || silent == 0 {
             return text;
         }
@@ -74,7 +74,7 @@ impl Server {
             self.priority,
         );
         if !up {
-            let seconds = now.saturating_sub(self.apart_since) / SECOND;
+            let seconds = seconds_between(self.apart_since, now);
             let _ok = if self.has_parted {
                 write!(text, "master_link_down_since_seconds:{seconds}\r\n")
             } else {
@@ -110,6 +110,11 @@ impl Server {
             self.place.offset,
         );
     }
+}
+
+/// A span as a server tells it, whose clock counts whole seconds: a millisecond may be one.
+fn seconds_between(then: Micros, now: Micros) -> Micros {
+    (now / SECOND).saturating_sub(then / SECOND)
 }
 
 /// A branch's name as a replication id, never all zeros.

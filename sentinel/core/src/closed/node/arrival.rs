@@ -29,11 +29,12 @@ impl Arrival {
         }
     }
 
-    /// Whether a node that had arrived so when it said one thing, and follows the master still, was in touch with it at
-    /// some time before it said the next.
+    /// Whether a node that had arrived so when it said one thing, and follows the master when it says the next, was in touch with
+    /// it in between. One that followed nothing can have got nothing before it came.
     pub(super) fn was_in_touch_between(self, one: &Info, next: &Info) -> bool {
         let has_got_more = next.offset > one.offset || next.lineage.now != one.lineage.now;
-        self == Self::Seen && !next.unsynced && (one.untouched || has_got_more)
+        let has_no_other_source = self == Self::Seen || (self == Self::Elsewhere && one.role.is_blank());
+        has_no_other_source && !next.unsynced && (one.untouched || has_got_more)
     }
 }
 
