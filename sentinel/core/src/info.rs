@@ -9,6 +9,9 @@ use std::{
 
 use self::aside::Mark;
 
+/// What a replica tells for its offset that has no place in any stream.
+const NO_OFFSET: u64 = 1;
+
 /// A server's part in replication, in its own words.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Role {
@@ -126,6 +129,16 @@ impl Info {
         self.is_withheld = error.starts_with(b"NOPERM") || error.starts_with(b"ERR");
     }
 
+    /// A replica has lost its place in the stream, and tells the `offset` of what it had. It has that still if it has its backlog,
+    /// which goes when a copy takes the data's place: so it is when its link ends while it holds its clients' writes.
+    fn record_lost_place(&mut self, offset: u64, has_backlog: bool) {
+        if has_backlog && !self.loading {
+            self.offset = offset;
+        } else {
+            self.unsynced = true;
+        }
+    }
+
     /// Its run id counts as not known.
     pub(crate) fn forget_process(&mut self) {
         self.run_id.clear();
@@ -134,7 +147,12 @@ impl Info {
     /// Whether it has not given up its data for a copy. One that was broken off may have left it nothing, and one that has begun
     /// leaves it no offset but the first.
     pub(crate) fn has_data_left(&self) -> bool {
-        self.keys > 0 && self.offset > 1
+        self.keys > 0 && self.offset > NO_OFFSET
+    }
+
+    /// Whether it was started anew, and has read keys from a snapshot that tells no offset.
+    pub(crate) fn has_nameless_snapshot(&self) -> bool {
+        self.role.is_blank() && !self.logs && self.keys > 0 && self.offset == NO_OFFSET
     }
 
     /// Whether it has received a whole new data set from `master`, and reads that. It needs nobody for the rest.
@@ -157,6 +175,9 @@ pub(crate) struct Lineage {
     pub(crate) before: String,
     /// Where the present stream left the one before it.
     pub(crate) left: u64,
+    /// It is that of a master without a backlog (`repl_backlog_active:0`), as one is that has replicated with nobody since its start.
+    /// Its offset need not move whatever is written, its snapshots name no history, and it takes another name for its first replica.
+    pub(crate) is_uncounted: bool,
 }
 
 /// What one history is to another.
@@ -223,6 +244,7 @@ pub(crate) fn read(text: &[u8]) -> Info {
     let mut role = "";
     let mut master_offset = 0;
     let mut replica_offset = None;
+    let mut has_backlog = None;
     for (key, value) in entries(&text) {
         match key {
             "run_id" => value.clone_into(&mut info.run_id),
@@ -250,6 +272,7 @@ pub(crate) fn read(text: &[u8]) -> Info {
                     .parse()
                     .map_or(0, |first: u64| first.saturating_sub(1));
             }
+            "repl_backlog_active" => has_backlog = Some(value == "1"),
             "slave_priority" => info.priority = value.parse().unwrap_or(100),
             "slave_repl_offset" => replica_offset = value.parse().ok(),
             "master_repl_offset" => master_offset = value.parse().unwrap_or(0),
@@ -266,9 +289,11 @@ pub(crate) fn read(text: &[u8]) -> Info {
             }
         }
     }
+    info.lineage.is_uncounted = role == "master" && has_backlog == Some(false);
     info.offset = replica_offset.unwrap_or(master_offset);
-    // A replica without a place in any stream says 1; its other offset is still that of what it had.
-    info.unsynced |= replica_offset == Some(1) && master_offset > 1 && !link_up;
+    if replica_offset == Some(NO_OFFSET) && master_offset > NO_OFFSET && !link_up {
+        info.record_lost_place(master_offset, has_backlog == Some(true));
+    }
     info.role = match role {
         "master" => Role::Master,
         "slave" => Role::Replica {
@@ -333,6 +358,7 @@ mod tests {
             now: now.to_owned(),
             before: before.to_owned(),
             left: 0,
+            is_uncounted: false,
         }
     }
 
@@ -363,6 +389,19 @@ mod tests {
             read(text.as_bytes())
         };
         assert!(apart(1).unsynced && !apart(900).unsynced);
+    }
+
+    #[test]
+    fn a_replica_that_lost_its_place_has_its_data_as_long_as_it_has_its_backlog() {
+        let read_with = |backlog: u8| {
+            let text = format!(
+                "role:slave\r\nmaster_link_status:down\r\nslave_repl_offset:1\r\nmaster_link_down_since_seconds:0\r\n\
+                 master_repl_offset:75\r\nrepl_backlog_active:{backlog}\r\n"
+            );
+            let info = read(text.as_bytes());
+            (info.offset, info.unsynced)
+        };
+        assert_eq!([read_with(1), read_with(0)], [(75, false), (1, true)]);
     }
 
     #[test]

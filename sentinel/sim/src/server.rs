@@ -27,7 +27,7 @@ use crate::{
 pub(crate) use self::{
     access::{Access, PASSWORD, no_login, wrong_password},
     hold::{Hold, Postponed},
-    lineage::Answer,
+    lineage::{Answer, Backlog},
     open::Open,
 };
 
@@ -177,14 +177,18 @@ pub(crate) struct Server {
     pub(crate) before: Option<Place>,
     /// Its master's branch, while its data has not got there: it goes by that name from the moment that it is in touch.
     joined: Option<Branch>,
-    /// From which offset on it can give what others lack.
-    pub(crate) backlog_from: u64,
+    /// What it keeps of its stream.
+    pub(crate) backlog: Backlog,
+    /// This process has no place in any stream: it has read none from its disk, has got none, and was not master.
+    is_placeless: bool,
     /// Its priority.
     pub(crate) priority: u32,
     /// How it keeps its data.
     pub(crate) persistence: Persistence,
     /// What a restart leaves of the data.
-    pub(crate) stored: Place,
+    stored: Place,
+    /// A snapshot tells of which history it is, and how much, unless a master without a backlog took it.
+    is_stored_by_name: bool,
     /// Who follows it.
     pub(crate) followers: Vec<Follower>,
     /// Gives whole copies to nobody.
@@ -254,10 +258,12 @@ impl Server {
             place,
             before: None,
             joined: None,
-            backlog_from: 0,
+            backlog: Backlog::None(0),
+            is_placeless: true,
             priority: 100,
             persistence,
             stored: place,
+            is_stored_by_name: false,
             followers: Vec::new(),
             withholds: false,
             is_full: false,
@@ -287,8 +293,8 @@ impl Server {
             self.persistence
         };
         self.place = match kept {
-            Persistence::Snapshot => self.stored,
-            Persistence::Log => Place {
+            Persistence::Snapshot if self.is_stored_by_name => self.stored,
+            Persistence::Snapshot | Persistence::Log => Place {
                 branch: history.branch(Some(self.stored), 0),
                 offset: 0,
             },
@@ -298,7 +304,9 @@ impl Server {
             },
         };
         self.stored = self.place;
-        self.backlog_from = self.place.offset;
+        self.is_placeless = kept != Persistence::Snapshot || !self.is_stored_by_name;
+        self.is_stored_by_name = !self.is_placeless;
+        self.backlog = Backlog::None(self.place.offset);
         self.role = Role::Replica {
             master: nowhere(),
             link: Link::Down,

@@ -17,7 +17,7 @@
 //! lag 30ms d1               packets to and from a host take so much longer
 //! write n1 3                a client writes so often
 //! loading n1 | loaded n1    a node that was just started reads a large data set, or has read it
-//! rename n1                 a node names its history anew, as a master does when its first replica comes
+//! rename n1                 a node names its history anew, as a master does that drops its backlog and begins another one
 //! snapshot n1               a node keeps its data as a snapshot, which knows its history, and takes one now
 //! trim n1                   a node's backlog is gone: whoever comes to follow it needs a whole copy
 //! withhold n1 | give n1     a node gives nobody a whole copy

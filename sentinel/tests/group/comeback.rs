@@ -123,6 +123,57 @@ fn a_replica_that_has_the_masters_address_after_a_power_cut_is_not_taken_for_it(
     assert!(info(&world.nodes[0], "db0").unwrap().starts_with("keys=2,"));
 }
 
+/// A master that has had no replica since its start saves neither the name of its history nor an offset.
+#[test]
+fn what_a_master_saved_while_it_was_alone_goes_before_older_snapshots() {
+    let mut world = World::seeded("comeback-alone");
+    let master = world.nodes[0].address();
+    ask(&world.nodes[0], &["SET", "old", "x"]);
+    for node in &world.nodes {
+        wait_for("a server to have a key", || info(node, "db0"));
+    }
+    for node in world.nodes.iter_mut().rev() {
+        ask(node, &["SAVE"]);
+        node.process.kill();
+    }
+    world.nodes[0].restart();
+    ask(&world.nodes[0], &["SET", "new", "x"]);
+    ask(&world.nodes[0], &["SAVE"]);
+    let name = info(&world.nodes[0], "master_replid").unwrap();
+    for duke in &world.dukes {
+        wait_for("the Duke to have heard its master", || {
+            ensure!(std::fs::read_to_string(duke.state())?.contains(&name));
+            Ok(())
+        });
+    }
+
+    world.nodes[0].process.kill();
+    world.nodes.iter_mut().rev().for_each(Node::restart);
+    world.settled(master);
+    assert!(info(&world.nodes[1], "db0").unwrap().starts_with("keys=2,"));
+}
+
+/// It may be a former master whose agent held its writes. When its link ends it tells the offset 1, as after a broken copy.
+#[test]
+fn a_replica_that_holds_its_clients_writes_when_the_master_dies_still_has_its_data() {
+    let mut world = World::seeded("comeback-paused");
+    let (master, paused) = (world.nodes[0].address(), world.nodes[1].address());
+    world.nodes[2].process.kill();
+    wait_for("the replica to be sent the stream", || {
+        world.nodes[0].login()?.ask(&["INCR", "old"])?;
+        ensure!(info(&world.nodes[1], "slave_repl_offset")?.parse::<u64>()? > 1);
+        Ok(())
+    });
+    ask(&world.nodes[1], &["CLIENT", "PAUSE", "60000", "WRITE"]);
+    ask(&world.nodes[0], &["SET", "new", "x"]);
+    wait_for("its link to be held", || {
+        ensure!(info(&world.nodes[1], "blocked_clients")? == "1");
+        Ok(())
+    });
+    world.nodes[0].process.kill();
+    assert_eq!(world.next_master(master), paused);
+}
+
 #[test]
 fn a_replica_that_loads_a_copy_is_waited_for_by_one_that_is_far_behind() {
     is_waited_for_while_it_loads("comeback-loading", |replica| {

@@ -300,7 +300,7 @@ mod tests {
             nodes in proptest::collection::btree_set(any_address(), 0..4),
             caught_up in proptest::collection::btree_set((any_address(), "[0-9a-f]{40}"), 0..4),
             changed in any::<bool>(),
-            history in proptest::option::of("(former-master|replica|master)(,[0-9a-f]{40}){2}(,[0-9]{1,9}){2}"),
+            history in proptest::option::of("(former-master|replica|master)(,[0-9a-f]{40}){2}(,[0-9]{1,9}){2}(,uncounted)?"),
         ) {
             let settings = changed.then(MasterSettings::default);
             let mut roster = Roster::default();

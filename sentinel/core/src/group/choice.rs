@@ -296,9 +296,12 @@ impl<N: Copy + Ord> GroupView<'_, N> {
     /// Whoever has read more of a lost master's history from its disk than the chosen node has. A snapshot may be of any age, and
     /// gives no claim by itself; but it is not overwritten with less.
     fn fuller_snapshot(&self, chosen: N) -> Option<N> {
-        let own = self.nodes.get(&chosen)?.comparable_position()?;
+        let own = self.nodes.get(&chosen)?;
+        // One that tells no offset is from before the first replica came, whose own may begin at 0.
+        let is_oldest = own.position.is_none() && own.info.has_nameless_snapshot();
+        let own = Some(own.comparable_position()?).filter(|_| !is_oldest);
         let nodes = self.nodes.iter().filter(|_| self.is_vacant());
-        let fuller = nodes.filter(|(_, said)| said.snapshot > Some(own));
+        let fuller = nodes.filter(|(_, said)| said.snapshot > own);
         let fullest = fuller.max_by_key(|(_, said)| (said.snapshot, Reverse(said.info.priority)));
         fullest.map(|(node, _)| *node)
     }

@@ -147,8 +147,6 @@ pub(crate) struct History {
     written_before: Written,
     /// The stream of the master before the present one, and how far it had written that when it came back as a master.
     former_end: Option<(String, u64)>,
-    /// The stream that another node was last seen to lead in this reign.
-    stray: Option<String>,
     /// The name is from a [`Record`], and no server has confirmed it: the master may have taken another one since.
     is_recalled: bool,
     /// How far the group had written when this process of the Duke first heard a master.
@@ -184,7 +182,7 @@ impl History {
         if std::mem::replace(&mut self.source, Source::FormerMaster) != Source::FormerMaster {
             self.written_before = std::mem::take(&mut self.written);
         }
-        (self.former_end, self.stray) = (None, None);
+        self.former_end = None;
         self.former.clone_from(&self.known);
     }
 
@@ -195,7 +193,8 @@ impl History {
         self.past.clear();
     }
 
-    /// The master names its own, and how far that goes, `heard` after the beginning of time.
+    /// The master names its own, and how far that goes, `heard` after the beginning of time. One that does not count its writes is
+    /// taken to have made one.
     pub(crate) fn told_by_master(&mut self, lineage: &Lineage, offset: u64, heard: Duration) {
         let known = self.rename(lineage, Source::Master, heard);
         let before = std::mem::take(&mut self.written_before);
@@ -204,7 +203,8 @@ impl History {
         if self.former.as_ref().is_some_and(goes_on) {
             self.written.inherit(before, lineage.left);
         }
-        self.written.note(heard, offset);
+        let end = offset.saturating_add(u64::from(lineage.is_uncounted));
+        self.written.note(heard, end);
         self.first_offset.get_or_insert(offset);
         // It may go on under the name that it had before its reign.
         self.former.take_if(|former| former.now == lineage.now);
@@ -215,11 +215,6 @@ impl History {
         }
         self.past.retain(|name| *name != lineage.now);
         self.past.truncate(PAST_MAX);
-    }
-
-    /// Another node than the master takes writes. A replica that names its stream has that from there, whomever it follows by now.
-    pub(crate) fn told_by_stray_master(&mut self, lineage: &Lineage) {
-        self.stray = Some(lineage.now.clone());
     }
 
     /// Who was master before says so still, and how far it has written.
@@ -237,8 +232,8 @@ impl History {
     }
 
     /// A replica that was in touch with the master in its reign, last at `heard`, tells of the master's history, as long
-    /// as the master itself has not; and after that if it may have heard the master later than this Duke did: a master names its
-    /// history anew when its first replica comes. Says whether the master is to be asked for its own word.
+    /// as the master itself has not; and after that if the master may have taken another name since, as it does when its
+    /// first replica comes. Says whether the master is to be asked for its own word.
     pub(crate) fn told_by_replica(
         &mut self,
         lineage: &Lineage,
@@ -285,10 +280,12 @@ impl History {
             Source::FormerMaster => true,
             Source::Replica => known.is_none_or(newer),
             Source::Master => {
-                let other = known.is_none_or(|known| known.now != lineage.now);
-                let is_stray = self.stray.as_ref() == Some(&lineage.now);
+                // A master that counts keeps its name. A replica with another one has been with somebody else.
+                let may_replace = |known: &Lineage| {
+                    known.now != lineage.now && (known.is_uncounted || self.is_recalled)
+                };
                 let may_be_later = heard.saturating_add(ROUNDING) >= self.heard;
-                other && may_be_later && !is_stray && novelty(lineage) != Novelty::Former
+                known.is_none_or(may_replace) && may_be_later && novelty(lineage) != Novelty::Former
             }
         }
     }
@@ -344,6 +341,15 @@ impl History {
                 Some(info.offset.min(present.left))
             }
             _ => None,
+        }
+    }
+
+    /// The same of a master that is back from a restart. If it had not counted its writes, and has read keys that belong to no
+    /// history, it has saved these itself: it had begun its reign with what its disk had.
+    pub(crate) fn position_of_restarted_master(&self, info: &Info) -> Option<u64> {
+        match self.present().filter(|_| info.has_nameless_snapshot()) {
+            Some(present) if present.is_uncounted => present.left.checked_add(1),
+            Some(_) | None => self.position(info),
         }
     }
 

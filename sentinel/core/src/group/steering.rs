@@ -145,6 +145,7 @@ mod tests {
                 now: now.to_owned(),
                 before: before.to_owned(),
                 left: 7,
+                is_uncounted: false,
             },
             ..Info::default()
         };

@@ -4,7 +4,7 @@ use std::fmt::{self, Display, Write as _};
 
 use duke_resp::Bytes;
 
-use super::{Link, Persistence, Role, Server};
+use super::{Backlog, Link, Persistence, Role, Server};
 use crate::{
     history::{Branch, History},
     options::Group,
@@ -53,7 +53,11 @@ impl Server {
         if !self.loading && history.has_writes(self.place) {
             let _ok = write!(text, "# Keyspace\r\ndb0:keys=1,expires=0\r\n");
         }
-        let offset = if self.loading { 1 } else { self.place.offset };
+        let offset = if self.loading || self.is_placeless {
+            1
+        } else {
+            self.offset()
+        };
         let Role::Replica { master, link } = self.role else {
             let _ok = write!(text, "role:master\r\n");
             if self.open.group == Group::Open {
@@ -98,6 +102,9 @@ impl Server {
             );
             return;
         }
+        if matches!(self.backlog, Backlog::None(_)) {
+            text.push_str("repl_backlog_active:0\r\n");
+        }
         let before = self.joined.map_or(self.before, |_| Some(self.place));
         let left = before.map_or(-1, |before| {
             i64::try_from(before.offset).map_or(i64::MAX, |end| end.saturating_add(1))
@@ -107,7 +114,7 @@ impl Server {
             text,
             "master_replid:{}\r\nmaster_replid2:{before}\r\nsecond_repl_offset:{left}\r\nmaster_repl_offset:{}\r\n",
             digits(id(self.joined.unwrap_or(self.place.branch))),
-            self.place.offset,
+            self.offset(),
         );
     }
 }

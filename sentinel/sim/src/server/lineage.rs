@@ -19,6 +19,15 @@ pub(crate) enum Answer {
     Refuse,
 }
 
+/// The end of a server's stream, which it keeps for replicas that come back.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Backlog {
+    /// This process has replicated with nobody. It tells this offset, whatever is written.
+    None(u64),
+    /// It can give what others lack from this offset on.
+    From(u64),
+}
+
 impl Server {
     /// Takes writes from now on, in a branch of its own.
     pub(crate) fn lead(&mut self, history: &mut History) -> bool {
@@ -27,14 +36,13 @@ impl Server {
         }
         self.role = Role::Master;
         self.whole = true;
-        self.has_parted = false;
+        (self.has_parted, self.is_placeless) = (false, false);
         // It went by its master's name from the moment that it was in touch, whether anything was written since or not.
         let branch = self.joined.take().unwrap_or(self.place.branch);
-        self.before = Some(Place {
-            branch,
-            ..self.place
-        });
-        self.place.branch = history.branch(Some(self.place), self.place.offset);
+        let offset = self.offset();
+        self.before = Some(Place { branch, offset });
+        let branch = history.branch(Some(self.place), offset);
+        self.place = Place { branch, offset };
         self.changed();
         true
     }
@@ -78,7 +86,8 @@ impl Server {
         let before = self
             .before
             .is_some_and(|before| before.branch == place.branch && place.offset <= before.offset);
-        if (named || before) && place.offset >= self.backlog_from {
+        if (named || before) && matches!(self.backlog, Backlog::From(from) if place.offset >= from)
+        {
             return Answer::Continue;
         }
         if self.withholds {
@@ -88,8 +97,37 @@ impl Server {
         }
     }
 
+    /// How far it says that its data goes.
+    pub(crate) fn offset(&self) -> u64 {
+        match self.backlog {
+            Backlog::None(offset) => offset,
+            Backlog::From(_) => self.place.offset,
+        }
+    }
+
+    /// A replica is to get a copy. For the first one a master begins its backlog, under a new name and without the one before.
+    pub(crate) fn begin_copy(&mut self, history: &mut History) {
+        if let Backlog::None(offset) = self.backlog {
+            let branch = history.branch(Some(self.place), offset);
+            (self.place, self.before) = (Place { branch, offset }, None);
+            self.backlog = Backlog::From(offset);
+            self.changed();
+        }
+    }
+
+    /// What it has now outlasts its process.
+    pub(crate) fn store(&mut self) {
+        let is_uncounted = self.role == Role::Master && matches!(self.backlog, Backlog::None(_));
+        let is_nameless = is_uncounted || self.is_placeless;
+        self.is_stored_by_name = !is_nameless && self.offset() == self.place.offset;
+        self.stored = self.place;
+    }
+
     /// It is in touch with a master of this branch, who will send what it lacks.
     pub(crate) fn join(&mut self, branch: Branch) {
+        if let Backlog::None(offset) = self.backlog {
+            self.backlog = Backlog::From(offset);
+        }
         self.joined = Some(branch).filter(|branch| *branch != self.place.branch);
         self.changed();
     }
@@ -107,10 +145,10 @@ impl Server {
     pub(crate) fn copy(&mut self, place: Place) {
         self.place = place;
         (self.before, self.joined) = (None, None);
-        self.backlog_from = place.offset;
-        self.synced = true;
+        self.backlog = Backlog::From(place.offset);
+        (self.synced, self.is_placeless) = (true, false);
         self.whole = true;
-        self.stored = place;
+        self.store();
         self.changed();
     }
 }

@@ -7,7 +7,7 @@ use std::{fmt::Write as _, net::SocketAddr};
 
 use duke_resp::{Bytes, Frame};
 
-use super::{Consequence, Effect, Link, Persistence, Role, Server};
+use super::{Backlog, Consequence, Effect, Link, Persistence, Role, Server};
 use crate::{history::History, network::ConnectionId, options::Group, queue::Micros};
 
 /// What is different in an open group.
@@ -32,6 +32,7 @@ impl Server {
     pub(crate) fn open(&mut self, master: SocketAddr) {
         self.open.group = Group::Open;
         self.open.written = (self.address != master).then_some(master);
+        self.is_placeless = self.open.written.is_some();
         self.role = match self.open.written {
             None => Role::Master,
             Some(master) => Role::Replica {
@@ -52,8 +53,9 @@ impl Server {
             };
             return;
         }
-        self.role = Role::Master;
-        if kept == Persistence::Snapshot {
+        (self.role, self.is_placeless) = (Role::Master, false);
+        if kept == Persistence::Snapshot && self.is_stored_by_name {
+            self.backlog = Backlog::From(self.place.offset);
             self.before = Some(self.place);
             self.place.branch = history.branch(Some(self.place), self.place.offset);
         }

@@ -71,7 +71,7 @@ impl World {
             && (self.now / SECOND).is_multiple_of(SNAPSHOT_PERIOD);
         let server = &mut self.nodes[node];
         if server.persistence == Persistence::Log || due {
-            server.stored = server.place;
+            server.store();
         }
     }
 

@@ -20,7 +20,7 @@ use crate::{
     network::Host,
     options::{Group, Options},
     queue::{Micros, SECOND},
-    server::{Change, Persistence, Role},
+    server::{Backlog, Change, Persistence, Role},
 };
 
 /// So long lasts what a story ends itself.
@@ -146,7 +146,7 @@ impl World {
     /// A node can give nobody just what that one lacks.
     pub(crate) fn trim_backlog(&mut self, host: Host) {
         let node = self.node(host);
-        self.nodes[node].backlog_from = u64::MAX;
+        self.nodes[node].backlog = Backlog::From(u64::MAX);
     }
 
     /// A Duke's disk takes so long from now on.
@@ -170,7 +170,7 @@ impl World {
         let node = self.node(host);
         let server = &mut self.nodes[node];
         server.persistence = Persistence::Snapshot;
-        server.stored = server.place;
+        server.store();
     }
 
     /// A node's users have no right to hold its clients' writes.
@@ -179,12 +179,12 @@ impl World {
         self.nodes[node].hold.allowed = false;
     }
 
-    /// A node names its history anew, as a master does when its first replica comes.
+    /// A node names its history anew, as a master does that drops its backlog, and begins another one for its next replica.
     pub(crate) fn rename(&mut self, host: Host) {
         let node = self.node(host);
         let server = &mut self.nodes[node];
-        server.place.branch = self.history.branch(Some(server.place), server.place.offset);
-        server.changed();
+        server.backlog = Backlog::None(server.offset());
+        server.begin_copy(&mut self.history);
     }
 
     pub(crate) fn rank(&mut self, host: Host, priority: u32) {

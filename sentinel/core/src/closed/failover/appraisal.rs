@@ -126,7 +126,7 @@ impl Closed {
             is_absent: is_displaced || node.is_absent(self.now, self.patience()),
             is_spared: self.is_spared(node),
             kept: self.kept(node, master, whole),
-            position: self.history.position(info),
+            position: self.position(node, master),
             snapshot: self.snapshot(node, master),
             data,
         };
@@ -144,6 +144,15 @@ impl Closed {
         )
     }
 
+    /// How far a node's data goes along the master's history and the one before, if that is known.
+    fn position(&self, node: &Node, master: SocketAddr) -> Option<u64> {
+        if node.address == master && self.reign.is_lost() {
+            self.history.position_of_restarted_master(&node.info)
+        } else {
+            self.history.position(&node.info)
+        }
+    }
+
     /// Whether this node may have more than any snapshot that is left after the master's restart, and is waited for: while it
     /// reads its own, or as any [better replica](Self::better_replica) is. An append-only file cannot be compared.
     fn has_what_master_lost(&self, node: &Node, master: SocketAddr) -> bool {
@@ -153,7 +162,7 @@ impl Closed {
         let own = self
             .history
             .part(&back.info, false)
-            .or_else(|| self.history.position(&back.info));
+            .or_else(|| self.position(back, master));
         let left = self.or_fuller_snapshot(own.unwrap_or(0), master);
         let reads = node.reads_snapshot() && !node.is_away();
         let may_have_more = node.is_unheard() && self.history.predates_watch(left);
@@ -183,8 +192,7 @@ impl Closed {
         };
         let is_unsynced =
             info.role.is_blank() || (info.unsynced && node.standing == Standing::Stale);
-        self.history
-            .position(info)
+        self.position(node, master)
             .filter(|_| is_back && is_unsynced && self.could_lead(node))
     }
 

@@ -10,12 +10,13 @@ use crate::info::{Info, Role};
 /// How a node came to the present master in its reign.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Arrival {
-    /// It has followed that address all along: its connection may be older than the reign.
+    /// It has been in touch with that address all along: its connection may be older than the reign.
     #[default]
     Unseen,
     /// It follows another address.
     Elsewhere,
-    /// It has begun to follow the master in this reign: whatever it gets from now on is that one's.
+    /// It follows the master, and has no connection of before this reign: whatever it gets from now on is that one's, unless
+    /// somebody leads it astray and back unseen.
     Seen,
 }
 
@@ -24,16 +25,17 @@ impl Arrival {
     pub(super) fn after(self, info: &Info, follows: bool) -> Self {
         match self {
             _ if !follows => Self::Elsewhere,
-            Self::Unseen if !info.unsynced => Self::Unseen,
+            Self::Unseen if info.role.is_in_touch() => Self::Unseen,
             Self::Unseen | Self::Elsewhere | Self::Seen => Self::Seen,
         }
     }
 
     /// Whether a node that had arrived so when it said one thing, and follows the master when it says the next, was in touch with
-    /// it in between. One that followed nothing can have got nothing before it came.
+    /// it in between. One that followed nothing had no connection either.
     pub(super) fn was_in_touch_between(self, one: &Info, next: &Info) -> bool {
         let has_got_more = next.offset > one.offset || next.lineage.now != one.lineage.now;
-        let has_no_other_source = self == Self::Seen || (self == Self::Elsewhere && one.role.is_blank());
+        let has_no_other_source =
+            self == Self::Seen || (self == Self::Elsewhere && one.role.is_blank());
         has_no_other_source && !next.unsynced && (one.untouched || has_got_more)
     }
 }

@@ -106,9 +106,6 @@ impl Closed {
                 .history
                 .told_by_replica(&info.lineage, info.offset, heard);
         }
-        if node.is_master() && !is_master {
-            self.history.told_by_stray_master(&node.info.lineage);
-        }
         if node.is_master() && node.standing == Standing::Former {
             // It may have taken writes that no other node has.
             self.history.told_by_former_master(&node.info);

@@ -5,7 +5,10 @@ use std::fmt;
 use super::Source;
 use crate::info::{Lineage, is_id};
 
-/// The newest history that a Duke knows, as one word: `source,name,name-before,fork,floor`.
+const UNCOUNTED: &str = ",uncounted";
+
+/// The newest history that a Duke knows, as one word: `source,name,name-before,fork,floor`, and `,uncounted` behind
+/// that if its master does not count its writes.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Record {
     pub(super) source: Source,
@@ -26,6 +29,8 @@ impl Record {
 
     /// Reads what was displayed.
     pub(crate) fn read(word: &str) -> Option<Self> {
+        let uncounted = word.strip_suffix(UNCOUNTED);
+        let word = uncounted.unwrap_or(word);
         let [source, now, before, left, floor] = word.split(',').collect::<Vec<_>>()[..] else {
             return None;
         };
@@ -35,6 +40,7 @@ impl Record {
             now: now.to_owned(),
             before: before.to_owned(),
             left: left.parse().ok()?,
+            is_uncounted: uncounted.is_some(),
         };
         Self::new(source, lineage, floor.parse().ok()?)
     }
@@ -57,8 +63,14 @@ impl Record {
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (source, floor) = (self.source.word(), self.floor);
-        let Lineage { now, before, left } = &self.lineage;
-        write!(f, "{source},{now},{before},{left},{floor}")
+        let Lineage {
+            now,
+            before,
+            left,
+            is_uncounted,
+        } = &self.lineage;
+        let remark = if *is_uncounted { UNCOUNTED } else { "" };
+        write!(f, "{source},{now},{before},{left},{floor}{remark}")
     }
 }
 
@@ -96,7 +108,7 @@ mod tests {
             let lineage = Lineage {
                 now: now.to_owned(),
                 before: "0".to_owned(),
-                left: 0,
+                ..Lineage::default()
             };
             assert_eq!(Record::new(Source::Master, lineage, 0), None);
         }

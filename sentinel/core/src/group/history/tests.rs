@@ -27,6 +27,7 @@ fn what_a_former_master_wrote_beyond_the_present_history_is_given_up() {
         now: now.to_owned(),
         before: before.to_owned(),
         left,
+        is_uncounted: false,
     };
     let former = |now: &str, offset| Info {
         lineage: lineage(now, "", 0),
@@ -81,6 +82,7 @@ fn data_counts_that_is_whole_and_of_the_group_s_history() {
         now: now.to_owned(),
         before: before.to_owned(),
         left: 40,
+        is_uncounted: false,
     };
     let mut history = History::default();
     history.told_by_master(&lineage("b", "a"), 0, Duration::ZERO);

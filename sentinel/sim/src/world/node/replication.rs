@@ -192,6 +192,7 @@ impl World {
                 behind.then_some(self.options.copying / 4)
             }
             Answer::Copy => {
+                self.nodes[node].begin_copy(&mut self.history);
                 self.send(id, 0, Message::CopyBegins);
                 let time = self.options.copying;
                 Some(self.rng.random_range(time / 4..=time))
