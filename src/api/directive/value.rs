@@ -43,7 +43,7 @@ pub const CUMULATIVE: [&str; 2] = ["client-output-buffer-limit", "save"];
 /// Replicas are fed without a detour over the disk and at once, and a cut link shows within
 /// seconds on either side.
 pub const OURS: &[(&str, &str)] = &[
-    // With its backlog a master gives up the name of its history, by which its data is compared with that of replicas that were away.
+    // A master that drops its backlog gives up the name of its history, by which replicas that were away are compared with it.
     ("repl-backlog-ttl", "0"),
     ("repl-diskless-sync", "yes"),
     ("repl-diskless-sync-delay", "0"),
