@@ -204,6 +204,13 @@ impl NodeReport {
         }
     }
 
+    /// Whether a replica's data has a place in the stream that it names. One without says 1 for its offset. The first copy that a
+    /// master gives may be at 0, with all that it had written until then.
+    #[must_use]
+    pub fn has_place(&self) -> bool {
+        self.offset > 1 || (self.offset == 0 && self.keys > 0 && self.role != Role::Master)
+    }
+
     /// Whether the node is a replica that has got nothing from any master, and is getting nothing.
     #[must_use]
     pub fn was_never_served(&self) -> bool {

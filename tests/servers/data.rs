@@ -29,7 +29,7 @@ async fn a_server_that_was_just_started_has_no_place_in_any_history() {
     let report = server.look().await.unwrap();
     assert!(report.is_blank() && !report.was_in_touch);
     assert_eq!((report.keys, report.history.before.as_str()), (0, ""));
-    assert!(report.offset <= 1, "{}", report.offset);
+    assert_eq!(report.offset, 1);
 }
 
 #[tokio::test]
@@ -61,6 +61,25 @@ async fn a_snapshot_read_back_names_the_history_and_how_far_it_went() {
 }
 
 #[tokio::test]
+async fn a_first_copy_has_a_place_and_what_its_master_saved_before_has_none() {
+    let mut master = Server::start("uncounted", &["--save", ""]).await;
+    let mut replica = Server::start("uncounted", &["--save", ""]).await;
+    master.order(&["REPLICAOF", "NO", "ONE"]).await;
+    master.write(3).await;
+    master.save().await;
+    master.write(5).await;
+    replica.follow(&master).await;
+    replica.catch_up(&master).await;
+    for server in [&mut master, &mut replica] {
+        server.kill();
+        server.start_again().await;
+    }
+    let (old, new) = (master.look().await.unwrap(), replica.look().await.unwrap());
+    assert_eq!((old.keys, old.has_place()), (3, false), "{old:?}");
+    assert_eq!((new.keys, new.has_place()), (5, true), "{new:?}");
+}
+
+#[tokio::test]
 async fn an_append_only_file_read_back_begins_a_history_of_its_own() {
     let persistence = ["--appendonly", "yes", "--appendfsync", "always"];
     let (mut master, replica) = pair("appended", &persistence).await;
@@ -71,7 +90,7 @@ async fn an_append_only_file_read_back_begins_a_history_of_its_own() {
     let after = master.look().await.unwrap();
     assert_eq!(after.keys, 5);
     assert_ne!(after.history.id, before.history.id);
-    assert!(after.offset <= 1 && after.is_blank(), "{after:?}");
+    assert!(after.offset == 1 && after.is_blank(), "{after:?}");
 }
 
 #[tokio::test]

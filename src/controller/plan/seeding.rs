@@ -210,7 +210,7 @@ fn is_orphaned(now: &Situation<'_>) -> bool {
 /// Where they say that nobody is fit (`is_refused`) it is enough that it has no place in a stream, as after a copy that was broken off, or
 /// has never been in touch, like one that has read its disk and was pointed at a master in its last seconds.
 fn is_unfit_to_lead(report: &NodeReport, is_refused: bool) -> bool {
-    let is_served = match (report.was_in_touch, report.offset > 1) {
+    let is_served = match (report.was_in_touch, report.has_place()) {
         (true, true) => true,
         (false, false) => false,
         (true, false) | (false, true) => !is_refused,

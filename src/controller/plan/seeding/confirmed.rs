@@ -111,7 +111,7 @@ pub(super) fn complete_log<'c, 'a>(
 /// was newer.
 fn is_whole_log(one: &Candidate<'_>) -> bool {
     let noted = one.pod.lineage.given();
-    one.is_log() && one.report.offset <= 1 && noted.is_some_and(|noted| noted.kept_log)
+    one.is_log() && !one.report.has_place() && noted.is_some_and(|noted| noted.kept_log)
 }
 
 /// Whether this pod has the storage of the one that all Dukes take for the master.

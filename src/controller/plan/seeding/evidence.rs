@@ -250,7 +250,7 @@ fn provenance(
 
 /// Whether its process has followed a real master with its link up, and was not started anew since.
 fn follows_somebody(report: &NodeReport) -> bool {
-    !report.is_blank() && report.was_in_touch && report.offset > 1
+    !report.is_blank() && report.was_in_touch && report.has_place()
 }
 
 /// Whether it was in sync when it and the master were seen last. Of a group without a record a
@@ -303,7 +303,7 @@ pub(super) fn has_claim_of(now: &Situation<'_>, pod: &DataPod, node: &DataNode) 
 /// one less for a stream that goes on from one on record. A replica that has thrown its offset away
 /// to copy a master, and never got to the end, has no place: nobody knows what it holds.
 fn place(now: &Situation<'_>, report: &NodeReport) -> Option<i64> {
-    if report.role != Role::Master && report.offset <= 1 {
+    if report.role != Role::Master && !report.has_place() {
         return None;
     }
     let position = |id: &str| {

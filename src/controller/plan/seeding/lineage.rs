@@ -34,7 +34,7 @@ impl Origin {
             mut reached,
             end,
         } = pod.lineage.given().cloned().unwrap_or_default();
-        if report.offset <= 1 {
+        if !report.has_place() {
             reached.retain(|_, _| kept_log && end != LineageEnd::Unknown);
             return Self {
                 stream: noted.first().filter(|_| kept_log).cloned(),

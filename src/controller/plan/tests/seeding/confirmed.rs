@@ -19,7 +19,7 @@ fn where_writes_were_confirmed_enough_have_to_be_left_that_confirmed_them() {
         [blank(), orphan(0, 80), blank()],
         [blank(), orphan(0, 80), orphan(0, 95)],
     );
-    let log = [restarted("log", 0, 7), blank(), blank()];
+    let log = [restarted("log", 1, 7), blank(), blank()];
     for (durability, said, chosen) in [
         (Bounded, &one, Some(1)),
         (Acked, &one, None),
@@ -96,7 +96,7 @@ fn back_with_its_log(durability: Durability, appendfsync: &str) -> Scene {
     scene.wanted.durability = durability;
     let live = ("appendfsync".to_owned(), appendfsync.to_owned());
     scene.wanted.live.extend([live]);
-    let said = [restarted("log", 0, 7), orphan(0, 80), blank()];
+    let said = [restarted("log", 1, 7), orphan(0, 80), blank()];
     for (ordinal, report) in (0..).zip(said) {
         scene.data(ordinal, report);
     }
@@ -147,7 +147,7 @@ fn what_was_not_read_from_a_log_that_was_kept_has_not_all_confirmed_writes() {
 #[test]
 fn the_log_is_that_of_whom_the_dukes_remember_though_the_status_has_not_heard_of_it() {
     let mut scene = back_with_its_log(Durability::AckedDurable, "always");
-    scene.data(1, restarted("newer", 0, 9));
+    scene.data(1, restarted("newer", 1, 9));
     scene.pod(1).lineage = noted("master log b a");
     scene.dukes_know(1, 1, 9);
     dukes_refuse(&mut scene, "too few data nodes are left");
@@ -181,7 +181,7 @@ fn pods_that_were_stopped_in_good_order_have_all_that_they_confirmed() {
     let first = (snapshot("a", 90), "replica snapshots a=90 intact");
     for (second, note, chosen) in [
         (snapshot("a", 95), "master snapshots a=95 intact", Some(1)),
-        (restarted("log", 0, 7), "master log a=95 intact", Some(1)),
+        (restarted("log", 1, 7), "master log a=95 intact", Some(1)),
         (
             snapshot("a", 95),
             "master snapshots a=95 intact run next",
@@ -219,7 +219,7 @@ fn a_copy_of_a_volume_that_was_stopped_in_good_order_has_confirmed_nothing() {
 
 #[test]
 fn the_log_of_a_master_that_crashed_does_not_go_on_by_what_its_replicas_have_saved() {
-    let mut scene = forgotten(["x", "y", "z"].map(|stream| restarted(stream, 0, 7)));
+    let mut scene = forgotten(["x", "y", "z"].map(|stream| restarted(stream, 1, 7)));
     scene.wanted.durability = Durability::Acked;
     scene.pod(0).lineage = noted("master log a:90");
     scene.pod(1).lineage = noted("replica log a=150 intact");

@@ -156,6 +156,15 @@ fn rows_of_restarted_servers() -> Vec<Row> {
             "pipeline-tea-2",
         ),
         (
+            "the first copy of a master that had not counted its writes is at offset 0",
+            [
+                blank(),
+                restarted("lineage", 0, 4),
+                restarted("older", 9_000, 900),
+            ],
+            "pipeline-tea-1",
+        ),
+        (
             "a newer history wins over a longer older one",
             [
                 restarted("older", 9_000, 900),
@@ -195,6 +204,11 @@ fn what_cannot_be_compared_is_put_before_a_human() {
             "the last master's append-only file beside a snapshot of the group's history",
             [appended(0, 50), restarted("lineage", 90, 9), blank()],
             &["it was master last", "offset 90 of history lineage"],
+        ),
+        (
+            "the last master's snapshot without a name beside the first copy that it gave",
+            [appended(0, 50), restarted("lineage", 0, 60), blank()],
+            &["it was master last", "offset 0 of history lineage"],
         ),
         (
             "a stray master with less than a snapshot",
