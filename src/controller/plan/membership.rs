@@ -12,7 +12,6 @@ use std::{
 use k8s_openapi::api::apps::v1::Deployment;
 
 use super::{
-    scale,
     situation::{Situation, majority},
     step::{Action, Step},
 };
@@ -21,6 +20,7 @@ use crate::{
     redis_client::duke::{DukeReport, Member, Roster, Version},
 };
 
+mod data_nodes;
 pub mod respread;
 
 /// The lists as they should be at every Duke.
@@ -45,7 +45,7 @@ impl Membership {
         (is_begun || members.len() >= enough).then(|| Self {
             quorum: now.wanted.quorum_of(count),
             members,
-            nodes: nodes_of_record(now),
+            nodes: data_nodes::of_record(now),
         })
     }
 
@@ -260,18 +260,4 @@ fn successors(wanted: &[Member], listed: &[Member]) -> Vec<Member> {
     next.extend(new.into_iter().take(most.saturating_sub(staying)));
     next.sort();
     next
-}
-
-/// The data nodes that may be promoted or followed: all that are to stay and may serve, those that are
-/// to leave as long as they may be needed, and the master for as long as the Dukes call it so.
-fn nodes_of_record(now: &Situation<'_>) -> BTreeSet<SocketAddr> {
-    let master = now.agreed.map(|agreed| agreed.address);
-    let end = scale::of_record(now);
-    now.seen
-        .data
-        .iter()
-        .filter(|pod| pod.facts.may_serve(now.seen.time) && pod.ordinal < end)
-        .filter_map(crate::controller::observe::DataPod::address)
-        .chain(master)
-        .collect()
 }
