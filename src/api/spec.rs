@@ -144,8 +144,8 @@ pub enum Durability {
     Async,
     /// They wait when neither a majority of the Dukes nor all replicas stand by the master, 0.7 s after
     /// it was cut off at most. So they do where a majority of the Dukes is lost together with a replica,
-    /// until there is one again. No replica that is seconds behind is promoted while a better one is out of
-    /// reach.
+    /// until there is one again. No replica that is seconds behind is promoted while another pod, also the
+    /// lost master, may come back with more.
     Bounded,
     /// The same as `Bounded`; and no write is lost that a majority of the data pods has, the master among
     /// them. If too many pods are lost at once to be sure of that, nobody takes the master's place before

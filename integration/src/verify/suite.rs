@@ -183,6 +183,13 @@ pub(super) const SUITES: &[Suite] = &[
         "enumerate --dukes 2,3 --nodes 2,3 --deviations 2 --points 100 --reach 10",
     )
     .long(),
+    tests(
+        "mishaps-long",
+        60,
+        "test --package duke-sim --locked --lib mishap::",
+    )
+    .long()
+    .with(&[("MISHAPS", "100000..120000")]),
     tests("upstream", 8, "testbed upstream"),
     tests("upstream-often", 20, "testbed upstream --times 3").long(),
     tests(

@@ -1,6 +1,8 @@
 //! What a data server says of itself in INFO.
 
 pub(crate) mod aside;
+#[cfg(test)]
+mod tests;
 
 use std::{
     borrow::Cow,
@@ -110,8 +112,8 @@ pub(crate) struct Info {
     /// One of both, or a copy was broken off after it had given up what it had.
     pub(crate) unsynced: bool,
     pub(crate) lineage: Lineage,
-    /// The replicas a master names, as host and port.
-    pub(crate) replicas: Vec<(String, u16)>,
+    /// The replicas a master names.
+    pub(crate) replicas: Vec<Follower>,
     /// A replica that is not to be told of.
     pub(crate) hidden: bool,
     /// It is as new as Redis 6.2: it can hold its clients' writes (`CLIENT PAUSE … WRITE`), and has the
@@ -155,6 +157,16 @@ impl Info {
         self.role.is_blank() && !self.logs && self.keys > 0 && self.offset == NO_OFFSET
     }
 
+    /// Whether it was started anew, has read keys from its append-only file, and has got nothing since.
+    pub(crate) fn has_read_log(&self) -> bool {
+        self.untouched && self.logs && self.keys > 0 && self.offset == NO_OFFSET
+    }
+
+    /// Its offset, if it has a place in the stream that it names.
+    pub(crate) fn place(&self) -> Option<u64> {
+        Some(self.offset).filter(|offset| *offset != NO_OFFSET)
+    }
+
     /// Whether it has received a whole new data set from `master`, and reads that. It needs nobody for the rest.
     pub(crate) fn loads_copy_of(&self, master: SocketAddr) -> bool {
         self.loading && self.copying && self.role.follows(master)
@@ -165,6 +177,15 @@ impl Info {
     pub(crate) fn loads_from_disk(&self) -> bool {
         self.loading && self.role.is_blank()
     }
+}
+
+/// A replica, as its master tells of it.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct Follower {
+    pub(crate) host: String,
+    pub(crate) port: u16,
+    /// How much it has acknowledged, which it does once a second. Nothing until it has done so after a copy.
+    pub(crate) offset: Option<u64>,
 }
 
 /// The names of a stream of writes: the present one, and the one it was continued from. Servers that
@@ -322,11 +343,15 @@ fn entries(mut text: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// Reads `slave0:ip=10.0.0.2,port=6379,…`. During a full synchronization Valkey 8 has a second connection to a replica,
 /// which shows as one more, and under whatever address it comes from.
-fn replica(key: &str, value: &str) -> Option<(String, u16)> {
+fn replica(key: &str, value: &str) -> Option<Follower> {
     let counts = numbered(key, "slave") && field(value, "type") != Some("rdb-channel");
     counts.then_some(())?;
-    let port = field(value, "port")?.parse().ok()?;
-    Some((field(value, "ip")?.to_owned(), port))
+    let offset = field(value, "offset").and_then(|offset| offset.parse().ok());
+    Some(Follower {
+        host: field(value, "ip")?.to_owned(),
+        port: field(value, "port")?.parse().ok()?,
+        offset: offset.filter(|offset| *offset > 0),
+    })
 }
 
 /// Reads `db0:keys=12,expires=3,…`.
@@ -347,131 +372,4 @@ fn field<'v>(value: &'v str, name: &str) -> Option<&'v str> {
     value
         .split(',')
         .find_map(|field| field.strip_prefix(name)?.strip_prefix('='))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn lineage(now: &str, before: &str) -> Lineage {
-        Lineage {
-            now: now.to_owned(),
-            before: before.to_owned(),
-            left: 0,
-            is_uncounted: false,
-        }
-    }
-
-    #[test]
-    fn a_master_names_its_replicas() {
-        let info = read(
-            b"role:master\r\nslave0:ip=10.0.0.2,port=6379,state=online,offset=7,lag=0\r\nslave1:ip=::1,port=x\r\n",
-        );
-        assert_eq!(info.replicas, [("10.0.0.2".to_owned(), 6379)]);
-    }
-
-    #[test]
-    fn a_second_connection_is_no_replica() {
-        let info = read(
-            b"role:master\r\nslave0:ip=10.0.0.2,port=6379,state=wait_bgsave,type=main-channel\r\n\
-              slave1:ip=10.0.9.9,port=6379,state=send_bulk,type=rdb-channel\r\n",
-        );
-        assert_eq!(info.replicas, [("10.0.0.2".to_owned(), 6379)]);
-    }
-
-    #[test]
-    fn a_replica_whose_copy_was_broken_off_has_no_whole_data() {
-        let apart = |offset: u64| {
-            let text = format!(
-                "role:slave\r\nmaster_link_status:down\r\nmaster_sync_in_progress:0\r\nslave_repl_offset:{offset}\r\n\
-                 master_link_down_since_seconds:4\r\nmaster_repl_offset:900\r\n"
-            );
-            read(text.as_bytes())
-        };
-        assert!(apart(1).unsynced && !apart(900).unsynced);
-    }
-
-    #[test]
-    fn a_replica_that_lost_its_place_has_its_data_as_long_as_it_has_its_backlog() {
-        let read_with = |backlog: u8| {
-            let text = format!(
-                "role:slave\r\nmaster_link_status:down\r\nslave_repl_offset:1\r\nmaster_link_down_since_seconds:0\r\n\
-                 master_repl_offset:75\r\nrepl_backlog_active:{backlog}\r\n"
-            );
-            let info = read(text.as_bytes());
-            (info.offset, info.unsynced)
-        };
-        assert_eq!([read_with(1), read_with(0)], [(75, false), (1, true)]);
-    }
-
-    #[test]
-    fn a_replica_is_read_with_its_master() {
-        let info = read(
-            b"# Server\r\nrun_id:abc\r\n# Replication\r\nrole:slave\r\nmaster_host:10.0.0.1\r\nmaster_port:6379\r\n\
-              master_link_status:up\r\nslave_repl_offset:77\r\nslave_priority:5\r\nmaster_repl_offset:77\r\n",
-        );
-        assert!(info.role.follows("10.0.0.1:6379".parse().unwrap()));
-        assert!(!info.role.is_blank());
-        assert_eq!(
-            (info.offset, info.priority, info.run_id.as_str()),
-            (77, 5, "abc")
-        );
-    }
-
-    #[test]
-    fn histories_meet_in_either_of_their_names() {
-        assert!(lineage("b", "a").meets(&lineage("a", "00")));
-        assert!(lineage("a", "00").meets(&lineage("c", "a")));
-        assert!(!lineage("a", "00").meets(&lineage("b", "00")));
-        assert!(!lineage("", "").is_known());
-    }
-
-    #[test]
-    fn a_history_holds_the_one_before_it_as_far_as_it_went() {
-        let text =
-            b"role:master\r\nmaster_replid:b\r\nmaster_replid2:a\r\nsecond_repl_offset:41\r\n";
-        let lineage = read(text).lineage;
-        assert_eq!(lineage.part_of("b", 70), Some(70));
-        assert_eq!(lineage.part_of("a", 70), Some(40));
-        assert_eq!(lineage.part_of("a", 30), Some(30));
-        assert_eq!(lineage.part_of("c", 70), None);
-        let first = read(b"role:master\r\nmaster_replid:b\r\nsecond_repl_offset:-1\r\n").lineage;
-        assert_eq!(first.left, 0);
-    }
-
-    #[test]
-    fn a_successor_goes_on_from_the_history_before_it() {
-        let former = lineage("b", "a");
-        let novelty = |now, before| lineage(now, before).novelty(Some(&former));
-        assert_eq!(novelty("c", "b"), Novelty::Successor);
-        assert_eq!(novelty("x", "00"), Novelty::Unrelated);
-        assert_eq!(novelty("b", "a"), Novelty::Former);
-        assert_eq!(novelty("a", "00"), Novelty::Former);
-        assert_eq!(lineage("c", "b").novelty(None), Novelty::Unrelated);
-        assert!(Novelty::Successor > Novelty::Unrelated && Novelty::Unrelated > Novelty::Former);
-    }
-
-    #[test]
-    fn a_replica_that_never_was_in_touch_says_so() {
-        assert!(read(b"role:slave\r\nmaster_link_down_since_seconds:-1\r\n").unsynced);
-        assert!(read(b"role:slave\r\nmaster_sync_in_progress:1\r\n").unsynced);
-        assert!(!read(b"role:slave\r\nmaster_link_down_since_seconds:3\r\n").unsynced);
-    }
-
-    #[test]
-    fn keys_of_all_databases_count() {
-        let text = b"# Keyspace\r\ndb0:keys=12,expires=3,avg_ttl=0\r\ndb15:keys=30,expires=0,avg_ttl=0\r\ndbx:keys=1\r\n";
-        assert_eq!(read(text).keys, 42);
-        assert_eq!(read(b"# Keyspace\r\n").keys, 0);
-    }
-
-    #[test]
-    fn a_started_server_follows_nothing() {
-        assert!(
-            read(b"role:slave\r\nmaster_host:127.0.0.1\r\nmaster_port:1\r\n")
-                .role
-                .is_blank()
-        );
-        assert_eq!(read(b"junk\r\n:::\r\n").role, Role::Unknown);
-    }
 }

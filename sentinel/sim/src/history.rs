@@ -155,8 +155,15 @@ impl History {
     /// Acknowledged writes that somebody at `place` holds.
     #[must_use]
     pub(crate) fn held_writes(&self, place: Place) -> usize {
+        self.shared_writes(place, place)
+    }
+
+    /// Acknowledged writes that somebody at `one` place and somebody at the `other` both hold.
+    #[must_use]
+    pub(crate) fn shared_writes(&self, one: Place, other: Place) -> usize {
         let count = |(branch, origin): (Branch, &Origin)| {
-            let held = self.held(place, branch).unwrap_or(0);
+            let held = self.held(one, branch).min(self.held(other, branch));
+            let held = held.unwrap_or(0);
             let ends = origin.acknowledged.iter();
             ends.filter(|end| **end <= held).count()
         };

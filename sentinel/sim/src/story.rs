@@ -9,6 +9,8 @@
 //! open dukes=3 nodes=3      the same of an open group, whose Dukes have found each other and the replicas
 //! seed n1 | feed            the operator gives the group a beginning with n1; or only tells the Dukes of each other
 //! run 2s | until WORDS      time passes; so long, or until something is told that has these words in it
+//! serve 2s                  the same, while a client writes four times a second at the master, if its agent would let it
+//! set durability bounded    the operator gives every Duke this setting
 //! kill n1 | empty n1        a process dies; with its disk
 //! start n1                  it is started again
 //! freeze n1 | thaw n1       a process is not run
@@ -40,6 +42,7 @@
 //! a Duke's id, `#n1` for a server's run id, `&d1` for id and address, and `#roster` for the list of Dukes that d1 holds.
 
 mod interrupted;
+mod mishap;
 
 use std::{collections::BTreeMap, fmt::Write as _, fs, panic::catch_unwind, path::Path};
 
@@ -116,10 +119,9 @@ impl Story {
             ["seed", node] => world.look_after(Some(host(world, node))),
             ["feed"] => world.look_after(None),
             ["run", time] => world.run(time_of(time)),
-            ["until", ..] => {
-                let words = line.trim_start_matches("until ");
-                world.run_until_told(words, world.now + 10 * SECOND);
-            }
+            ["serve", time] => world.serve(time_of(time), |_, _| ()),
+            ["set", name, value] => world.set_everywhere(name, value),
+            ["until", told @ ..] => world.run_until_told(&told.join(" "), world.now + 10 * SECOND),
             ["cut", one, others @ ..] => {
                 for other in others {
                     let hosts = [host(world, one), host(world, other)];

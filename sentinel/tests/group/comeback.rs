@@ -219,11 +219,7 @@ fn is_waited_for_while_it_loads(name: &str, load: impl FnOnce(&mut Node)) {
     set(master, "repl-backlog-size", "16384");
     let fill = "for key = 1, 2500 do redis.call('SET', key, string.rep('x', 19)) end";
     ask(master, &["EVAL", fill, "0"]);
-    wait_for("the other one to be far behind", || {
-        let seconds = info(behind, "master_link_down_since_seconds")?;
-        ensure!(seconds.parse::<u64>()? >= LONG_AGO / 2, "{seconds} s");
-        Ok(())
-    });
+    wait_until_far_behind(behind);
     load(loading);
     wait_for("it to load", || {
         ensure!(info(loading, "loading")? == "1");
@@ -234,6 +230,54 @@ fn is_waited_for_while_it_loads(name: &str, load: impl FnOnce(&mut Node)) {
     assert_eq!(world.next_master(master), loading);
     let keys = info(world.node(loading), "db0").unwrap();
     assert!(keys.starts_with("keys=2501,"), "{keys}");
+}
+
+/// Only the master can tell the Dukes that this replica goes on with it.
+#[test]
+fn a_bounded_group_waits_for_its_master_and_then_for_a_replica_that_went_on_unseen() {
+    let mut world = World::seeded("comeback-unseen");
+    for duke in &world.dukes {
+        let words = "SENTINEL SET mymaster durability bounded failover-timeout 1000";
+        duke.ask(&words.split(' ').collect::<Vec<_>>()).unwrap();
+    }
+    let [master, unseen, behind] = &mut world.nodes[..] else {
+        panic!("there are three");
+    };
+    ask(unseen, &["ACL", "SETUSER", "duke", "off"]);
+    ask(unseen, &["CLIENT", "KILL", "USER", "duke"]);
+    ask(master, &["SET", "old", "x"]);
+    wait_for("the replica to have a key", || info(behind, "db0"));
+    ask(master, &["SAVE"]);
+    set(behind, "masterauth", "wrong");
+    ask(behind, &["CLIENT", "KILL", "TYPE", "master"]);
+    ask(master, &["SET", "new", "x"]);
+    wait_until_far_behind(behind);
+    let waits_for = |whom: String| {
+        for duke in &world.dukes {
+            wait_for("the Duke to say whom it waits for", || {
+                let reason = duke.status("reason")?;
+                ensure!(reason.contains(&format!("waits for {whom},")), "{reason:?}");
+                Ok(())
+            });
+        }
+    };
+
+    master.process.kill();
+    waits_for(format!("{} and {}", master.address(), unseen.address()));
+    master.restart();
+    waits_for(unseen.address().to_string());
+    ask(unseen, &["ACL", "SETUSER", "duke", "on"]);
+    let (master, unseen) = (master.address(), unseen.address());
+    assert_eq!(world.next_master(master), unseen);
+    assert!(info(&world.nodes[1], "db0").unwrap().starts_with("keys=2,"));
+}
+
+fn wait_until_far_behind(replica: &Node) {
+    wait_for("a replica to be far behind", || {
+        let seconds = info(replica, "master_link_down_since_seconds")?;
+        ensure!(seconds.parse::<u64>()? >= LONG_AGO / 2, "{seconds} s");
+        Ok(())
+    });
 }
 
 /// The operator goes by this when it counts who has all confirmed writes.

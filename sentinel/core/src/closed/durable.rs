@@ -300,7 +300,8 @@ mod tests {
             nodes in proptest::collection::btree_set(any_address(), 0..4),
             caught_up in proptest::collection::btree_set((any_address(), "[0-9a-f]{40}"), 0..4),
             changed in any::<bool>(),
-            history in proptest::option::of("(former-master|replica|master)(,[0-9a-f]{40}){2}(,[0-9]{1,9}){2}(,uncounted)?"),
+            history in proptest::option::of("(former-master|replica|master)(,[0-9a-f]{40}){2}(,[0-9]{1,9}){2}(,uncounted)?\
+                (/[0-9a-f]{40},[0-9]{1,9}(,uncounted)?){0,8}"),
         ) {
             let settings = changed.then(MasterSettings::default);
             let mut roster = Roster::default();

@@ -5,6 +5,7 @@
 
 pub(super) mod account;
 mod appraisal;
+mod reserve;
 mod steering;
 
 use std::{net::SocketAddr, time::Duration};
@@ -222,7 +223,7 @@ impl Closed {
         self.sync_roster();
         self.nodes
             .switch(self.now, old, address, self.reign.is_lost());
-        self.history.begin_reign();
+        self.history.begin_reign(old);
         let master = self.nodes.get(&address);
         if let Some(Node { info, .. }) = master.filter(|node| node.is_known() && node.is_master()) {
             let heard = self.now.since(Time::default());

@@ -1,6 +1,7 @@
 //! What is known of the data nodes of a closed group, and how each thing that is seen of one changes that. Sends nothing.
 
 mod arrival;
+mod hearsay;
 mod inquiry;
 mod lack;
 mod poll;
@@ -13,7 +14,7 @@ use std::{
 };
 
 pub(crate) use self::arrival::Arrival;
-use self::lack::Lack;
+use self::{hearsay::Hearsay, lack::Lack};
 use crate::{
     closed::link::purpose::Purpose,
     group::{
@@ -38,12 +39,11 @@ pub(crate) struct Node {
     pub(crate) address: SocketAddr,
     pub(crate) link: Link<Purpose>,
     pub(crate) info: Info,
-    /// While it [reads its disk](Info::loads_from_disk): what it said before, which may be what it finds there.
-    pub(crate) before_loading: Option<Box<Info>>,
+    /// While it reads its disk, or has read a log that tells no offset: what it said before, which may be what it finds there.
+    pub(crate) before_restart: Option<Box<Info>>,
     /// When INFO was last answered.
     pub(crate) informed: Option<Time>,
-    /// The same, whether or not that answer still counts.
-    last_informed: Option<Time>,
+    pub(crate) hearsay: Hearsay,
     next_info: Time,
     /// When its present role was first reported.
     pub(crate) role_since: Time,
@@ -83,6 +83,7 @@ pub(crate) struct Node {
 struct Context<'a> {
     now: Time,
     master: Option<SocketAddr>,
+    is_master_up: bool,
     /// The run id on record for the master.
     process: &'a str,
     /// By this INFO the node is set aside for an election.
@@ -119,9 +120,9 @@ impl Node {
             address,
             link: Link::new(now),
             info: Info::default(),
-            before_loading: None,
+            before_restart: None,
             informed: None,
-            last_informed: None,
+            hearsay: Hearsay::default(),
             next_info: now,
             role_since: now,
             down: None,
@@ -168,20 +169,14 @@ impl Node {
         self.down.is_some_and(|since| !has_spoken(since))
     }
 
-    /// Whether it has answered INFO since it was found down, and `within` this time: so does a master whose disk is full.
-    pub(crate) fn still_tells(&self, now: Time, within: Duration) -> bool {
-        let times = self.last_informed.zip(self.down);
-        times.is_some_and(|(told, down)| told > down && now.since(told) <= within)
-    }
-
     /// Whether it reads its disk, and kept no append-only file there.
     pub(crate) fn reads_snapshot(&self) -> bool {
-        self.before_loading.as_ref().is_some_and(|said| !said.logs)
+        self.info.loads_from_disk() && !self.last_holdings().logs
     }
 
     /// The last INFO in which it said what it has.
     pub(crate) fn last_holdings(&self) -> &Info {
-        self.before_loading.as_deref().unwrap_or(&self.info)
+        self.before_restart.as_deref().unwrap_or(&self.info)
     }
 
     /// Whether it takes writes, as far as it said.
@@ -243,9 +238,9 @@ impl Node {
 
     /// Returns what it said before.
     fn replace_info(&mut self, info: Info) -> Info {
-        let earlier = self.before_loading.take();
+        let earlier = self.before_restart.take();
         let last = || earlier.unwrap_or_else(|| Box::new(self.info.clone()));
-        self.before_loading = info.loads_from_disk().then(last);
+        self.before_restart = (info.loads_from_disk() || info.has_read_log()).then(last);
         std::mem::replace(&mut self.info, info)
     }
 
@@ -258,6 +253,7 @@ impl Node {
             ..
         } = group;
         let is_master = master == Some(self.address);
+        self.hearsay.record_own_word(&info, group.is_master_up);
         let known = self.replace_info(info);
         let first = self.informed.is_none() && known.run_id.is_empty();
         let before = if first && is_master {
@@ -274,7 +270,7 @@ impl Node {
         if process == Process::Same && self.info.offset > known.offset {
             self.advanced = self.informed;
         }
-        (self.informed, self.last_informed) = (Some(now), Some(now));
+        self.informed = Some(now);
         self.contact = Contact::default();
         self.testimony = self.testimony.given();
         self.pointing = false;

@@ -2,7 +2,12 @@
 //!
 //! Looks only, and at what the decisions themselves go by.
 
-use crate::{closed::Closed, group::ballot::NOBODY_FIT};
+use std::net::SocketAddr;
+
+use crate::{
+    closed::{Closed, node::Node},
+    group::{ballot::NOBODY_FIT, choice::GroupView},
+};
 
 /// So many nodes are spoken of one by one.
 const TOLD_MAX: usize = 8;
@@ -73,38 +78,14 @@ impl Closed {
 
     /// Why nobody takes the place of a master that is down.
     pub(crate) fn nobody_fit(&self) -> String {
-        let mut told = Vec::new();
         let Some(master) = self.durable.master else {
             return String::new();
         };
-        for node in self.nodes.values() {
-            let (address, is_master) = (node.address, master == node.address);
-            let why = if !is_master && node.link.refusal.is_some() {
-                "does not let this Duke in"
-            } else if !is_master {
-                self.node_view(node, master)
-                    .data
-                    .obstacle()
-                    .unwrap_or("would be fit")
-            } else if node.link.refusal.is_some() {
-                "the master, does not let this Duke in"
-            } else if !node.is_known() {
-                "the master, is out of reach"
-            } else if self.has_displaced_master(node) {
-                "was the master's address, and is another server's now"
-            } else if node.info.loading {
-                "the master, is loading its data"
-            } else if node.is_master() {
-                "the master, has its data but does not answer PING, as with a full disk"
-            } else if node.info.keys == 0 {
-                "the master, is back without a key"
-            } else {
-                "the master, is back, but others may have more"
-            };
-            told.push(format!("{address} {why}"));
-        }
         let group = self.group_view(master);
-        if group.needs_witnesses() && group.best().is_some() {
+        let tell = |node: &Node| format!("{} {}", node.address, self.hindrance(node, &group));
+        let mut told: Vec<String> = self.nodes.values().map(tell).collect();
+        let is_free = |best| group.awaited_by(best).is_empty();
+        if group.needs_witnesses() && group.best().is_some_and(is_free) {
             let (count, needed) = (group.witnesses().count(), group.needed_witnesses);
             told.insert(0, if count < needed {
                 format!(
@@ -121,5 +102,35 @@ impl Closed {
             told.push(format!("and so on for {more} more"));
         }
         format!("nobody may become master: {}", told.join("; "))
+    }
+
+    /// Why this node does not become master.
+    fn hindrance(&self, node: &Node, group: &GroupView<'_, SocketAddr>) -> String {
+        let awaited = group.awaited_by(node.address).into_iter();
+        let awaited: Vec<String> = awaited.map(|it| it.to_string()).collect();
+        let obstacle = self.node_view(node, group.master).data.obstacle();
+        let is_master = node.address == group.master;
+        let has_claim = group.best() == Some(node.address) || (!is_master && obstacle.is_none());
+        let title = if is_master { "the master, " } else { "" };
+        let why = if node.link.refusal.is_some() {
+            "does not let this Duke in"
+        } else if has_claim && !awaited.is_empty() {
+            &format!("waits for {}, which may have more", awaited.join(" and "))
+        } else if !is_master {
+            obstacle.unwrap_or("would be fit")
+        } else if !node.is_known() {
+            "is out of reach"
+        } else if self.has_displaced_master(node) {
+            return "was the master's address, and is another server's now".to_owned();
+        } else if node.info.loading {
+            "is loading its data"
+        } else if node.is_master() {
+            "has its data but does not answer PING, as with a full disk"
+        } else if node.info.keys == 0 {
+            "is back without a key"
+        } else {
+            "is back, but others may have more"
+        };
+        format!("{title}{why}")
     }
 }

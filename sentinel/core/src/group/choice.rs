@@ -3,12 +3,16 @@
 //! Closed groups know the history of their data and go by it; open ones go by what stock Sentinel goes by. A node that is
 //! empty, half synced or of another history is never promoted while a better one may come back.
 
+mod fuller;
 mod view;
 pub(crate) mod witness;
 
 use std::cmp::Reverse;
 
-pub(crate) use self::view::{GroupView, NodeView, Terms};
+pub(crate) use self::{
+    fuller::{Lag, Reserve},
+    view::{GroupView, NodeView, Terms},
+};
 use super::{
     history::{Data, holds_all_of},
     standing::Reign,
@@ -87,14 +91,11 @@ impl NodeView<'_> {
         !self.is_fresh && !self.info.run_id.is_empty() && !self.info.is_withheld
     }
 
-    /// How much it has, to be compared with a snapshot. Nothing if it takes writes, has gone on from the master's history, or has
-    /// read an append-only file, which keeps no offset.
-    fn comparable_position(&self) -> Option<u64> {
-        let is_snapshot = self.info.role.is_blank() && !self.info.logs;
-        let of_forgotten_history = is_snapshot.then_some(self.info.offset);
-        self.position
-            .or(of_forgotten_history)
-            .filter(|_| self.is_replica())
+    /// Whether it has data to go on with, and nothing keeps it from being master. The master itself is down by its role alone.
+    pub(crate) fn could_lead(&self) -> bool {
+        let answers = !self.is_down || (self.is_replica() && !self.is_absent);
+        let Info { keys, priority, .. } = *self.info;
+        answers && self.is_ready() && !self.is_spared && keys > 0 && priority > 0
     }
 
     fn is_ready(&self) -> bool {
@@ -118,11 +119,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
             Order::Stock(Some(leader)) if self.has_taken_over(leader, best) => leader,
             Order::Stock(_) | Order::History(_) => {
                 let heir = self.heir(best);
-                let fuller = self
-                    .fuller_snapshot(heir)
-                    .map_or(heir, |node| self.heir(node));
-                self.further_in_same_history(fuller)
-                    .map_or(fuller, |node| self.heir(node))
+                self.fullest(heir).map_or(heir, |node| self.heir(node))
             }
         })
     }
@@ -256,8 +253,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         }
         let has_all = if is_empty {
             let has_all = |other: &NodeView<'_>| {
-                let is_on_the_way =
-                    other.position == Some(other.info.offset) && other.position <= said.position;
+                let is_on_the_way = other.position.is_some() && other.position <= said.position;
                 other.info.keys == 0 || is_on_the_way || holds_all_of(said.info, other.info)
             };
             said.info.keys > 0 && others.all(|(other, it)| *other == node || has_all(it))
@@ -291,41 +287,6 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         let heirs = self.nodes.iter();
         let heirs = heirs.filter_map(|(node, said)| takes_over(node, said));
         heirs.max().map_or(chosen, |(_, heir)| heir)
-    }
-
-    /// Whoever has read more of a lost master's history from its disk than the chosen node has. A snapshot may be of any age, and
-    /// gives no claim by itself; but it is not overwritten with less.
-    fn fuller_snapshot(&self, chosen: N) -> Option<N> {
-        let own = self.nodes.get(&chosen)?;
-        // One that tells no offset is from before the first replica came, whose own may begin at 0.
-        let is_oldest = own.position.is_none() && own.info.has_nameless_snapshot();
-        let own = Some(own.comparable_position()?).filter(|_| !is_oldest);
-        let nodes = self.nodes.iter().filter(|_| self.is_vacant());
-        let fuller = nodes.filter(|(_, said)| said.snapshot > own);
-        let fullest = fuller.max_by_key(|(_, said)| (said.snapshot, Reverse(said.info.priority)));
-        fullest.map(|(node, _)| *node)
-    }
-
-    /// Whoever says that it is further along the very history that the chosen node names, in a closed group without a master. It has
-    /// all of that one's data and more, whatever this Duke remembers of either: so has a master that made way for one that is lost.
-    fn further_in_same_history(&self, chosen: N) -> Option<N> {
-        let own = self.nodes.get(&chosen).filter(|it| it.is_replica())?.info;
-        let compares = matches!(self.order, Order::History(_))
-            && self.is_vacant()
-            && own.lineage.is_known()
-            && !self.broken.is(Mutant::PromoteLowest);
-        let further = self.nodes.iter().filter(|(node, said)| {
-            let info = said.info;
-            // The master is down by its role alone.
-            let is_able = said.is_able()
-                || (**node == self.master && said.is_ready() && !said.is_absent && !said.is_spared);
-            let has_more =
-                info.lineage.now == own.lineage.now && info.offset > own.offset && info.keys > 0;
-            compares && is_able && info.priority > 0 && said.is_replica() && has_more
-        });
-        let furthest =
-            further.max_by_key(|(_, said)| (said.info.offset, Reverse(said.info.priority)));
-        furthest.map(|(node, _)| *node)
     }
 }
 

@@ -2,13 +2,16 @@
 //!
 //! Servers name their stream of writes, and the one before it ([`Lineage`]); offsets mean something only within one.
 
+mod ancestry;
+mod position;
 mod record;
 mod written;
 
-use std::{collections::VecDeque, time::Duration};
+use std::{net::SocketAddr, time::Duration};
 
+pub(crate) use self::ancestry::Position;
 pub use self::record::Record;
-use self::written::Written;
+use self::{ancestry::Ancestry, written::Written};
 use super::standing::Standing;
 use crate::{
     info::{Info, Lineage, Novelty},
@@ -123,9 +126,6 @@ enum Source {
     Master,
 }
 
-/// How many names of the past are kept in mind.
-const PAST_MAX: usize = 8;
-
 /// By how much a replica may overstate the time since it heard its master: its clock counts whole seconds.
 const ROUNDING: Duration = Duration::from_secs(1);
 
@@ -133,9 +133,8 @@ const ROUNDING: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(crate) struct History {
     known: Option<Lineage>,
-    /// Names that came to an end when a master named its history anew, the last one first: whoever tells of one of
-    /// these has been out of touch since.
-    past: VecDeque<String>,
+    /// Those before it: whoever tells of one of these has been out of touch since.
+    past: Ancestry,
     /// That of the master before.
     former: Option<Lineage>,
     source: Source,
@@ -149,8 +148,8 @@ pub(crate) struct History {
     former_end: Option<(String, u64)>,
     /// The name is from a [`Record`], and no server has confirmed it: the master may have taken another one since.
     is_recalled: bool,
-    /// How far the group had written when this process of the Duke first heard a master.
-    first_offset: Option<u64>,
+    /// The master before the present one, if its reign was too short for this Duke to hear the name of its history.
+    missed_master: Option<SocketAddr>,
 }
 
 impl History {
@@ -160,14 +159,19 @@ impl History {
             Source::FormerMaster => &self.written_before,
             Source::Replica | Source::Master => &self.written,
         };
-        Record::new(self.source, self.known.clone()?, written.floor())
+        Record::new(
+            self.source,
+            self.known.clone()?,
+            written.floor(),
+            self.past.clone(),
+        )
     }
 
     /// Takes what an earlier life of this Duke, or another Duke, knew in the present reign.
     pub(crate) fn recall(&mut self, record: &Record) {
         let (lineage, written) = (&record.lineage, Written::recall(record.floor));
         (self.known, self.source) = (Some(lineage.clone()), record.source);
-        self.past = VecDeque::from([lineage.before.clone()]);
+        self.past = record.past.clone();
         self.is_recalled = true;
         if record.source == Source::FormerMaster {
             (self.former, self.written_before) = (Some(lineage.clone()), written);
@@ -176,8 +180,10 @@ impl History {
         }
     }
 
-    /// Another node is master from now on: what is known is the history that it goes on from.
-    pub(crate) fn begin_reign(&mut self) {
+    /// Another node is master in place of `old`: what is known is the history that it goes on from.
+    pub(crate) fn begin_reign(&mut self, old: Option<SocketAddr>) {
+        self.missed_master =
+            old.filter(|_| self.source == Source::FormerMaster && self.known.is_some());
         // Of a master that nobody has told of there is nothing to keep.
         if std::mem::replace(&mut self.source, Source::FormerMaster) != Source::FormerMaster {
             self.written_before = std::mem::take(&mut self.written);
@@ -189,14 +195,20 @@ impl History {
     /// The group was given a new beginning.
     pub(crate) fn forget(&mut self) {
         (self.known, self.written) = (None, Written::default());
-        self.first_offset = None;
-        self.past.clear();
+        self.past = Ancestry::default();
     }
 
     /// The master names its own, and how far that goes, `heard` after the beginning of time. One that does not count its writes is
     /// taken to have made one.
     pub(crate) fn told_by_master(&mut self, lineage: &Lineage, offset: u64, heard: Duration) {
-        let known = self.rename(lineage, Source::Master, heard);
+        // A leader that promotes the master anew in its place hears this before the reign begins.
+        if self
+            .present()
+            .is_some_and(|known| known.now == lineage.before)
+        {
+            self.begin_reign(None);
+        }
+        self.rename(lineage, Source::Master, heard);
         let before = std::mem::take(&mut self.written_before);
         // It goes on from the former master's history, or from the one that this had gone on from.
         let goes_on = |former: &Lineage| [&former.now, &former.before].contains(&&lineage.before);
@@ -205,16 +217,11 @@ impl History {
         }
         let end = offset.saturating_add(u64::from(lineage.is_uncounted));
         self.written.note(heard, end);
-        self.first_offset.get_or_insert(offset);
         // It may go on under the name that it had before its reign.
         self.former.take_if(|former| former.now == lineage.now);
-        let ended = known.into_iter().map(|known| known.now);
-        for name in ended.chain([lineage.before.clone()]) {
-            self.past.retain(|other| *other != name);
-            self.past.push_front(name);
-        }
-        self.past.retain(|name| *name != lineage.now);
-        self.past.truncate(PAST_MAX);
+        self.past.remove(&lineage.now);
+        self.past.push(&lineage.before, lineage.left, false);
+        self.past.end_by(offset);
     }
 
     /// Who was master before says so still, and how far it has written.
@@ -290,13 +297,22 @@ impl History {
         }
     }
 
-    /// This is the present history from now on. Returns what was known before.
-    fn rename(&mut self, lineage: &Lineage, source: Source, heard: Duration) -> Option<Lineage> {
+    /// This is the present history from now on. What one replica had called so is not over because another one knows better.
+    fn rename(&mut self, lineage: &Lineage, source: Source, heard: Duration) {
         if !self.is_present(lineage) {
             self.written = Written::default();
         }
+        let is_rumour = (self.source, source) == (Source::Replica, Source::Replica);
+        let known = self.known.replace(lineage.clone());
+        if let Some(ended) = known.filter(|known| known.now != lineage.now && !is_rumour) {
+            let end = if ended.is_uncounted {
+                ended.left
+            } else {
+                u64::MAX
+            };
+            self.past.push(&ended.now, end, ended.is_uncounted);
+        }
         (self.source, self.heard, self.is_recalled) = (source, heard, false);
-        self.known.replace(lineage.clone())
     }
 
     fn is_present(&self, lineage: &Lineage) -> bool {
@@ -328,11 +344,13 @@ impl History {
 
     /// Whether a node may have a name of the present history that this Duke has missed, with offsets of its own.
     fn may_be_renamed(&self, info: &Info) -> bool {
-        self.is_recalled && self.present().is_some_and(|it| !it.meets(&info.lineage))
+        self.is_recalled
+            && !self.past.contains(&info.lineage.now)
+            && self.present().is_some_and(|it| !it.meets(&info.lineage))
     }
 
-    /// How far a node's data goes along the present history or the one before: offsets go on from one to the next.
-    pub(crate) fn position(&self, info: &Info) -> Option<u64> {
+    /// Up to which of the present master's offsets a node has its stream, if it names that history or the one before.
+    pub(crate) fn extent(&self, info: &Info) -> Option<u64> {
         let present = self.present().filter(|_| info.lineage.is_known())?;
         match &info.lineage.now {
             name if *name == present.now => Some(info.offset),
@@ -344,18 +362,9 @@ impl History {
         }
     }
 
-    /// The same of a master that is back from a restart. If it had not counted its writes, and has read keys that belong to no
-    /// history, it has saved these itself: it had begun its reign with what its disk had.
-    pub(crate) fn position_of_restarted_master(&self, info: &Info) -> Option<u64> {
-        match self.present().filter(|_| info.has_nameless_snapshot()) {
-            Some(present) if present.is_uncounted => present.left.checked_add(1),
-            Some(_) | None => self.position(info),
-        }
-    }
-
     /// What a node has kept that lost nothing of what it confirmed, if its data is worth this much.
     pub(crate) fn keeps(&self, info: &Info, worth: Data) -> Option<Kept> {
-        let part = self.position(info);
+        let part = self.extent(info);
         match worth {
             Data::Useless(_) | Data::Withheld(_) => None,
             Data::Sure(_) => Some(Kept { part, is_fit: true }),
@@ -378,7 +387,7 @@ impl History {
 
     /// Whether the present master can go on from where a node's data ends, as long as its backlog reaches that far.
     pub(crate) fn continues(&self, info: &Info) -> bool {
-        self.position(info) == Some(info.offset) && !info.copying
+        self.extent(info) == Some(info.offset) && !info.copying
     }
 
     /// Whether a node with this `part` of the present history lacks what was written long before the master was last heard: it had
@@ -388,19 +397,6 @@ impl History {
             return self.written_before.is_outdated(info.offset);
         }
         self.written.is_outdated(part) && !self.may_be_renamed(info)
-    }
-
-    /// Whether a node is outdated, and has not even got to where the present master took over, or has never followed that one.
-    pub(crate) fn was_left_behind(&self, info: &Info) -> bool {
-        let position = self.position(info);
-        let fork = self.present().map(|present| present.left);
-        let is_before = self.is_of_reign_before(info) || (position.is_some() && position < fork);
-        is_before && self.is_outdated(info, position.unwrap_or(0))
-    }
-
-    /// Whether more than this `part` may have been written before this Duke began to watch: a node that it has never heard may have that.
-    pub(crate) fn predates_watch(&self, part: u64) -> bool {
-        self.first_offset.is_none_or(|first| part < first)
     }
 
     /// Whether so much of the present history is known to be enough where it is bounded what may be lost.

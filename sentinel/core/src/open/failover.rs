@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     group::{
-        choice::{GroupView, NodeView, Order, Terms},
+        choice::{GroupView, Lag, NodeView, Order, Terms},
         history::Data,
         succession::{
             Cause, ORDER_PATIENCE, SELECTS, Step, Succession,
@@ -169,7 +169,8 @@ impl Open {
             is_spared: master.tenure.is_spared(now, server.id, info, own.down),
             kept: None,
             position: None,
-            snapshot: None,
+            lag: Lag::default(),
+            reserve: None,
             data: worth(info.offset),
         };
         said.weighed(is_up && is_alive && has_told && is_in_touch, true)

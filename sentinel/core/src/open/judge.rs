@@ -12,7 +12,7 @@ use super::{
     master::Master,
     server::Server,
 };
-use crate::group::evidence::OPINION_PERIOD;
+use crate::{group::evidence::OPINION_PERIOD, info::Follower};
 
 impl Open {
     /// Marks who is down and who is back.
@@ -181,7 +181,7 @@ impl Open {
         let by_name = self.settings.sentinel.announce_hostnames;
         let mut found = false;
         let names = self.settings.sentinel.resolve_hostnames;
-        for (host, port) in master.server.info.replicas.clone() {
+        for Follower { host, port, .. } in master.server.info.replicas.clone() {
             if !is_host(&host, names) {
                 continue;
             }

@@ -52,7 +52,7 @@ impl Oracle {
             said(server).is_some_and(|it| {
                 let held = history.held(own.place, it.place.branch);
                 let went_on = held.is_some() && own.place.branch != it.place.branch;
-                (went_on || held >= Some(it.place.offset))
+                (went_on || history.includes(own.place, it.place))
                     && holds(&own)
                     && !it.loading
                     && !is_poor(server, &it)

@@ -60,9 +60,7 @@ impl Server {
         };
         let Role::Replica { master, link } = self.role else {
             let _ok = write!(text, "role:master\r\n");
-            if self.open.group == Group::Open {
-                self.print_replicas(&mut text);
-            }
+            self.print_replicas(&mut text);
             self.print_history(&mut text);
             return text;
         };
@@ -87,6 +85,25 @@ impl Server {
         }
         self.print_history(&mut text);
         text
+    }
+
+    /// What a master's INFO says of its replicas.
+    fn print_replicas(&self, text: &mut String) {
+        for (number, follower) in self.followers.iter().enumerate() {
+            let state = if follower.online {
+                "online"
+            } else {
+                "wait_bgsave"
+            };
+            // Writing to a String cannot fail.
+            let _ok = write!(
+                text,
+                "slave{number}:ip={},port={},state={state},offset={},lag=0\r\n",
+                follower.address.ip(),
+                follower.address.port(),
+                follower.has.map_or(0, |has| has.offset),
+            );
+        }
     }
 
     fn print_history(&self, text: &mut String) {

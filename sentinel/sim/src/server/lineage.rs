@@ -123,6 +123,12 @@ impl Server {
         self.stored = self.place;
     }
 
+    /// Where its data ends, or that on its disk if it is dead.
+    #[cfg(test)]
+    pub(crate) fn surviving_place(&self) -> Place {
+        if self.alive { self.place } else { self.stored }
+    }
+
     /// It is in touch with a master of this branch, who will send what it lacks.
     pub(crate) fn join(&mut self, branch: Branch) {
         if let Backlog::None(offset) = self.backlog {

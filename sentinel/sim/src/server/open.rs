@@ -1,9 +1,9 @@
-//! What servers of an open group do besides: they keep whom they follow in a file, carry what sentinels
-//! publish, and name their replicas.
+//! What servers of an open group do besides: they keep whom they follow in a file, and carry what sentinels
+//! publish.
 //!
 //! Pure as the rest of the server.
 
-use std::{fmt::Write as _, net::SocketAddr};
+use std::net::SocketAddr;
 
 use duke_resp::{Bytes, Frame};
 
@@ -99,25 +99,6 @@ impl Server {
                 "a Duke sent {} to a data node",
                 String::from_utf8_lossy(other)
             ),
-        }
-    }
-
-    /// What a master's INFO says of its replicas.
-    pub(super) fn print_replicas(&self, text: &mut String) {
-        for (number, follower) in self.followers.iter().enumerate() {
-            let state = if follower.online {
-                "online"
-            } else {
-                "wait_bgsave"
-            };
-            // Writing to a String cannot fail.
-            let _ok = write!(
-                text,
-                "slave{number}:ip={},port={},state={state},offset={},lag=0\r\n",
-                follower.address.ip(),
-                follower.address.port(),
-                self.place.offset,
-            );
         }
     }
 }

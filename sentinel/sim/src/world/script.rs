@@ -1,6 +1,8 @@
 //! What a story commands: the swarm's faults, each until the story ends it, an operator that does only what it is
 //! told, and writes; and who is what.
 
+mod truth;
+
 use std::net::SocketAddr;
 
 use duke_core::driver::Event as Happening;
@@ -255,6 +257,14 @@ impl World {
         let instead = callers.asking.take().map_or("by hanging up", |_| "nothing");
         self.give(duke, Happening::Left { client });
         answer.ok_or(instead)
+    }
+
+    /// The operator gives every Duke a setting.
+    pub(crate) fn set_everywhere(&mut self, name: &str, value: &str) {
+        for duke in 0..self.options.dukes {
+            let words = ["SENTINEL", "SET", MASTER, name, value];
+            assert_eq!(self.consult("operator", duke, &words), Ok(Frame::ok()));
+        }
     }
 
     /// Somebody orders a failover with these further words, and goes away.

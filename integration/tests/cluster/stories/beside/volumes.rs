@@ -1,5 +1,7 @@
 //! Volumes that a group finds when it is made: an empty pod never wins over one that has data, and all data is read.
 
+mod left_behind;
+
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};

@@ -1,11 +1,8 @@
-//! How a data node came to follow the present master, as far as this Duke saw, and what it may have got from it unseen.
+//! How a data node came to follow the present master, as far as this Duke saw.
 //!
 //! A server that lost touch says how long ago, but not with whom, and by a clock of its own. Only its data is evidence.
 
-use std::net::SocketAddr;
-
-use super::Node;
-use crate::info::{Info, Role};
+use crate::info::Info;
 
 /// How a node came to the present master in its reign.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -37,18 +34,6 @@ impl Arrival {
         let has_no_other_source =
             self == Self::Seen || (self == Self::Elsewhere && one.role.is_blank());
         has_no_other_source && !next.unsynced && (one.untouched || has_got_more)
-    }
-}
-
-impl Node {
-    /// Whether it has never told this process of the Duke what it has.
-    pub(crate) fn is_unheard(&self) -> bool {
-        self.last_holdings().role == Role::Unknown
-    }
-
-    /// Whether it may have any amount of `master`'s writes: it was never heard, or followed that one when it went out of sight.
-    pub(crate) fn may_have_gone_on_with(&self, master: SocketAddr) -> bool {
-        self.is_unheard() || (self.is_away() && self.last_holdings().role.follows(master))
     }
 }
 

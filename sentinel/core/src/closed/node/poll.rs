@@ -85,6 +85,7 @@ impl Closed {
         let context = Context {
             now: self.now,
             master: self.durable.master,
+            is_master_up: self.master_down().is_none(),
             process: &self.durable.process,
             is_aside: !is_master && self.is_aside(&read),
             has_caught_up: self.has_caught_up(address, &read),
@@ -198,12 +199,12 @@ impl Closed {
         // leader this Duke has not heard of yet, and what it has now is what goes on.
         if node.is_master() {
             let heard = now.since(Time::default());
-            let info = &node.info;
+            let info = &node.info.clone();
             self.history
                 .told_by_master(&info.lineage, info.offset, heard);
-            if self.nodes.values().any(|node| node.lacks.is_some()) {
-                self.nodes.measure_lacks(&info.clone());
-            }
+            self.nodes.measure_lacks(info);
+            let tls_port = self.settings.tls.as_ref().map(|tls| tls.node_port);
+            self.nodes.record_hearsay(info, tls_port);
             if !self.reign.is_lost() {
                 self.remember_process();
                 self.remember_history();
@@ -221,7 +222,7 @@ impl Closed {
             return;
         }
         let nodes = self.nodes.values();
-        let positions = nodes.map(|node| self.history.position(&node.info).unwrap_or(0));
+        let positions = nodes.map(|node| self.history.extent(&node.info).unwrap_or(0));
         let saved = self.durable.history.as_ref();
         let record = self.history.record();
         if record.is_some_and(|record| saved.is_none_or(|saved| record.adds_to(saved, positions))) {

@@ -35,7 +35,8 @@ fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
         is_spared: false,
         kept: None,
         position: None,
-        snapshot: None,
+        lag: Lag::default(),
+        reserve: None,
         data: data(info.offset),
     };
     (at, said)

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, time::Duration};
 use crate::{
     group::{
         ballot::{Electorate, NOBODY_FIT},
-        choice::Order,
-        history::{Data, Kept},
+        choice::{Lag, Order, Reserve},
+        history::{Data, Kept, Position},
     },
     info::{Info, Role},
     mutation::{Broken, Mutant},
@@ -47,10 +47,10 @@ pub(crate) struct NodeView<'a> {
     pub(crate) is_spared: bool,
     /// What it has kept of all that it confirmed, if it lost nothing of that.
     pub(crate) kept: Option<Kept>,
-    /// How far its data goes along the master's history and the one before, whatever it is worth. Nothing if that is not known.
-    pub(crate) position: Option<u64>,
-    /// The same, if it has read that from its disk and could be master with it.
-    pub(crate) snapshot: Option<u64>,
+    /// Where its data ends, whatever that is worth. Nothing if it is of no known history of the group.
+    pub(crate) position: Option<Position>,
+    pub(crate) lag: Lag,
+    pub(crate) reserve: Option<Reserve>,
     pub(crate) data: Data,
 }
 

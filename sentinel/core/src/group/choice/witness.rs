@@ -53,9 +53,15 @@ impl<N: Copy + Ord> GroupView<'_, N> {
     /// The node to promote in a lost master's place. Where witnesses are needed only those count that were set `aside` in
     /// this epoch; before that was done it is nobody if nobody could be found.
     pub(crate) fn successor(&self, aside: Option<u64>) -> Option<N> {
-        if !self.needs_witnesses() {
-            return self.best();
-        }
+        let best = if self.needs_witnesses() {
+            self.best_witness(aside)
+        } else {
+            self.best()
+        };
+        best.filter(|node| self.awaited_by(*node).is_empty())
+    }
+
+    fn best_witness(&self, aside: Option<u64>) -> Option<N> {
         if self.may_overlook_heir() {
             return None;
         }

@@ -2,33 +2,43 @@
 
 use std::fmt;
 
-use super::Source;
+use super::{
+    Source,
+    ancestry::{Ancestry, UNCOUNTED},
+};
 use crate::info::{Lineage, is_id};
 
-const UNCOUNTED: &str = ",uncounted";
-
 /// The newest history that a Duke knows, as one word: `source,name,name-before,fork,floor`, and `,uncounted` behind
-/// that if its master does not count its writes.
+/// that if its master does not count its writes. The histories before it follow, each behind a slash.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Record {
     pub(super) source: Source,
     pub(super) lineage: Lineage,
     /// Whoever has less of it lags far behind.
     pub(super) floor: u64,
+    pub(super) past: Ancestry,
 }
 
 impl Record {
     /// Nothing if a server has given names that could not be read back.
-    pub(super) fn new(source: Source, lineage: Lineage, floor: u64) -> Option<Self> {
+    pub(super) fn new(
+        source: Source,
+        lineage: Lineage,
+        floor: u64,
+        past: Ancestry,
+    ) -> Option<Self> {
         (is_id(&lineage.now) && is_id(&lineage.before)).then_some(Self {
             source,
             lineage,
             floor,
+            past,
         })
     }
 
     /// Reads what was displayed.
     pub(crate) fn read(word: &str) -> Option<Self> {
+        let mut parts = word.split('/');
+        let word = parts.next()?;
         let uncounted = word.strip_suffix(UNCOUNTED);
         let word = uncounted.unwrap_or(word);
         let [source, now, before, left, floor] = word.split(',').collect::<Vec<_>>()[..] else {
@@ -42,7 +52,7 @@ impl Record {
             left: left.parse().ok()?,
             is_uncounted: uncounted.is_some(),
         };
-        Self::new(source, lineage, floor.parse().ok()?)
+        Self::new(source, lineage, floor.parse().ok()?, Ancestry::read(parts)?)
     }
 
     /// Of several records of one reign, the one that tells most.
@@ -70,7 +80,11 @@ impl fmt::Display for Record {
             is_uncounted,
         } = &self.lineage;
         let remark = if *is_uncounted { UNCOUNTED } else { "" };
-        write!(f, "{source},{now},{before},{left},{floor}{remark}")
+        write!(
+            f,
+            "{source},{now},{before},{left},{floor}{remark}{}",
+            self.past
+        )
     }
 }
 
@@ -110,7 +124,10 @@ mod tests {
                 before: "0".to_owned(),
                 ..Lineage::default()
             };
-            assert_eq!(Record::new(Source::Master, lineage, 0), None);
+            assert_eq!(
+                Record::new(Source::Master, lineage, 0, Ancestry::default()),
+                None
+            );
         }
     }
 }

@@ -9,11 +9,15 @@ const LAG_MAX: Duration = Duration::from_millis(1_800);
 /// The same where it is bounded what may be lost: a little more than from one question to the master to the next.
 const LAG_BOUNDED: Duration = Duration::from_millis(1_200);
 
+/// What a master's heartbeat adds to its stream: `*1 $4 ping`. Every write is longer.
+const HEARTBEAT_BYTES: u64 = 14;
+
 /// How far the master had written at one moment.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
     /// After the beginning of time.
     at: Duration,
+    /// Where its last write ends, at the latest.
     offset: u64,
     /// The master said so itself. By a replica's word it may have been any further.
     is_exact: bool,
@@ -26,24 +30,28 @@ pub(super) struct Written {
     samples: VecDeque<Sample>,
     /// The [floor](Self::floor) until a sample is old enough: that of a record, or of the history before.
     first_floor: u64,
+    /// How far its stream went by the last word, with the heartbeats behind that write.
+    streamed: Option<u64>,
 }
 
 impl Written {
     /// All that is known is that so much was written long ago.
     pub(super) fn recall(floor: u64) -> Self {
         Self {
-            samples: VecDeque::new(),
             first_floor: floor,
+            ..Self::default()
         }
     }
 
     /// The master says how far it is.
     pub(super) fn note(&mut self, heard: Duration, offset: u64) {
+        let offset = self.skip_heartbeat(offset);
         self.push(heard, offset, true);
     }
 
     /// A replica says how far it is, which last heard the master at `heard`. That is news only if nobody has told of as much.
     pub(super) fn note_at_least(&mut self, heard: Duration, offset: u64) {
+        let offset = self.skip_heartbeat(offset);
         if self.samples.iter().all(|sample| sample.offset < offset) {
             let last = self.samples.back().map_or(heard, |last| last.at);
             self.push(heard.max(last), offset, false);
@@ -84,6 +92,17 @@ impl Written {
                 .samples
                 .iter()
                 .any(|sample| is_matched(sample) && self.age(sample) <= LAG_BOUNDED)
+    }
+
+    /// The stream goes to this offset. Returns where its last write ends, at the latest: two heartbeats are as long as a write.
+    fn skip_heartbeat(&mut self, offset: u64) -> u64 {
+        let is_idle = self
+            .streamed
+            .is_some_and(|before| matches!(offset.saturating_sub(before), 0 | HEARTBEAT_BYTES));
+        self.streamed = self.streamed.max(Some(offset));
+        let last = self.samples.iter().map(|sample| sample.offset).max();
+        last.filter(|_| is_idle)
+            .map_or(offset, |last| last.min(offset))
     }
 
     fn push(&mut self, at: Duration, offset: u64, is_exact: bool) {
@@ -139,6 +158,19 @@ mod tests {
             }
             let outdated = [199, 200].map(|part| written.is_outdated(part));
             assert_eq!(outdated, [true, false], "{late} ms late");
+        }
+    }
+
+    #[test]
+    fn heartbeats_leave_nobody_behind_and_the_shortest_write_does() {
+        for (step, lags) in [(HEARTBEAT_BYTES, false), (17, true)] {
+            let mut written = Written::default();
+            for second in 0..10 {
+                written.note_at_least(at(second * 1_000), 100 + second * step);
+                written.note(at(second * 1_000), 100 + second * step);
+            }
+            assert_eq!(written.is_outdated(100), lags);
+            assert_eq!(written.is_within_bound(100), !lags);
         }
     }
 

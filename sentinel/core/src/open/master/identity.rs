@@ -19,7 +19,7 @@ impl Open {
         }
         let is_named = |server: &Server| {
             let mut named = master.server.info.replicas.iter();
-            named.any(|(host, port)| server.address.is(host, *port))
+            named.any(|it| server.address.is(&it.host, it.port))
         };
         let rank = |one: &Server| (one.id != master.server.id, !is_named(one), one.id);
         let same = master
