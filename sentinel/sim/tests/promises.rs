@@ -10,7 +10,7 @@ const SEEDS: u64 = 40;
 const MUTANT_SEEDS: u64 = 4_000;
 /// Of these each has shown a broken rule that few others show: they are tried first, which saves minutes. A change of the
 /// engine makes other seeds of them: `duke-sim mutants` finds those.
-const TELLING_SEEDS: [u64; 5] = [241, 255, 811, 1431, 2173];
+const TELLING_SEEDS: [u64; 7] = [202, 224, 402, 651, 1431, 2517, 2801];
 
 const GROUPS: [Group; 2] = [Group::Closed, Group::Open];
 
