@@ -21,7 +21,7 @@ mod admission;
 mod boundary;
 mod clients;
 mod directory;
-mod holdings;
+mod intake;
 mod links;
 mod publication;
 mod send_buffer;
@@ -379,9 +379,9 @@ impl Driver {
     /// Takes a client's requests off the front of `buffer`. Those that need no engine are answered.
     pub fn receive(&mut self, now: Time, client: ClientId, buffer: &mut BytesMut) -> Received {
         let received = self.clients.receive(now, client, buffer);
-        if received == Received::Nothing {
-            self.clients.wait_for_more(client, buffer);
-            self.shed();
+        if self.shed(client) == Some(client) {
+            *buffer = BytesMut::new();
+            return Received::Nothing;
         }
         received
     }
@@ -409,7 +409,7 @@ impl Driver {
     /// What whoever serves a client's connection is to do now; what it was given last counts as written.
     pub fn work(&mut self, client: ClientId) -> Work {
         // What it is given now is not held against it: its socket may take that at once.
-        self.shed();
+        self.shed(client);
         self.clients.work(client)
     }
 
@@ -456,14 +456,15 @@ impl Driver {
             tracing::debug!(?client, "dropped a client that does not read");
             self.close(client, End::Cut);
         }
-        self.shed();
+        self.shed(client);
     }
 
-    fn shed(&mut self) {
-        if let Some(client) = self.clients.greediest() {
-            tracing::debug!(?client, "dropped the client that holds most");
-            self.close(client, End::Cut);
-        }
+    /// Cuts a client off if all together hold too much, and says which.
+    fn shed(&mut self, active: ClientId) -> Option<ClientId> {
+        let client = self.clients.greediest(active)?;
+        tracing::debug!(?client, "dropped a client that holds much");
+        self.close(client, End::Cut);
+        Some(client)
     }
 
     /// Has a client's connection closed, of which the engine hears in its turn.

@@ -24,10 +24,11 @@ pub fn split_words(line: &[u8]) -> Result<Vec<Bytes>, UnbalancedQuotes> {
     let line = line.split(|byte| *byte == 0).next().unwrap_or_default();
     let mut rest = skip_space(line);
     let mut words = Vec::new();
+    let mut word = BytesMut::new();
     while !rest.is_empty() {
-        let mut word = BytesMut::new();
+        word.clear();
         rest = skip_space(read_word(rest, &mut word)?);
-        words.push(word.freeze());
+        words.push(Bytes::copy_from_slice(&word));
     }
     Ok(words)
 }

@@ -25,4 +25,4 @@ pub use frame::{Frame, Protocol, encode, encode_command};
 pub use front::peek;
 pub use inline::{UnbalancedQuotes, split_words};
 pub use reply::{ReplyDecoder, ReplyError, ReplyLimit};
-pub use request::{RequestDecoder, RequestError, RequestLimit};
+pub use request::{RequestDecoder, RequestError, RequestLimit, footprint};

@@ -17,6 +17,18 @@ const LINE_BYTES_MAX: usize = 64 * 1024;
 const UNAUTHENTICATED_WORDS_MAX: usize = 10;
 /// The longest word of a request while a password is still to be given, in bytes.
 const UNAUTHENTICATED_WORD_BYTES_MAX: usize = 16 * 1024;
+/// What a decoded word costs beside its bytes: its handle, spare room for handles, and the allocator's smallest block.
+const WORD_OVERHEAD_BYTES: usize = 96;
+
+/// About how much memory a decoded request takes, in bytes. Short words take many times what they took on the wire.
+#[must_use]
+pub fn footprint(words: &[Bytes]) -> usize {
+    let sizes = words
+        .iter()
+        .map(|word| word.len().saturating_add(WORD_OVERHEAD_BYTES));
+    // The list of its words counts as another one.
+    sizes.fold(WORD_OVERHEAD_BYTES, usize::saturating_add)
+}
 
 /// Why a connection cannot be read any further; the text is the server's.
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
@@ -124,12 +136,17 @@ impl RequestDecoder {
         matches!(self.stage, Stage::Start) && self.searched == 0
     }
 
-    /// How many bytes of the next request were taken already.
+    /// About how much memory it keeps of the next request, in bytes: see [`footprint`].
     #[must_use]
     pub const fn held_bytes(&self) -> usize {
         match &self.stage {
             Stage::Start => 0,
-            Stage::Words { taken_bytes, .. } => *taken_bytes,
+            Stage::Words {
+                taken_bytes, words, ..
+            } => words
+                .len()
+                .saturating_mul(WORD_OVERHEAD_BYTES)
+                .saturating_add(*taken_bytes),
         }
     }
 
@@ -177,9 +194,11 @@ impl RequestDecoder {
         };
         let line = buffer.split_to(end);
         buffer.advance(1);
-        split_words(&line)
-            .map(Some)
-            .map_err(|_| RequestError::UnbalancedQuotes)
+        let words = split_words(&line).map_err(|_| RequestError::UnbalancedQuotes)?;
+        if words.len() > self.limit.words {
+            return Err(RequestError::TooBigInline);
+        }
+        Ok(Some(words))
     }
 
     /// Reads `*<count>`; false asks for more bytes.

@@ -3,8 +3,9 @@
 //! Decides nothing: whatever is read goes through the driver, which answers it or makes an event of it. A client
 //! that does not read its answers is not read from either. Knows no command.
 
-use std::future::{pending, ready};
+use std::future::pending;
 use std::io;
+use std::mem;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,22 +60,29 @@ pub(crate) async fn accept(listener: Listener, shared: Arc<Shared>) {
 
 /// The task of one connection. One that is cut off frees its file at once, whatever it waits for.
 async fn attend(incoming: Incoming, place: Place) {
-    let (client, shared) = (place.client, Arc::clone(&place.shared));
-    let lane = || shared.with(|driver| driver.lane(client));
-    let socket = Arc::clone(&place.socket);
-    let connection = pin!(welcome(incoming, place));
+    let lane = || place.shared.with(|driver| driver.lane(place.client));
+    // A task is as large as its largest state for all its life, so what happens only once has memory of its own.
+    let welcome = Box::pin(welcome(incoming, &place));
+    let connection = pin!(async {
+        let Some(mut connection) = welcome.await else {
+            return;
+        };
+        if connection.converse().await.is_ok() {
+            Box::pin(connection.stream.farewell()).await;
+        }
+    });
     tokio::select! {
         biased;
-        () = socket.aborted.notified() => {}
-        () = shared.lanes.run(connection, lane) => {}
+        () = place.socket.aborted.notified() => {}
+        () = place.shared.lanes.run(connection, lane) => {}
     }
 }
 
-/// Shakes hands where that is to be done, and serves. Whoever only pretends to has a place until that is taken away, and nothing else.
-async fn welcome(incoming: Incoming, place: Place) {
+/// Shakes hands where that is to be done. Whoever only pretends to has a place until that is taken away, and nothing else.
+async fn welcome(incoming: Incoming, place: &Place) -> Option<Connection<'_>> {
     let from = incoming.address();
-    match incoming.handshake().await {
-        Ok((stream, users)) => Connection::serve(place, stream, users).await,
+    match Box::pin(incoming.handshake()).await {
+        Ok((stream, users)) => return Connection::join(place, stream, users).await.ok(),
         Err(error) if error.is_nothing() => debug!(%from, %error, "a client left at once"),
         Err(error) => {
             let error = error.to_string();
@@ -84,16 +92,17 @@ async fn welcome(incoming: Incoming, place: Place) {
             drop(told.await);
         }
     }
+    None
 }
 
-struct Connection {
+struct Connection<'a> {
     stream: Stream,
-    place: Place,
+    place: &'a Place,
 }
 
-impl Connection {
-    /// Serves a client until the driver has its connection closed. Its certificate names `users`.
-    async fn serve(place: Place, stream: Stream, users: Vec<String>) {
+impl<'a> Connection<'a> {
+    /// Tells the driver of a client that may be served. Its certificate names `users`.
+    async fn join(place: &'a Place, stream: Stream, users: Vec<String>) -> Result<Self, Abandoned> {
         if let Some(socket) = stream.socket()
             && let Err(error) = prepare(socket)
         {
@@ -103,24 +112,25 @@ impl Connection {
         if let Some(plain) = stream.plain() {
             place.open(plain);
         }
-        let mut connection = Self { stream, place };
+        let connection = Self { stream, place };
         let client = connection.place.client;
         let joined = Event::Joined {
             client,
             secured,
             users,
         };
-        if connection.tell(joined).await.is_ok() && connection.converse().await.is_ok() {
-            connection.stream.farewell().await;
-        }
+        connection.tell(joined).await?;
+        Ok(connection)
     }
 
-    /// Reads and writes by turns.
+    /// Reads and writes by turns, until the driver has the connection closed.
     async fn converse(&mut self) -> Result<(), Abandoned> {
         let client = self.place.client;
         let mut buffer = BytesMut::new();
         // Whether anything more is to come, whether what came may hold requests, and whether anything can be written.
         let (mut reads, mut unread, mut writes) = (true, false, true);
+        // The last read took all that it might.
+        let mut has_more = false;
         let mut heard = Instant::now();
         loop {
             match self.place.shared.with(|driver| driver.work(client)) {
@@ -150,20 +160,20 @@ impl Connection {
                     Received::Nothing => unread = false,
                 }
             }
-            if buffer.is_empty() {
-                // Ten thousand idle clients should cost sockets, not buffers.
-                buffer = BytesMut::new();
-            }
+            let most = if reads && mem::take(&mut has_more) {
+                self.take_turn().await
+            } else {
+                FREE_BYTES
+            };
             tokio::select! {
                 biased;
                 () = self.place.socket.woken.notified() => {}
-                taken = self.stream.read(&mut buffer, FREE_BYTES), if reads => {
+                taken = self.stream.read(&mut buffer, most), if reads => {
                     (heard, unread) = (Instant::now(), true);
+                    has_more = taken.as_ref().is_ok_and(|taken| *taken == most);
                     if !matches!(taken, Ok(1..)) {
                         reads = false;
                         self.tell(Event::Left { client }).await?;
-                    } else if matches!(taken, Ok(FREE_BYTES..)) {
-                        self.read_on(&mut buffer).await;
                     }
                 }
                 () = quiet_since(heard, self.place.shared.idle_max), if reads => {
@@ -175,28 +185,23 @@ impl Connection {
     }
 
     fn receive(&self, buffer: &mut BytesMut) -> Received {
-        let Place { client, shared, .. } = &self.place;
+        let Place { client, shared, .. } = self.place;
         let now = shared.now();
         shared.with(|driver| driver.receive(now, *client, buffer))
     }
 
-    async fn tell(&self, event: Event) -> Result<(), Abandoned> {
-        self.place.shared.lanes.send(self.lane(), event).await
+    fn tell(&self, event: Event) -> impl Future<Output = Result<(), Abandoned>> {
+        self.place.shared.lanes.send(self.lane(), event)
     }
 
-    /// More is there, and reading it would not wait: also what is no request has to take turns.
-    async fn read_on(&mut self, buffer: &mut BytesMut) {
+    /// More is there, and reading it would not wait: also what is no request has to take turns. Says how much may be read.
+    async fn take_turn(&self) -> usize {
         let has_room = self.place.shared.lanes.take_turn(self.lane()).await;
-        tokio::select! {
-            biased;
-            // The end of the connection is found again by the next read.
-            _ = self.stream.read(buffer, READ_BYTES), if has_room => {}
-            () = ready(()) => {}
-        }
+        if has_room { READ_BYTES } else { FREE_BYTES }
     }
 
     fn lane(&self) -> Lane {
-        let Place { client, shared, .. } = &self.place;
+        let Place { client, shared, .. } = self.place;
         shared.with(|driver| driver.lane(*client))
     }
 }

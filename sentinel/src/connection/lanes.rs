@@ -180,8 +180,18 @@ fn weight(event: &Event) -> usize {
     let bytes = |words: &[Bytes]| words.iter().map(Bytes::len).sum::<usize>();
     requests
         .iter()
-        .map(|words| 1 + words.len() / 8 + bytes(words) / 256)
+        .map(|words| 1 + words.len() / 8 + bytes(words) / 256 + answer_weight(words))
         .sum()
+}
+
+/// What a short request costs that has a long answer: a line for each client, or for each command.
+fn answer_weight(words: &[Bytes]) -> usize {
+    let is = |word: &Bytes, name: &str| word.eq_ignore_ascii_case(name.as_bytes());
+    match words {
+        [first, second, ..] if is(first, "client") && is(second, "list") => BULK_MAX / 4,
+        [first, ..] if is(first, "command") => 32,
+        _ => 0,
+    }
 }
 
 impl Arrivals {
@@ -237,6 +247,21 @@ mod tests {
         assert_eq!(arrivals.next().await, Some(requests(2, 16)));
         let before = iter::from_fn(|| arrivals.try_next()).position(|it| it == requests(1, 1));
         assert_eq!(before, Some(64));
+    }
+
+    #[test]
+    fn a_short_request_with_a_long_answer_is_bulk() {
+        for (request, is_bulk) in [
+            ("client LIST", true),
+            ("COMMAND", true),
+            ("CLIENT ID", false),
+        ] {
+            let event = Event::Requested {
+                client: ClientId(1),
+                requests: vec![request.split(' ').map(Bytes::from).collect()],
+            };
+            assert_eq!(weight(&event) >= BULKY as usize, is_bulk, "{request}");
+        }
     }
 
     /// How many steps a crowd of 5000 has made, each after `wait`, until a member has made ten.

@@ -30,11 +30,15 @@ fn flood(streams: Vec<TcpStream>, said: &[u8], over: &Receiver<()>) {
     }
 }
 
-/// While a `crowd` says this without end another client is answered, and the master is found down when it dies and not before.
-fn does_its_duty(name: &str, crowd: usize, said: &str) {
+fn allow_many_files() {
     let files = getrlimit(Resource::Nofile);
     let current = files.maximum;
     setrlimit(Resource::Nofile, Rlimit { current, ..files }).unwrap();
+}
+
+/// While a `crowd` says this without end another client is answered, and the master is found down when it dies and not before.
+fn does_its_duty(name: &str, crowd: usize, said: &str) {
+    allow_many_files();
     let port = free_port();
     let mut master = Victim::server(&format!("{name}-master"), port, "");
     let watch = format!(
@@ -70,6 +74,28 @@ fn many_who_send_empty_lines_without_end_keep_nobody_waiting() {
 #[test]
 fn many_who_send_long_pipelines_without_end_keep_nobody_waiting() {
     does_its_duty("pipelines", 1000, &"SENTINEL MASTERS\r\n".repeat(200));
+}
+
+#[test]
+fn what_many_send_in_the_same_moment_costs_little_together() {
+    allow_many_files();
+    let words = format!("{}\n", "a ".repeat(1000));
+    let unfinished = format!("*1024\r\n{}", "$0\r\n\r\n".repeat(1000));
+    let long_name = format!("{}\n", "a".repeat(30_000));
+    let one_byte_left = format!("PING{}\nP", " ".repeat(30_000));
+    let behind_a_wait = format!("SENTINEL FLUSHCONFIG\n{}", words.repeat(2));
+    for said in [words, unfinished, long_name, one_byte_left, behind_a_wait] {
+        let duke = Victim::duke("moment", "");
+        let mut held: Vec<_> = (0..2500).map(|_| duke.wire()).collect();
+        assert!(duke.answers());
+        duke.signal("STOP");
+        for wire in &mut held {
+            wire.send(said.as_bytes()).unwrap();
+        }
+        duke.signal("CONT");
+        wait_for("everything to be read", || duke.has_read_all());
+        unharmed(&duke);
+    }
 }
 
 #[test]

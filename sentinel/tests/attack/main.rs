@@ -74,7 +74,13 @@ fn large_requests_that_are_never_finished_cost_others_nothing() {
 #[test]
 fn what_is_announced_too_large_is_refused_at_once() {
     let duke = Victim::duke("announced", "");
-    for bytes in ["*2\r\n$536870912\r\n", "*2147483647\r\n", "*1\r\n$-5\r\n"] {
+    let many_words = format!("{}\n", "a ".repeat(1025));
+    for bytes in [
+        &many_words,
+        "*2\r\n$536870912\r\n",
+        "*2147483647\r\n",
+        "*1\r\n$-5\r\n",
+    ] {
         let said = rest(&mut duke.send(bytes.as_bytes()));
         assert!(said.starts_with("-ERR Protocol error"), "{bytes:?}: {said}");
     }

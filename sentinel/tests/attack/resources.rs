@@ -108,7 +108,7 @@ fn clients_are_let_go_before_the_last_script_ends() {
     });
     let mut idle = duke.wire();
     idle.ask(&["PING"]).unwrap();
-    duke.terminate();
+    duke.signal("TERM");
     assert!(idle.closed().unwrap());
     wait_for("new clients to be refused", || {
         TcpStream::connect(duke.address()).is_err()

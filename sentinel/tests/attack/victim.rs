@@ -135,11 +135,22 @@ impl Victim {
         assert!(set.unwrap().success(), "could not limit the files of {pid}");
     }
 
-    /// Asks it to end.
-    pub(crate) fn terminate(&self) {
+    /// Whether nothing waits for it in any of its clients' sockets.
+    pub(crate) fn has_read_all(&self) -> bool {
+        let own = format!(":{:04X}", self.port);
+        let sockets = fs::read_to_string("/proc/net/tcp").unwrap();
+        sockets.lines().all(|line| {
+            let columns: Vec<_> = line.split_whitespace().collect();
+            let (local, queues) = (columns[1], columns[4]);
+            !local.ends_with(&own) || queues.ends_with(":00000000")
+        })
+    }
+
+    /// Sends it the signal of this name.
+    pub(crate) fn signal(&self, name: &str) {
         let pid = self.child.id().to_string();
         let sent = Command::new("sh")
-            .args(["-c", &format!("kill -TERM {pid}")])
+            .args(["-c", &format!("kill -{name} {pid}")])
             .status();
         assert!(sent.unwrap().success(), "could not signal {pid}");
     }

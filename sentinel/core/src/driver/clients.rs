@@ -9,26 +9,23 @@ use std::{
     net::SocketAddr,
 };
 
-use duke_resp::{
-    Bytes, BytesMut, Frame, Protocol, RequestDecoder, RequestError, RequestLimit, encode,
-};
+use duke_resp::{Bytes, BytesMut, Frame, Protocol, encode, footprint};
 
 use super::{
     admission::{Admission, Admitted},
     boundary::Event,
     directory::{Directory, question},
-    holdings::Holdings,
+    intake::Intake,
     send_buffer::{End, Overflow, SendBuffer, Wake, Work},
 };
 use crate::{
     id::ClientId,
     input::{ClientInput, Input},
+    session::holdings::Holdings,
     time::Time,
     words::{Words, introduces},
 };
 
-/// Requests of one client that are handed on at once. Nothing else is done in between.
-const BATCH: usize = 16;
 /// Clients that may wait for a turn at their sockets before questions go the long way: by the driver's task,
 /// which looks at the clock and at links first.
 const READY_MAX: usize = 1024;
@@ -59,12 +56,15 @@ pub enum Lane {
 /// All clients.
 #[derive(Debug)]
 pub(super) struct Clients {
-    known: BTreeMap<ClientId, Client>,
+    /// Boxed, because keys that only grow leave the nodes of a tree half empty.
+    known: BTreeMap<ClientId, Box<Client>>,
     /// The number given last.
     last: u64,
     admission: Admission,
     /// Requests that are not whole yet.
     unfinished: Holdings,
+    /// Whole ones that wait for a place in a lane, with what came behind them. Whoever idles takes nothing from these.
+    waiting: Holdings,
     /// Answers that sockets do not take.
     unread: Holdings,
     directory: Directory,
@@ -85,9 +85,7 @@ struct Client {
     free: bool,
     presence: Presence,
     lane: Lane,
-    decoder: RequestDecoder,
-    /// What came behind its last request was none.
-    broken: Option<RequestError>,
+    intake: Intake,
     protocol: Protocol,
     buffer: SendBuffer,
     /// Requests that were left to the engine.
@@ -118,6 +116,7 @@ impl Clients {
             last: 0,
             admission: Admission::new(clients_max, reserved),
             unfinished: Holdings::default(),
+            waiting: Holdings::default(),
             unread: Holdings::default(),
             directory: Directory::default(),
             distrusted: 0,
@@ -141,8 +140,7 @@ impl Clients {
             free,
             presence: Presence::Admitted,
             lane: Lane::Public,
-            decoder: RequestDecoder::new(RequestLimit::default()),
-            broken: None,
+            intake: Intake::new(),
             protocol: Protocol::Resp2,
             buffer: SendBuffer::default(),
             left: 0,
@@ -150,7 +148,7 @@ impl Clients {
             trusted: None,
             served: None,
         };
-        self.known.insert(id, client);
+        self.known.insert(id, Box::new(client));
         Some((id, evicted))
     }
 
@@ -180,7 +178,9 @@ impl Clients {
         if client.buffer.finish(end) {
             self.ready.push_back(id);
         }
+        client.intake = Intake::new();
         self.unfinished.note(id, 0);
+        self.waiting.note(id, 0);
         self.unread.note(id, client.buffer.stuck_bytes());
         client.leave(id)
     }
@@ -190,6 +190,7 @@ impl Clients {
         let mut client = self.known.remove(&id)?;
         self.admission.leave(id, client.free);
         self.unfinished.note(id, 0);
+        self.waiting.note(id, 0);
         self.unread.note(id, 0);
         client.leave(id)
     }
@@ -240,52 +241,31 @@ impl Clients {
 
     // --- what they send ---
 
-    /// Takes what there is of a client's requests: answers it, or makes one event of it.
+    /// Takes what there is of a client's requests: answers it, or makes one event of it. That counts against the client
+    /// until this is called again.
     pub(super) fn receive(&mut self, now: Time, id: ClientId, buffer: &mut BytesMut) -> Received {
-        if self.answer_here(now, id, buffer) {
-            return Received::Answered;
-        }
-        let Some(known) = self.known.get_mut(&id) else {
+        let capacity = buffer.capacity();
+        let is_answered = self.answer_here(now, id, buffer);
+        let Some(client) = self.known.get_mut(&id).filter(|it| it.buffer.is_open()) else {
+            *buffer = BytesMut::new();
             return Received::Nothing;
         };
-        let (client, mut requests) = (id, Vec::new());
-        while requests.len() < BATCH && known.broken.is_none() {
-            match known.decoder.decode(buffer) {
-                Ok(Some(words)) => requests.push(words),
-                Ok(None) => break,
-                Err(error) => known.broken = Some(error),
-            }
-        }
-        if requests.is_empty() {
-            let broken = known.broken.take();
-            return broken.map_or(Received::Nothing, |error| {
-                Received::Event(Event::Broken { client, error })
-            });
-        }
-        let count = u64::try_from(requests.len()).unwrap_or(u64::MAX);
-        known.left = known.left.saturating_add(count);
-        Received::Event(Event::Requested { client, requests })
-    }
-
-    /// Who has to go because all clients together hold too much, if anybody.
-    pub(super) fn greediest(&self) -> Option<ClientId> {
-        self.unfinished
-            .greediest()
-            .or_else(|| self.unread.greediest())
-    }
-
-    /// A client's next request is not whole yet, and this came of it.
-    pub(super) fn wait_for_more(&mut self, id: ClientId, buffer: &BytesMut) {
-        let Some(client) = self.known.get(&id).filter(|it| it.buffer.is_open()) else {
-            return;
-        };
-        let unread = if buffer.is_empty() {
-            0
+        let received = if is_answered {
+            Received::Answered
         } else {
-            buffer.capacity()
+            client.decode(id, buffer, self.waiting.is_tight())
         };
-        let held = client.decoder.held_bytes().saturating_add(unread);
-        self.unfinished.note(id, held);
+        client.intake.keep(buffer, capacity);
+        let (unfinished, waiting) = client.held_bytes(&received);
+        self.unfinished.note(id, unfinished);
+        self.waiting.note(id, waiting);
+        received
+    }
+
+    /// Who has to go because all clients together hold too much, if anybody, after the `active` one has had its turn.
+    pub(super) fn greediest(&self, active: ClientId) -> Option<ClientId> {
+        let kinds = [&self.unfinished, &self.waiting, &self.unread];
+        kinds.into_iter().find_map(|kind| kind.greediest(active))
     }
 
     /// Answers the questions in front, if the directory may; false if none was.
@@ -297,7 +277,7 @@ impl Clients {
         let Some(client) = self.known.get_mut(&id) else {
             return false;
         };
-        if client.trusted != Some((client.left, self.distrusted)) || !client.decoder.is_between() {
+        if client.trusted != Some((client.left, self.distrusted)) || !client.intake.is_between() {
             return false;
         }
         let (directory, protocol) = (&self.directory, client.protocol);
@@ -416,6 +396,33 @@ impl Clients {
 }
 
 impl Client {
+    /// Makes one event of its next requests, if any is whole.
+    fn decode(&mut self, client: ClientId, buffer: &mut BytesMut, is_tight: bool) -> Received {
+        match self.intake.decode(buffer, is_tight) {
+            Ok(requests) if requests.is_empty() => Received::Nothing,
+            Ok(requests) => {
+                let count = u64::try_from(requests.len()).unwrap_or(u64::MAX);
+                self.left = self.left.saturating_add(count);
+                Received::Event(Event::Requested { client, requests })
+            }
+            Err(error) => Received::Event(Event::Broken { client, error }),
+        }
+    }
+
+    /// What counts against it as unfinished, and as waiting. A member never has to go because strangers have taken the memory.
+    fn held_bytes(&self, received: &Received) -> (usize, usize) {
+        let undecoded = self.intake.held_bytes();
+        match received {
+            _ if self.lane == Lane::Members => (0, 0),
+            Received::Nothing => (undecoded, 0),
+            Received::Event(Event::Requested { requests, .. }) => {
+                let sizes = requests.iter().map(|words| footprint(words));
+                (0, sizes.fold(undecoded, usize::saturating_add))
+            }
+            Received::Answered | Received::Event(_) => (0, undecoded),
+        }
+    }
+
     /// It is to leave; says so to the engine if that knows it.
     fn leave(&mut self, client: ClientId) -> Option<Input> {
         let before = std::mem::replace(&mut self.presence, Presence::Left);

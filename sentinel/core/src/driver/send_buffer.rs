@@ -6,8 +6,10 @@
 
 use duke_resp::{Buf as _, BytesMut};
 
-/// The largest buffer that is kept for the next answer.
-const KEPT_BYTES: usize = 4 * 1024;
+/// The largest buffer that is kept for the next answer. Each of ten thousand idle clients may have one.
+const KEPT_BYTES: usize = 256;
+/// The most that waits for a turn at the socket while the connection's task could write it.
+const QUEUED_BYTES_MAX: usize = 4 * 1024;
 
 /// How a connection is to be closed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -131,7 +133,7 @@ impl SendBuffer {
             return Work::Close;
         }
         // What waits for its turn at the socket is written there, unless it is much.
-        let waits = self.queued && self.end.is_none() && self.pending.len() <= KEPT_BYTES;
+        let waits = self.queued && self.end.is_none() && self.pending.len() <= QUEUED_BYTES_MAX;
         if !self.pending.is_empty() && !waits {
             let chunk = std::mem::take(&mut self.pending);
             self.writing = chunk.len();

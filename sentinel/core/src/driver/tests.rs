@@ -306,3 +306,55 @@ fn a_member_changes_lanes_only_when_nothing_of_it_waits_in_the_other() {
         assert_eq!(scene.driver.lane(client), lane);
     }
 }
+
+#[test]
+fn of_requests_that_wait_only_large_ones_of_strangers_are_dropped() {
+    let mut scene = Scene::closed(Limits::default());
+    let member = scene.join(1).unwrap();
+    scene.ask(member, &["AUTH operator secret"]);
+    let long = format!("PING{}", " a".repeat(1000));
+    for _ in 0..2 {
+        let mut crowd: Vec<_> = (0..200).filter_map(|_| scene.join(2)).collect();
+        crowd.retain(|it| scene.receive(*it, &[&long]) != Received::Nothing);
+        assert_eq!(crowd.len(), 172, "as many as 16 MiB hold");
+        assert_ne!(scene.receive(member, &[&long]), Received::Nothing);
+        let modest = scene.join(3).unwrap();
+        assert_eq!(scene.ask(modest, &["PING"]).0, "+PONG\r\n");
+        // Their events have got places in the lane.
+        for client in crowd {
+            scene.receive(client, &[]);
+        }
+    }
+}
+
+/// More than any client library says when it connects.
+const GREETING: [&str; 6] = [
+    "HELLO 3",
+    "CLIENT SETNAME shop",
+    "CLIENT SETINFO LIB-NAME library",
+    "CLIENT SETINFO LIB-VER 1.0.0",
+    "SENTINEL SENTINELS lake",
+    QUESTION,
+];
+
+#[test]
+fn all_clients_may_greet_at_once() {
+    let mut scene = Scene::open(Limits::default());
+    let herd: Vec<_> = (0..10_000).map(|_| scene.join(1).unwrap()).collect();
+    for client in &herd {
+        scene.receive(*client, &GREETING);
+    }
+    assert!(herd.iter().all(|it| scene.driver.work(*it) != Work::Close));
+}
+
+#[test]
+fn strangers_that_idle_in_the_middle_of_a_request_have_no_greeting_dropped() {
+    let mut scene = Scene::open(Limits::default());
+    let begun = format!("*99\r\n{}", "$0\r\n\r\n".repeat(19));
+    for _ in 0..9900 {
+        let (stranger, mut bytes) = (scene.join(2).unwrap(), begun.as_str().into());
+        scene.driver.receive(Time::default(), stranger, &mut bytes);
+    }
+    let client = scene.join(1).unwrap();
+    assert!(scene.ask(client, &GREETING).0.ends_with(LAKE));
+}

@@ -109,7 +109,9 @@ impl Open {
     /// Everything there is to say to one command.
     pub(super) fn replies(&mut self, client: ClientId, words: Words<'_>) -> Vec<Reply> {
         let name = words.lower(0);
-        self.sessions.count_commands(client, 1, &name, self.now);
+        // Stock shows no name of a command that it does not know.
+        let shown = if catalogue::has(&name) { &name } else { "NULL" };
+        self.sessions.count_commands(client, 1, shown, self.now);
         let Some(session) = self.sessions.get(&client) else {
             return Vec::new();
         };

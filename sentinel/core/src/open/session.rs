@@ -6,14 +6,14 @@ use std::{
     ops::Deref,
 };
 
-use duke_resp::{Bytes, Frame};
+use duke_resp::{Bytes, Frame, footprint};
 
 use super::Open;
 use crate::{
     id::ClientId,
     mutation::Mutant,
     output::Output,
-    session::ClientInfo,
+    session::{ClientInfo, holdings::Holdings},
     time::Time,
     words::{Words, unknown},
 };
@@ -129,11 +129,13 @@ impl Session {
 /// All clients.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
-    all: BTreeMap<ClientId, Session>,
+    all: BTreeMap<ClientId, Box<Session>>,
     /// Those that subscribed to something.
     pub(crate) subscribers: BTreeSet<ClientId>,
     /// Those with commands behind one that waits.
     behind: BTreeSet<ClientId>,
+    /// The memory that these commands take.
+    backlogs: Holdings,
     /// Those whose answers wait for a file, in the order in which they asked.
     waiters: VecDeque<(Awaited, ClientId)>,
     /// Those that are closed once they have been answered.
@@ -145,7 +147,7 @@ pub(crate) struct Sessions {
 }
 
 impl Deref for Sessions {
-    type Target = BTreeMap<ClientId, Session>;
+    type Target = BTreeMap<ClientId, Box<Session>>;
 
     fn deref(&self) -> &Self::Target {
         &self.all
@@ -154,7 +156,7 @@ impl Deref for Sessions {
 
 impl Sessions {
     pub(crate) fn get_mut(&mut self, client: ClientId) -> Option<&mut Session> {
-        self.all.get_mut(&client)
+        self.all.get_mut(&client).map(Box::as_mut)
     }
 
     /// Counts commands of a client; the last one had this name and came then.
@@ -212,6 +214,37 @@ impl Sessions {
         self.all.remove(&client);
         self.subscribers.remove(&client);
         self.behind.remove(&client);
+        self.backlogs.note(client, 0);
+    }
+
+    /// Keeps a client's command for later, where `put` says. Returns who has to go because too much waits, if anybody.
+    fn defer(
+        &mut self,
+        client: ClientId,
+        words: Vec<Bytes>,
+        put: fn(&mut VecDeque<Vec<Bytes>>, Vec<Bytes>),
+    ) -> Option<ClientId> {
+        let backlog = &mut self.all.get_mut(&client)?.backlog;
+        let held = self.backlogs.of(client).saturating_add(footprint(&words));
+        self.backlogs.note(client, held);
+        self.behind.insert(client);
+        put(backlog, words);
+        (backlog.len() > BACKLOG_MAX)
+            .then_some(client)
+            .or_else(|| self.backlogs.greediest(client))
+    }
+
+    /// The next command that was kept for later, unless the client waits for an answer.
+    fn next_deferred(&mut self, client: ClientId) -> Option<Vec<Bytes>> {
+        let session = self.all.get_mut(&client).filter(|it| !it.waiting)?;
+        let Some(words) = session.backlog.pop_front() else {
+            session.backlog = VecDeque::new();
+            self.behind.remove(&client);
+            return None;
+        };
+        let held = self.backlogs.of(client).saturating_sub(footprint(&words));
+        self.backlogs.note(client, held);
+        Some(words)
     }
 }
 
@@ -232,7 +265,7 @@ impl Open {
             return self.close(client);
         }
         let session = Session::new(address, self.now, user);
-        self.sessions.all.insert(client, session);
+        self.sessions.all.insert(client, Box::new(session));
         self.log_in_certified(client, users);
         self.trust(client);
     }
@@ -246,10 +279,8 @@ impl Open {
             return;
         };
         if session.is_busy() {
-            session.backlog.push_back(words);
-            self.sessions.behind.insert(client);
-            if session.backlog.len() > BACKLOG_MAX {
-                self.close(client);
+            if let Some(greedy) = self.sessions.defer(client, words, VecDeque::push_back) {
+                self.close(greedy);
             }
             return;
         }
@@ -282,8 +313,9 @@ impl Open {
                 Reply::AskAgain => {
                     if let Some(session) = self.sessions.all.get_mut(&client) {
                         session.waiting = true;
-                        session.backlog.push_front(words);
-                        self.sessions.behind.insert(client);
+                    }
+                    if let Some(greedy) = self.sessions.defer(client, words, VecDeque::push_front) {
+                        self.close(greedy);
                     }
                     return;
                 }
@@ -350,14 +382,7 @@ impl Open {
             if let Some(session) = self.sessions.all.get_mut(&client) {
                 session.waiting = false;
             }
-            while let Some(session) = self.sessions.all.get_mut(&client) {
-                if session.waiting {
-                    break;
-                }
-                let Some(words) = session.backlog.pop_front() else {
-                    self.sessions.behind.remove(&client);
-                    break;
-                };
+            while let Some(words) = self.sessions.next_deferred(client) {
                 self.answer(client, words);
             }
         }
@@ -368,7 +393,7 @@ impl Open {
     pub(super) fn quiet(&mut self, client: ClientId) {
         let idle =
             |session: &Session| session.info.subscriptions.count() == 0 && !session.is_busy();
-        if self.sessions.get(&client).is_some_and(idle) {
+        if self.sessions.get(&client).is_some_and(|it| idle(it)) {
             self.close(client);
         }
     }

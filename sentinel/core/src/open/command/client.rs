@@ -1,6 +1,6 @@
 //! `CLIENT`: what connections say of themselves and can do to each other.
 
-use std::fmt::Write as _;
+use std::{collections::BTreeSet, fmt::Write as _};
 
 use duke_resp::{Bytes, Frame};
 
@@ -127,13 +127,15 @@ impl Open {
             (2, _) | (4, "type") | (4.., "id") => {}
             _ => return Frame::error("ERR syntax error"),
         }
-        let wanted = |client: &ClientId| match words.lower(2).as_str() {
-            "type" => match words.lower(3).as_str() {
+        let ids = (3..words.len()).filter_map(|index| words.text(index).parse().ok());
+        let (filter, ids) = (words.lower(2), ids.map(ClientId).collect::<BTreeSet<_>>());
+        let wanted = |client: &ClientId| match filter.as_str() {
+            "type" => match kind.as_str() {
                 "normal" => !self.is_subscriber(*client),
                 "pubsub" => self.is_subscriber(*client),
                 _ => false,
             },
-            "id" => (3..words.len()).any(|index| words.text(index) == client.0.to_string()),
+            "id" => ids.contains(client),
             _ => true,
         };
         let listed = self.sessions.keys().filter(|client| wanted(client));
