@@ -237,6 +237,19 @@ impl Lineage {
         }
     }
 
+    /// Up to which offset a master's stream is the same as that of the `former` one, if their names show that.
+    pub(crate) fn fork_from(&self, former: &Self) -> Option<u64> {
+        if self.now == former.now {
+            Some(u64::MAX)
+        } else if self.now == former.before {
+            Some(former.left)
+        } else {
+            [&former.now, &former.before]
+                .contains(&&self.before)
+                .then_some(self.left)
+        }
+    }
+
     /// Whether two servers hold parts of one history.
     pub(crate) fn meets(&self, other: &Self) -> bool {
         let named = |id: &&String| id.bytes().any(|byte| byte != b'0');

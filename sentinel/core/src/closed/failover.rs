@@ -14,6 +14,7 @@ use crate::{
     closed::{Closed, link::purpose::Purpose, node::Node},
     group::{
         choice::{GroupView, Order, Terms},
+        history::Record,
         ledger::Unsaved,
         succession::{
             Cause, ORDER_PATIENCE, POLL, SELECTION_PATIENCE, Step, Succession,
@@ -181,18 +182,29 @@ impl Closed {
         self.accounts.close(by, configured);
         let node = self.nodes.get(&by);
         let process = node.map(|node| node.info.run_id.clone());
-        self.switch(by, &process.unwrap_or_default(), Origin::Promoted, unsaved);
+        self.switch(
+            by,
+            &process.unwrap_or_default(),
+            Origin::Promoted,
+            None,
+            unsaved,
+        );
         if let Some(old) = old {
             self.tenure.defer_cut(self.now, old);
         }
         self.publish_master("+failover-end", "");
     }
 
-    /// Somebody else made `address` master, in an epoch and generation that are `unsaved`.
-    pub(crate) fn adopt(&mut self, address: SocketAddr, unsaved: Unsaved) {
+    /// Somebody else made `address` master, in an epoch and generation that are `unsaved`, and may have told of its `history`.
+    pub(crate) fn adopt(
+        &mut self,
+        address: SocketAddr,
+        history: Option<&Record>,
+        unsaved: Unsaved,
+    ) {
         // What it said before may be of an earlier time in which it was master, and of another history.
         self.invalidate_info(address);
-        self.switch(address, "", Origin::Adopted, unsaved);
+        self.switch(address, "", Origin::Adopted, history, unsaved);
         // A process that restarted since cannot pass for the master: it follows nothing.
         if let Some(node) = self.nodes.get_mut(&address) {
             node.forget_process();
@@ -201,7 +213,14 @@ impl Closed {
 
     /// `address` is the master from now on, by what the state already says of epochs and generation;
     /// `process` is its run id, if it was this Duke that saw it become master.
-    fn switch(&mut self, address: SocketAddr, process: &str, origin: Origin, unsaved: Unsaved) {
+    fn switch(
+        &mut self,
+        address: SocketAddr,
+        process: &str,
+        origin: Origin,
+        history: Option<&Record>,
+        unsaved: Unsaved,
+    ) {
         // Another Duke may have promoted the very node that this one is promoting. This succession then goes on: the nodes
         // that it set aside follow the master only once it has finished.
         let goes_on = self.succession.promotes(address, self.durable.config_epoch);
@@ -223,12 +242,14 @@ impl Closed {
         self.sync_roster();
         self.nodes
             .switch(self.now, old, address, self.reign.is_lost());
-        self.history.begin_reign(old);
+        self.history.begin_reign();
         let master = self.nodes.get(&address);
         if let Some(Node { info, .. }) = master.filter(|node| node.is_known() && node.is_master()) {
             let heard = self.now.since(Time::default());
             self.history
                 .told_by_master(&info.lineage, info.offset, heard);
+        } else if let Some(record) = history {
+            self.history.told_by_duke(record);
         }
         self.reign.reset();
         self.ballot.reset();

@@ -82,10 +82,11 @@ impl Closed {
             return String::new();
         };
         let group = self.group_view(master);
-        let tell = |node: &Node| format!("{} {}", node.address, self.hindrance(node, &group));
+        let best = group.best();
+        let tell = |node: &Node| format!("{} {}", node.address, self.hindrance(node, &group, best));
         let mut told: Vec<String> = self.nodes.values().map(tell).collect();
         let is_free = |best| group.awaited_by(best).is_empty();
-        if group.needs_witnesses() && group.best().is_some_and(is_free) {
+        if group.needs_witnesses() && best.is_some_and(is_free) {
             let (count, needed) = (group.witnesses().count(), group.needed_witnesses);
             told.insert(0, if count < needed {
                 format!(
@@ -104,13 +105,21 @@ impl Closed {
         format!("nobody may become master: {}", told.join("; "))
     }
 
-    /// Why this node does not become master.
-    fn hindrance(&self, node: &Node, group: &GroupView<'_, SocketAddr>) -> String {
+    /// Why this node does not become master; `best` has the best claim.
+    fn hindrance(
+        &self,
+        node: &Node,
+        group: &GroupView<'_, SocketAddr>,
+        best: Option<SocketAddr>,
+    ) -> String {
         let awaited = group.awaited_by(node.address).into_iter();
         let awaited: Vec<String> = awaited.map(|it| it.to_string()).collect();
-        let obstacle = self.node_view(node, group.master).data.obstacle();
+        let obstacle = group
+            .nodes
+            .get(&node.address)
+            .and_then(|said| said.data.obstacle());
         let is_master = node.address == group.master;
-        let has_claim = group.best() == Some(node.address) || (!is_master && obstacle.is_none());
+        let has_claim = best == Some(node.address) || (!is_master && obstacle.is_none());
         let title = if is_master { "the master, " } else { "" };
         let why = if node.link.refusal.is_some() {
             "does not let this Duke in"

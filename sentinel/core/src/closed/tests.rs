@@ -143,7 +143,7 @@ fn the_directory_names_a_master_that_is_on_disk() {
     let at = |port: u16| command::address_reply(Some(SocketAddr::from(([10, 0, 0, 1], port))));
     assert_eq!(entries(&mut duke), [Some(at(1))]);
     let unsaved = duke.durable.change(|state| state.config_epoch += 1);
-    duke.adopt(SocketAddr::from(([10, 0, 0, 1], 2)), unsaved);
+    duke.adopt(SocketAddr::from(([10, 0, 0, 1], 2)), None, unsaved);
     duke.tick(Time::default());
     let sequence = duke.tenure.saved();
     assert_eq!(entries(&mut duke), [None]);

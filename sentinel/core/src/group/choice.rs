@@ -51,6 +51,8 @@ enum Title {
 struct Claim<'s> {
     title: Title,
     weights: [u64; 2],
+    /// A master that never had a replica tells the offset 0, whatever it has.
+    has_keys: bool,
     name: Reverse<(bool, &'s str)>,
 }
 
@@ -164,6 +166,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         Some(Claim {
             title,
             weights,
+            has_keys: info.keys > 0,
             name: Reverse((info.run_id.is_empty(), &info.run_id)),
         })
     }

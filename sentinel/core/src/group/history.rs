@@ -7,7 +7,7 @@ mod position;
 mod record;
 mod written;
 
-use std::{net::SocketAddr, time::Duration};
+use std::time::Duration;
 
 pub(crate) use self::ancestry::Position;
 pub use self::record::Record;
@@ -148,8 +148,6 @@ pub(crate) struct History {
     former_end: Option<(String, u64)>,
     /// The name is from a [`Record`], and no server has confirmed it: the master may have taken another one since.
     is_recalled: bool,
-    /// The master before the present one, if its reign was too short for this Duke to hear the name of its history.
-    missed_master: Option<SocketAddr>,
 }
 
 impl History {
@@ -180,10 +178,8 @@ impl History {
         }
     }
 
-    /// Another node is master in place of `old`: what is known is the history that it goes on from.
-    pub(crate) fn begin_reign(&mut self, old: Option<SocketAddr>) {
-        self.missed_master =
-            old.filter(|_| self.source == Source::FormerMaster && self.known.is_some());
+    /// Another node is master: what is known is the history that it goes on from.
+    pub(crate) fn begin_reign(&mut self) {
         // Of a master that nobody has told of there is nothing to keep.
         if std::mem::replace(&mut self.source, Source::FormerMaster) != Source::FormerMaster {
             self.written_before = std::mem::take(&mut self.written);
@@ -206,22 +202,51 @@ impl History {
             .present()
             .is_some_and(|known| known.now == lineage.before)
         {
-            self.begin_reign(None);
+            self.begin_reign();
         }
-        self.rename(lineage, Source::Master, heard);
-        let before = std::mem::take(&mut self.written_before);
-        // It goes on from the former master's history, or from the one that this had gone on from.
-        let goes_on = |former: &Lineage| [&former.now, &former.before].contains(&&lineage.before);
-        if self.former.as_ref().is_some_and(goes_on) {
-            self.written.inherit(before, lineage.left);
-        }
+        self.take_masters_name(lineage, heard);
         let end = offset.saturating_add(u64::from(lineage.is_uncounted));
         self.written.note(heard, end);
-        // It may go on under the name that it had before its reign.
-        self.former.take_if(|former| former.now == lineage.now);
-        self.past.remove(&lineage.now);
-        self.past.push(&lineage.before, lineage.left, false);
         self.past.end_by(offset);
+    }
+
+    /// The Duke that told of the present reign passes on what its master has said. This one may never hear that master itself, and
+    /// replicas cannot show which of two branches the group has gone on with. Only names are taken: beside another Duke's
+    /// offsets every node that this one has not heard lately would seem to lag.
+    pub(crate) fn told_by_duke(&mut self, record: &Record) {
+        if (self.source, record.source) != (Source::FormerMaster, Source::Master) {
+            return;
+        }
+        let knows_all = self.newest().is_none_or(|it| record.names(&it.now));
+        if record.lineage.is_uncounted && !knows_all {
+            // The hello may be older than the name that this Duke has heard.
+            return;
+        }
+        self.take_masters_name(&record.lineage, self.heard);
+        self.is_recalled = true;
+        if knows_all {
+            self.past = record.past.clone();
+        }
+    }
+
+    /// This is the present history by the master's own word. It may be one that the master had before its reign.
+    fn take_masters_name(&mut self, lineage: &Lineage, heard: Duration) {
+        let is_repeated = self.source == Source::Master && self.is_present(lineage);
+        self.rename(lineage, Source::Master, heard);
+        let before = std::mem::take(&mut self.written_before);
+        if let Some(fork) = self
+            .former
+            .as_ref()
+            .and_then(|former| lineage.fork_from(former))
+        {
+            self.written.inherit(before, fork);
+        }
+        self.former.take_if(|former| former.now == lineage.now);
+        if self.past.contains(&lineage.now) {
+            self.past.resume(&lineage.now);
+        } else if !is_repeated {
+            self.past.push(&lineage.before, lineage.left, false);
+        }
     }
 
     /// Who was master before says so still, and how far it has written.
@@ -440,7 +465,10 @@ impl History {
             _ if info.unsynced && !keeps => Data::Useless("has not got its first copy of the data"),
             (_, Some(part)) => Data::Sure(part),
             (_, None) if self.newest().is_some_and(meets) => Data::Doubtful(info.offset),
-            (_, None) => Data::Useless("has data of another history"),
+            (_, None) => match self.remote_position(info) {
+                Some(position) => Data::Doubtful(position.offset),
+                None => Data::Useless("has data of another history"),
+            },
         }
     }
 }

@@ -78,9 +78,12 @@ impl Oracle {
                 leads && (is_its_own || history.includes(last.place, other.place))
             })
         };
-        // An empty copy does not go before data, nor one of another history before a copy of the master as it was heard.
-        let is_foreign =
-            |said: &Witness| master.is_none_or(|it| it.place.branch != said.place.branch);
+        // An empty copy does not go before data, nor one of another history before a copy of the master as it was heard. Of a
+        // master that was never heard, whoever follows it counts as its copy.
+        let is_foreign = |said: &Witness| match master {
+            Some(master) => master.place.branch != said.place.branch,
+            None => said.follows.map(|(whom, _)| whom) != belief.master,
+        };
         let is_spent =
             |it: &Witness| history.has_writes(own.place) || (is_foreign(it) && !is_foreign(own));
         let is_copy = |it: &Witness| it.follows.is_some() && !it.unsynced && !is_spent(it);

@@ -236,7 +236,7 @@ impl Closed {
         let seed = |state: &mut Durable| state.seed((generation, epoch), members, quorum);
         let unsaved = self.durable.change(seed);
         self.history.forget();
-        self.adopt(master, unsaved);
+        self.adopt(master, None, unsaved);
         self.peers.spread_roster(self.now, self.tenure.saved());
         if first {
             self.emit(Output::Control(Control::Ready(true)));

@@ -78,7 +78,7 @@ impl Closed {
             None if !node.replicates(master) => {
                 Data::Useless("has lost touch with the master, which lives")
             }
-            Some(_) if part.is_some_and(|part| self.history.is_outdated(info, part)) => {
+            Some(_) if part.is_some_and(|part| self.is_far_behind(info, part)) => {
                 whole.outdated(self.master_data(master))
             }
             Some(_) | None => whole,
@@ -114,7 +114,7 @@ impl Closed {
         if node.address == master && self.reign.is_lost() {
             self.history.position_of_restarted_master(&node.info)
         } else {
-            self.history.position_of_replica(node.address, &node.info)
+            self.history.position(&node.info)
         }
     }
 
@@ -132,11 +132,15 @@ impl Closed {
             extent
         };
         match part {
-            Some(part) if self.history.is_outdated(&node.info, part) => Lag::Far,
+            Some(part) if self.is_far_behind(&node.info, part) => Lag::Far,
             Some(part) if self.history.is_within_bound(part) => Lag::Slight,
             Some(_) if has_lived_on => Lag::Unknown,
             Some(_) | None => Lag::Far,
         }
+    }
+
+    fn is_far_behind(&self, info: &Info, part: u64) -> bool {
+        self.history.is_outdated(info, part) || self.history.remote_position(info).is_some()
     }
 
     fn is_spared(&self, node: &Node) -> bool {

@@ -51,7 +51,7 @@ impl Closed {
     /// Whether this Duke keeps a candidate's `nominee` from a lost master's place because it lags. A Duke that has not seen it fall
     /// behind would promote it.
     pub(crate) fn holds_back(&self, nominee: SocketAddr) -> bool {
-        let (Some(master), Some(down)) = (self.durable.master, self.master_down()) else {
+        let Some(master) = self.durable.master else {
             return false;
         };
         let group = self.group_view(master);
@@ -60,6 +60,10 @@ impl Closed {
         };
         let position = self.presumed_position(node, said, master);
         let is_far = position.is_some_and(|at| self.history.is_outdated(&node.info, at.offset));
+        let Some(down) = self.master_down() else {
+            // For all that this Duke knows the master still has everything.
+            return is_far;
+        };
         let awaited = group.awaited_by(nominee);
         let mut replicas = self.nodes.values().filter(|it| it.address != master);
         let is_current = if nominee == master {

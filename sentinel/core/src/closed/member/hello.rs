@@ -9,6 +9,7 @@ use crate::{
     closed::{Closed, link::purpose::Purpose},
     group::{
         hello::{self, CHANNEL},
+        history::Record,
         roster::RosterReport,
     },
     mutation::Mutant,
@@ -25,14 +26,16 @@ pub(crate) struct Hello {
     pub(crate) master: SocketAddr,
     pub(crate) generation: u64,
     pub(crate) roster: RosterReport,
+    /// That of the master's data. It is told to whoever may not know of this master yet.
+    history: Option<Record>,
 }
 
 impl Hello {
-    /// Reads stock's fields and `generation,roster,roster-in-force`. Nobody has a name for an address here.
+    /// Reads stock's fields and `generation,roster,roster-in-force[,history]`. Nobody has a name for an address here.
     pub(crate) fn read(text: &str) -> Option<Self> {
         let (said, mut more) = hello::Hello::read(text)?;
         said.host.parse::<IpAddr>().ok()?;
-        let hello = Self {
+        Some(Self {
             master: SocketAddr::new(said.master_host.parse().ok()?, said.master_port),
             generation: more.next()?.parse().ok()?,
             roster: RosterReport {
@@ -40,16 +43,20 @@ impl Hello {
                 in_force: more.next()?.parse().ok()?,
                 epoch: said.current_epoch,
             },
+            history: Record::read(&more.collect::<Vec<_>>().join(",")),
             said,
-        };
-        more.next().is_none().then_some(hello)
+        })
     }
 
     fn print(&self) -> String {
         let RosterReport {
             holds, in_force, ..
         } = self.roster;
-        format!("{},{},{holds},{in_force}", self.said, self.generation)
+        let text = format!("{},{},{holds},{in_force}", self.said, self.generation);
+        match &self.history {
+            Some(history) => format!("{text},{history}"),
+            None => text,
+        }
     }
 
     /// Generation and epoch of the master it names.
@@ -100,16 +107,32 @@ impl Closed {
             master,
             generation: self.durable.generation,
             roster: self.durable.roster.report(self.durable.current_epoch),
+            history: None,
         };
-        let text = hello.print();
         let purpose = if is_news {
             Purpose::News
         } else {
             Purpose::Nothing
         };
         for id in due {
-            self.ask_peer(&id, purpose, &["PUBLISH", CHANNEL, &text]);
+            self.greet(&id, &hello, purpose);
         }
+    }
+
+    /// Says hello to one Duke, and tells the history first if that one names an older master. The plain hello follows in any case:
+    /// a Duke of an earlier version reads no other.
+    fn greet(&mut self, id: &str, hello: &Hello, purpose: Purpose) {
+        let last = self.peers.get(id).and_then(|peer| peer.hello.as_ref());
+        if last.is_none_or(|last| last.configured() < hello.configured())
+            && let history @ Some(_) = self.history.record()
+        {
+            let long = Hello {
+                history,
+                ..hello.clone()
+            };
+            self.ask_peer(id, purpose, &["PUBLISH", CHANNEL, &long.print()]);
+        }
+        self.ask_peer(id, purpose, &["PUBLISH", CHANNEL, &hello.print()]);
     }
 
     /// Takes what another Duke said in its hello. Whoever is no member is not believed.
@@ -151,7 +174,7 @@ impl Closed {
             if reseeded {
                 self.history.forget();
             }
-            self.adopt(hello.master, unsaved);
+            self.adopt(hello.master, hello.history.as_ref(), unsaved);
         }
     }
 }
@@ -172,9 +195,17 @@ mod tests {
                 in_force: "2.7.cd".parse().unwrap(),
                 epoch: 7,
             },
+            history: None,
         };
         assert_eq!(hello.print(), format!("{said},2,2.8.ab,2.7.cd"));
-        assert_eq!(Hello::read(&format!("{},1", hello.print())), None);
+        let long = format!("{},master,b,a,7,100/a,7", hello.print());
+        assert_eq!(Hello::read(&long).unwrap().print(), long);
+        let unknown = Hello::read(&format!("{},1", hello.print()));
+        assert_eq!(
+            unknown.as_ref(),
+            Some(&hello),
+            "a later version may say more"
+        );
         assert_eq!(Hello::read(&hello.print()), Some(hello));
         assert_eq!(Hello::read("10.0.0.4,26379,x"), None);
     }

@@ -171,7 +171,7 @@ impl Closed {
         });
         self.history.forget();
         if let Some(master) = newest.master {
-            self.adopt(master, unsaved);
+            self.adopt(master, None, unsaved);
         } else {
             self.persist(unsaved);
         }

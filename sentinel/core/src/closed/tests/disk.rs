@@ -8,7 +8,7 @@ const QUESTION: [&str; 3] = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"];
 fn with_unsaved_master() -> Closed {
     let mut duke = only_duke().0;
     let unsaved = duke.durable.change(|state| state.config_epoch += 1);
-    duke.adopt(SocketAddr::from(([10, 0, 0, 1], 2)), unsaved);
+    duke.adopt(SocketAddr::from(([10, 0, 0, 1], 2)), None, unsaved);
     drain(&mut duke);
     duke
 }

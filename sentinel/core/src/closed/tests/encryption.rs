@@ -58,7 +58,7 @@ fn each_client_is_told_the_port_that_fits_how_it_asks() {
         ask(&mut duke, client, "SUBSCRIBE +switch-master");
     }
     let unsaved = duke.durable.change(|state| state.config_epoch += 1);
-    duke.adopt(SocketAddr::from(([10, 0, 0, 1], 2)), unsaved);
+    duke.adopt(SocketAddr::from(([10, 0, 0, 1], 2)), None, unsaved);
     duke.handle(
         Time::default(),
         Input::Disk(DiskInput::Persisted(duke.tenure.saved())),

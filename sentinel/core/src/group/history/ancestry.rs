@@ -65,7 +65,7 @@ impl Ancestry {
         if !is_id(name) || name.bytes().all(|byte| byte == b'0') {
             return;
         }
-        self.remove(name);
+        self.resume(name);
         self.0.push_front(Ancestor {
             name: name.to_owned(),
             end,
@@ -82,9 +82,12 @@ impl Ancestry {
         }
     }
 
-    /// This one is the present history after all.
-    pub(super) fn remove(&mut self, name: &str) {
-        self.0.retain(|ancestor| ancestor.name != name);
+    /// The group goes on with this one after all. Those that came after it count only up to where they left it.
+    pub(super) fn resume(&mut self, name: &str) {
+        let index = self.0.iter().position(|ancestor| ancestor.name == name);
+        if let Some(resumed) = index.and_then(|index| self.0.remove(index)) {
+            self.end_by(resumed.end);
+        }
     }
 
     pub(super) fn contains(&self, name: &str) -> bool {
@@ -97,12 +100,6 @@ impl Ancestry {
         let (ancestor, recency) = ancestors.find(|(it, _)| it.name == name)?;
         let offset = offset.min(ancestor.end);
         Some(Position { offset, recency })
-    }
-
-    /// The same of a history that is none of these, and is taken to have gone on from the last one.
-    pub(super) fn position_in_branch(&self, offset: u64) -> Option<Position> {
-        let offset = offset.min(self.0.front()?.end);
-        Some(Position { offset, recency: 0 })
     }
 
     /// The end of the last one, if its master did not count its writes.

@@ -1,13 +1,11 @@
 //! Where on the way to the present history a server's data ends, by the name and the offset that it tells.
 
-use std::net::SocketAddr;
-
 use super::{History, Position, Source};
 use crate::info::{Info, Lineage};
 
 impl History {
     /// Where a node's data ends, if it names a history of the group.
-    fn position(&self, info: &Info) -> Option<Position> {
+    pub(crate) fn position(&self, info: &Info) -> Option<Position> {
         self.position_in(&info.lineage.now, info.place()?)
     }
 
@@ -16,6 +14,13 @@ impl History {
         let Lineage { before, left, .. } = &info.lineage;
         self.position(info)
             .or_else(|| self.position_in(before, info.place()?.min(*left)))
+    }
+
+    /// Where a node's data ends, if it is of a history of the group that the master does not name any more. Nothing tells how
+    /// much such a node lacks.
+    pub(crate) fn remote_position(&self, info: &Info) -> Option<Position> {
+        self.newest().filter(|it| !it.meets(&info.lineage))?;
+        self.position(info)
     }
 
     /// Where data ends that goes so far in the history of this name.
@@ -40,13 +45,5 @@ impl History {
             Some(_) => self.past.uncounted_end(),
             None => self.position(info),
         }
-    }
-
-    /// The same of any other `node`. A snapshot of unknown name is that of its own reign if this Duke has missed that.
-    pub(crate) fn position_of_replica(&self, node: SocketAddr, info: &Info) -> Option<Position> {
-        let is_missed = self.missed_master == Some(node) && self.source == Source::Master;
-        let offset = info.place().filter(|_| is_missed && info.role.is_blank());
-        self.position(info)
-            .or_else(|| self.past.position_in_branch(offset?))
     }
 }

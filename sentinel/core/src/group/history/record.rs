@@ -55,6 +55,11 @@ impl Record {
         Self::new(source, lineage, floor.parse().ok()?, Ancestry::read(parts)?)
     }
 
+    /// Whether it tells of the history of this name.
+    pub(super) fn names(&self, name: &str) -> bool {
+        self.lineage.now == name || self.past.contains(name)
+    }
+
     /// Of several records of one reign, the one that tells most.
     pub(crate) fn best<'a>(all: impl Iterator<Item = &'a Self>) -> Option<&'a Self> {
         all.max_by_key(|it| (it.source, it.floor))

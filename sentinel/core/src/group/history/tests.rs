@@ -36,7 +36,7 @@ fn what_a_former_master_wrote_beyond_the_present_history_is_given_up() {
     };
     let mut history = History::default();
     history.told_by_master(&lineage("a", "", 0), 90, Duration::ZERO);
-    history.begin_reign(None);
+    history.begin_reign();
     history.told_by_former_master(&former("a", 95));
     assert_eq!(
         history.given_up(),
@@ -47,7 +47,7 @@ fn what_a_former_master_wrote_beyond_the_present_history_is_given_up() {
     assert_eq!(history.given_up(), Some(15));
     history.told_by_former_master(&former("c", 95));
     assert_eq!(history.given_up(), None, "it was made anew");
-    history.begin_reign(None);
+    history.begin_reign();
     assert_eq!(history.given_up(), None);
 }
 
@@ -67,7 +67,7 @@ fn what_a_master_had_before_it_restarted_is_no_news() {
     };
     history.told_by_master(&former("x"), 6, at(0));
     history.told_by_master(&lineage("b"), 5, at(1));
-    history.begin_reign(None);
+    history.begin_reign();
     history.told_by_master(&lineage("b"), 9, at(2));
     // Whoever took the connection to its former process for alive has heard that just now, as it says.
     for name in ["b", "a", "c", "x"] {
