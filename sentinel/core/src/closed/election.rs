@@ -12,7 +12,7 @@ use crate::{
         ballot::{Electorate, NOBODY_FIT, Voter},
         leadership::{Leadership, Pace, Prospect, Turn, VoteRequest},
         roster::Version,
-        succession::Cause,
+        succession::{Cause, Mandate},
     },
     mutation::Mutant,
     time::Time,
@@ -125,6 +125,9 @@ impl Closed {
         self.publish("+new-epoch", &epoch.to_string());
         self.publish_master("+try-failover", "");
         self.publish("+vote-for-leader", &format!("{id} {epoch}"));
+        let group = self.durable.master.map(|master| self.group_view(master));
+        let mandate = group.as_ref().map_or(Mandate::Nobody, Mandate::of);
+        self.succession.ask_for(mandate);
         let peers: Vec<String> = self.peers.keys().cloned().collect();
         for id in &peers {
             self.ask_opinion(id, Some(epoch));

@@ -245,8 +245,7 @@ impl Closed {
             None if self.finding().down => "*".to_owned(),
             None => GONE.to_owned(),
         };
-        let nominates = epoch.filter(|_| self.agreement.is_reached());
-        let nominee = nominates.and_then(|_| self.group_view(master).successor(None));
+        let nominee = epoch.and(self.succession.mandate.nominee());
         let nominee = nominee.map(|node| node.to_string());
         let mut words = vec![
             "SENTINEL",

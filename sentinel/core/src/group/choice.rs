@@ -161,7 +161,8 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         let priority = u64::from(u32::MAX.saturating_sub(info.priority));
         let weights = match self.order {
             Order::History(_) => [amount, if is_itself { 0 } else { priority }],
-            Order::Stock(_) => [priority, amount],
+            // A replica that knows no offset tells 1.
+            Order::Stock(_) => [priority, amount.max(1)],
         };
         Some(Claim {
             title,
@@ -269,11 +270,16 @@ impl<N: Copy + Ord> GroupView<'_, N> {
     /// The master itself, if it is back from a restart and nobody else may hold as much of its history.
     fn returned(&self) -> Option<&NodeView<'_>> {
         let is_lost = matches!(self.order, Order::History(Reign::Lost));
+        let master = self
+            .nodes
+            .get(&self.master)
+            .filter(|it| is_lost && it.is_ready())?;
         let is_outdone = |(node, said): (&N, &NodeView<'_>)| {
-            *node == self.master || matches!(said.data, Data::Useless(_))
+            let has_no_more =
+                said.is_ready() && said.position.is_some() && said.position <= master.position;
+            *node == self.master || has_no_more || matches!(said.data, Data::Useless(_))
         };
-        let master = self.nodes.get(&self.master);
-        master.filter(|it| is_lost && it.is_ready() && self.nodes.iter().all(is_outdone))
+        self.nodes.iter().all(is_outdone).then_some(master)
     }
 
     /// Whoever takes writes already, and has all that the chosen node has: a leader that came to nothing made it

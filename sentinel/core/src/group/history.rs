@@ -56,6 +56,8 @@ impl Data {
     /// That of a former master which may lack any amount of its successor's writes.
     pub(crate) const FORMER: Self =
         Self::Useless("was master before and has not been in sync since");
+    /// That of a replica in a history of the group which the master names no more. Nothing tells how much it lacks.
+    pub(crate) const ANCIENT: Self = Self::Useless("has data of a history that ended long ago");
 
     /// The same of a node that lacks what the master had written long before that went down: as long as the master may
     /// come back with it, the node does not take its place.
@@ -465,10 +467,8 @@ impl History {
             _ if info.unsynced && !keeps => Data::Useless("has not got its first copy of the data"),
             (_, Some(part)) => Data::Sure(part),
             (_, None) if self.newest().is_some_and(meets) => Data::Doubtful(info.offset),
-            (_, None) => match self.remote_position(info) {
-                Some(position) => Data::Doubtful(position.offset),
-                None => Data::Useless("has data of another history"),
-            },
+            (_, None) if self.past.contains(&info.lineage.now) => Data::ANCIENT,
+            (_, None) => Data::Useless("has data of another history"),
         }
     }
 }

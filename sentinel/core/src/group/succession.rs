@@ -16,6 +16,7 @@
 //! what [`Succession::poll`] gives, in order, and tells it what nodes answer. `N` names a data node.
 
 pub(crate) mod cut;
+mod mandate;
 mod notice;
 mod progress;
 mod selection;
@@ -35,6 +36,7 @@ use self::{
     switchover::{Switchover, Why},
 };
 pub(crate) use self::{
+    mandate::Mandate,
     step::{Setback, Step},
     switchover::POLL,
 };
@@ -172,6 +174,7 @@ pub(crate) struct Succession<N> {
     cause: Cause,
     /// Whom a living master is to be moved to, if whoever ordered it said so.
     aim: Option<N>,
+    pub(crate) mandate: Mandate<N>,
     /// How long nodes may take to say how much they have.
     selection: Duration,
     state: State<N>,
@@ -184,6 +187,7 @@ impl<N> Default for Succession<N> {
         Self {
             cause: Cause::default(),
             aim: None,
+            mandate: Mandate::Free,
             selection: SELECTION_PATIENCE,
             state: State::Idle,
             steps: VecDeque::new(),
@@ -340,6 +344,11 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     /// Whoever ordered this wants this node to be master, and nobody else as long as the present one lives.
     pub(crate) fn aim_at(&mut self, node: Option<N>) {
         self.aim = node;
+    }
+
+    /// The next votes are asked for this.
+    pub(crate) fn ask_for(&mut self, mandate: Mandate<N>) {
+        self.mandate = mandate;
     }
 
     /// Waits so long for nodes to say how much they have.

@@ -21,7 +21,7 @@ const SEEDS: Range<u64> = 0..500;
 const TOLD_MAX: usize = 8;
 
 /// What may happen. `N` and `M` are any servers, and `*` all of them.
-const MISHAPS: [&str; 27] = [
+const MISHAPS: [&str; 30] = [
     "kill N",
     "kill N; start N",
     "snapshot N; kill N",
@@ -49,6 +49,9 @@ const MISHAPS: [&str; 27] = [
     "snapshot *; kill *; start N; start M",
     "cut N d1 d2 d3; cut M *",
     "cut d3 *",
+    "cut d3 N; cut M *; serve 4s",
+    "cut d1 N",
+    "cut N d1 d2",
 ];
 
 /// For how long the group is left alone after each.

@@ -13,6 +13,7 @@ use crate::{
         standing::{Reign, Standing},
     },
     info::Info,
+    time::Time,
 };
 
 impl Closed {
@@ -33,7 +34,7 @@ impl Closed {
     }
 
     /// What a node's data is worth by itself, whatever others have.
-    fn worth(&self, node: &Node, master: SocketAddr) -> Data {
+    pub(super) fn worth(&self, node: &Node, master: SocketAddr) -> Data {
         let (info, history) = (&node.info, &self.history);
         if node.address == master {
             return history
@@ -73,13 +74,17 @@ impl Closed {
         let is_master = node.address == master;
         let whole = self.worth(node, master);
         let part = self.history.part_worth(info, whole);
+        let position = self.position(node, master);
         let data = match down {
             _ if is_master => whole,
             None if !node.replicates(master) => {
                 Data::Useless("has lost touch with the master, which lives")
             }
-            Some(_) if part.is_some_and(|part| self.is_far_behind(info, part)) => {
+            Some(_) if part.is_some_and(|part| self.history.is_outdated(info, part)) => {
                 whole.outdated(self.master_data(master))
+            }
+            Some(_) if whole == Data::ANCIENT && self.is_beyond_hope(master) => {
+                position.map_or(whole, |it| Data::Doubtful(it.offset))
             }
             Some(_) | None => whole,
         };
@@ -92,7 +97,7 @@ impl Closed {
             is_absent: is_displaced || node.is_absent(self.now, self.patience()),
             is_spared: self.is_spared(node),
             kept: self.kept(node, master, whole),
-            position: self.position(node, master),
+            position,
             lag: self.lag(node, part, master),
             reserve: None,
             data,
@@ -105,9 +110,12 @@ impl Closed {
         let is_reached = said.is_fresh && !said.is_down;
         let silent = node.link.silent_since();
         let since = if is_reached { down } else { silent };
-        let patience = self.master_settings().failover_timeout;
-        let is_awaited = since.is_none_or(|since| self.now.since(since) <= patience);
-        said.weighed(is_reached, is_awaited)
+        said.weighed(is_reached, self.is_in_time(since))
+    }
+
+    /// Whether `failover-timeout` has not passed yet for a node that has been missing `since` then, if at all.
+    pub(super) fn is_in_time(&self, since: Option<Time>) -> bool {
+        since.is_none_or(|since| self.now.since(since) <= self.master_settings().failover_timeout)
     }
 
     fn position(&self, node: &Node, master: SocketAddr) -> Option<Position> {
@@ -132,15 +140,19 @@ impl Closed {
             extent
         };
         match part {
-            Some(part) if self.is_far_behind(&node.info, part) => Lag::Far,
+            Some(part) if self.history.is_outdated(&node.info, part) => Lag::Far,
             Some(part) if self.history.is_within_bound(part) => Lag::Slight,
             Some(_) if has_lived_on => Lag::Unknown,
             Some(_) | None => Lag::Far,
         }
     }
 
-    fn is_far_behind(&self, info: &Info, part: u64) -> bool {
-        self.history.is_outdated(info, part) || self.history.remote_position(info).is_some()
+    /// Whether the master has been waited for in vain, and nobody is back with an append-only file, which may hold any amount.
+    pub(super) fn is_beyond_hope(&self, master: SocketAddr) -> bool {
+        let gives_hope = |it: &Node| {
+            it.is_known() && (it.address == master || it.info.has_read_log() || it.info.loading)
+        };
+        self.master_data(master) == MasterData::Settled && !self.nodes.values().any(gives_hope)
     }
 
     fn is_spared(&self, node: &Node) -> bool {
@@ -172,14 +184,10 @@ impl Closed {
     }
 
     /// What became of the data that the master had when it went down.
-    fn master_data(&self, master: SocketAddr) -> MasterData {
+    pub(super) fn master_data(&self, master: SocketAddr) -> MasterData {
         let Some(node) = self.nodes.get(&master) else {
             return MasterData::Settled;
         };
-        let patience = self.master_settings().failover_timeout;
-        let in_time = node
-            .down
-            .is_none_or(|since| self.now.since(since) <= patience);
         // Its answer is on its way, or it says that it is reading its data.
         let answers = node.link.up().is_some() && !self.has_displaced_master(node);
         let (info, is_back) = (&node.info, self.reign != Reign::Holds);
@@ -195,7 +203,7 @@ impl Closed {
             }
             Some(_) if answers && is_back => MasterData::Awaited,
             None if answers => MasterData::Awaited,
-            Some(_) | None if in_time => MasterData::Awaited,
+            Some(_) | None if self.is_in_time(node.down) => MasterData::Awaited,
             Some(_) | None => MasterData::Settled,
         }
     }

@@ -4,7 +4,8 @@
 //! |---|---|---|
 //! | a replica that is about to answer | `Slight` | `Slight` |
 //! | one that loads a copy or its snapshot | `Far` | `Unknown` |
-//! | a replica that is out of reach, or did not obey | – | `Unknown` |
+//! | a replica that is out of reach | `Far`, for `failover-timeout` | `Unknown` |
+//! | one that did not obey | – | `Unknown` |
 //! | the master or a former one; one that was never heard, has the priority 0, or has only its append-only file | – | `Far` |
 //!
 //! Only a node that is `Far` behind waits for what another one may have got unseen.
@@ -16,7 +17,7 @@ use crate::{
     closed::{Closed, node::Node, settings::Durability},
     group::{
         choice::{Lag, NodeView, Reserve},
-        history::Position,
+        history::{Data, MasterData, Position},
         standing::Standing,
     },
     mutation::Mutant,
@@ -58,7 +59,7 @@ impl Closed {
         let Some((node, said)) = self.nodes.get(&nominee).zip(group.nodes.get(&nominee)) else {
             return false;
         };
-        let position = self.presumed_position(node, said, master);
+        let position = self.presumed_position(node, said, master).or(said.position);
         let is_far = position.is_some_and(|at| self.history.is_outdated(&node.info, at.offset));
         let Some(down) = self.master_down() else {
             // For all that this Duke knows the master still has everything.
@@ -73,7 +74,13 @@ impl Closed {
         };
         if !is_current {
             // The candidate may have newer word of the nodes, but none of what the master had written.
-            return is_far && awaited.contains(&master);
+            let own = group.nodes.get(&master).filter(|it| it.could_lead());
+            let master_has_more = awaited.contains(&master)
+                || self.master_data(master) != MasterData::Settled
+                || own.is_some_and(|it| it.position > position);
+            let is_too_early =
+                self.worth(node, master) == Data::ANCIENT && !self.is_beyond_hope(master);
+            return is_far && (master_has_more || is_too_early);
         }
         let is_outdone = said.data.obstacle().is_some() || group.fullest(nominee).is_some();
         ((is_far && is_outdone) || !awaited.is_empty()) && group.successor(None) != Some(nominee)
@@ -91,7 +98,12 @@ impl Closed {
         } else if loads && node.info.priority > 0 && node.down.is_none() {
             Some(if is_bounded { Lag::Unknown } else { Lag::Far })
         } else if is_replica && (node.is_away() || said.is_spared) {
-            is_bounded.then_some(Lag::Unknown)
+            let may_return = node.is_away() && self.is_in_time(node.link.silent_since());
+            if is_bounded {
+                Some(Lag::Unknown)
+            } else {
+                may_return.then_some(Lag::Far)
+            }
         } else {
             is_bounded.then_some(Lag::Far)
         }

@@ -16,13 +16,6 @@ impl History {
             .or_else(|| self.position_in(before, info.place()?.min(*left)))
     }
 
-    /// Where a node's data ends, if it is of a history of the group that the master does not name any more. Nothing tells how
-    /// much such a node lacks.
-    pub(crate) fn remote_position(&self, info: &Info) -> Option<Position> {
-        self.newest().filter(|it| !it.meets(&info.lineage))?;
-        self.position(info)
-    }
-
     /// Where data ends that goes so far in the history of this name.
     pub(crate) fn position_in(&self, name: &str, offset: u64) -> Option<Position> {
         let newest = self.newest().filter(|it| it.is_known())?;

@@ -124,6 +124,10 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             self.publish(NOBODY_FIT, None);
             return self.retry(false);
         };
+        if lost && group.agreed_down && !self.mandate.covers(group, target) {
+            self.publish("-failover-abort-not-elected", None);
+            return self.retry(true);
+        }
         if is_early {
             return self.ask_all(now, group, (epoch, own, round.saturating_add(1)));
         }
