@@ -10,7 +10,7 @@ const SEEDS: u64 = 40;
 const MUTANT_SEEDS: u64 = 4_000;
 /// Of these each has shown a broken rule that few others show: they are tried first, which saves minutes. A change of the
 /// engine makes other seeds of them: `duke-sim mutants` finds those.
-const TELLING_SEEDS: [u64; 7] = [202, 224, 402, 651, 1431, 2517, 2801];
+const TELLING_SEEDS: [u64; 5] = [165, 202, 1482, 1559, 2517];
 
 const GROUPS: [Group; 2] = [Group::Closed, Group::Open];
 

@@ -245,7 +245,7 @@ impl Closed {
             None if self.finding().down => "*".to_owned(),
             None => GONE.to_owned(),
         };
-        let nominee = epoch.and(self.succession.mandate.nominee());
+        let nominee = epoch.and_then(|_| self.succession.mandate.nominee());
         let nominee = nominee.map(|node| node.to_string());
         let mut words = vec![
             "SENTINEL",

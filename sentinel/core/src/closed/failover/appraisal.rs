@@ -13,6 +13,7 @@ use crate::{
         standing::{Reign, Standing},
     },
     info::Info,
+    mutation::Mutant,
     time::Time,
 };
 
@@ -119,7 +120,9 @@ impl Closed {
     }
 
     fn position(&self, node: &Node, master: SocketAddr) -> Option<Position> {
-        if node.address == master && self.reign.is_lost() {
+        if self.broken.is(Mutant::IgnoreLineage) {
+            Some(Position::present(node.info.offset))
+        } else if node.address == master && self.reign.is_lost() {
             self.history.position_of_restarted_master(&node.info)
         } else {
             self.history.position(&node.info)
