@@ -89,7 +89,14 @@ impl<'a> Situation<'a> {
     /// How many Dukes remember the group and may elect by its newest list, or agree on that. Whoever holds another one of
     /// its number is lost for both. Of two Dukes one that remembers tells the other one.
     fn electing(&self) -> usize {
-        let Some(newest) = self.newest else { return 0 };
+        // Dukes that have missed a seeding may hold its list, but vote by it only when another one has told them its master.
+        let is_begun = |newest: &&DukeReport| {
+            self.remembering()
+                .any(|(_, it)| it.generation >= newest.version.generation)
+        };
+        let Some(newest) = self.newest.filter(is_begun) else {
+            return 0;
+        };
         let place = |report: &DukeReport| (report.version.generation, report.version.number);
         let elects = |report: &DukeReport| {
             let same = newest.in_force || newest.version == report.version;

@@ -62,7 +62,14 @@ impl World {
             return true;
         };
         let elects = |duke: &usize| newest.electors().contains_key(self.name_of(*duke));
-        let there = self.rosters().filter(|(duke, _, _)| elects(duke));
+        // Nobody votes by the list of a generation whose master nobody can tell.
+        let mut views = self
+            .rosters()
+            .filter_map(|(duke, _, _)| self.dukes[duke].view());
+        let is_begun = views.any(|view| view.generation >= newest.version().generation);
+        let there = self
+            .rosters()
+            .filter(|(duke, _, _)| is_begun && elects(duke));
         let (old, new): (Vec<_>, Vec<_>) = there.partition(|(_, memory, _)| *memory);
         let old = old
             .into_iter()

@@ -394,3 +394,19 @@ fn a_status_without_its_generation_is_not_that_of_a_new_group() {
         "RecordSeed pipeline-tea-0 generation 6 epoch 6"
     );
 }
+
+#[test]
+fn dukes_that_hold_the_list_of_a_seeding_which_all_have_missed_are_seeded_anew() {
+    let mut scene = Scene::settled(3, 3);
+    scene.seen.status.seed_generation = Some(2);
+    for index in 0..3 {
+        scene.report(index).version.generation = 2;
+    }
+    scene.data(0, blank());
+    scene.data(1, orphan(0, 80));
+    scene.data(2, orphan(0, 95));
+    assert_eq!(outcome(&mut scene), "pipeline-tea-2");
+    // One that has not missed it tells the others.
+    scene.report(0).generation = 2;
+    assert!(recorded_seed(&scene.plan()).is_none());
+}
