@@ -4,13 +4,15 @@
 mod agent;
 mod codec;
 mod mutate;
-mod stage;
 mod story;
 mod text;
 
-use std::path::{Path, PathBuf};
+use std::{fs, io, path::Path};
 
 pub use mutate::Mutator;
+
+/// The target that begins with the simulator's stories, and has no corpus of its own.
+const STORIES: &str = "stories";
 
 /// One thing that is tried.
 #[derive(Clone, Copy, Debug)]
@@ -45,11 +47,15 @@ pub const TARGETS: &[Target] = &[
     },
     Target {
         name: "open-group",
-        run: story::open_group,
+        run: story::play,
     },
     Target {
         name: "closed-group",
-        run: story::closed_group,
+        run: story::play,
+    },
+    Target {
+        name: STORIES,
+        run: story::play,
     },
     Target {
         name: "agent-port",
@@ -57,10 +63,21 @@ pub const TARGETS: &[Target] = &[
     },
 ];
 
-/// Where a target's corpus lies.
-#[must_use]
-pub fn corpus(target: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("corpus")
-        .join(target)
+impl Target {
+    /// The inputs with which chance begins, in an order that no file system decides.
+    ///
+    /// # Errors
+    ///
+    /// When the source tree cannot be read.
+    pub fn corpus(&self) -> io::Result<Vec<Vec<u8>>> {
+        if self.name == STORIES {
+            return story::scripts();
+        }
+        let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");
+        let files = fs::read_dir(corpus.join(self.name))?;
+        let inputs = files.map(|file| fs::read(file?.path()));
+        let mut inputs = inputs.collect::<io::Result<Vec<_>>>()?;
+        inputs.sort();
+        Ok(inputs)
+    }
 }

@@ -3,14 +3,17 @@
 use std::{
     fs,
     io::{self, Write as _},
-    panic::catch_unwind,
-    process::ExitCode,
+    panic, process,
+    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, Result, bail};
 use clap::Parser;
-use duke_fuzz::{Mutator, TARGETS, Target, corpus};
+use duke_fuzz::{Mutator, TARGETS, Target};
+
+/// The target that is being tried, and its input.
+static TRIED: Mutex<Option<(&str, Vec<u8>)>> = Mutex::new(None);
 
 /// Tries whatever a stranger may send, by chance.
 #[derive(Debug, Parser)]
@@ -33,7 +36,26 @@ fn say(line: &str) {
     drop(writeln!(io::stdout().lock(), "{line}"));
 }
 
-fn main() -> Result<ExitCode> {
+/// Has a panic keep the input that is being tried. Release builds do not unwind, so nobody could do that afterwards.
+fn keep_culprits() {
+    let report = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        report(panic);
+        let tried = TRIED.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some((target, input)) = tried {
+            let path = std::env::temp_dir().join(format!("duke-fuzz-{target}-{}", process::id()));
+            say(&match fs::write(&path, input) {
+                Ok(()) => format!(
+                    "again: cargo run --release -p duke-fuzz -- {target} {}",
+                    path.display()
+                ),
+                Err(error) => format!("cannot keep the input in {}: {error}", path.display()),
+            });
+        }
+    }));
+}
+
+fn main() -> Result<()> {
     let arguments = Arguments::parse();
     let known = |name: &str| TARGETS.iter().find(|target| target.name == name);
     let chosen: Vec<&Target> = match &arguments.target {
@@ -48,55 +70,33 @@ fn main() -> Result<ExitCode> {
     };
     if let (Some(path), [target]) = (&arguments.input, chosen.as_slice()) {
         (target.run)(&fs::read(path)?);
-        return Ok(ExitCode::SUCCESS);
+        return Ok(());
     }
-    let mut failed = false;
+    keep_culprits();
     for target in chosen {
-        failed |= !attempt(
-            target,
-            Duration::from_secs(arguments.seconds),
-            arguments.seed,
-        )?;
+        let span = Duration::from_secs(arguments.seconds);
+        attempt(target, span, arguments.seed)?;
     }
-    Ok(if failed {
-        ExitCode::FAILURE
-    } else {
-        ExitCode::SUCCESS
-    })
+    Ok(())
 }
 
-/// Tries one target; false if an input showed a bug.
-fn attempt(target: &Target, span: Duration, seed: u64) -> Result<bool> {
-    let mut inputs = Vec::new();
-    for entry in fs::read_dir(corpus(target.name))? {
-        inputs.push(fs::read(entry?.path())?);
-    }
+/// Tries one target. An input that shows a bug is kept in a file, and ends the program.
+fn attempt(target: &Target, span: Duration, seed: u64) -> Result<()> {
+    let inputs = target.corpus()?;
     if inputs.is_empty() {
         bail!("{} has no corpus", target.name);
     }
-    // In an order that no file system decides.
-    inputs.sort();
     let (mut mutator, begin, mut count) = (Mutator::new(seed), Instant::now(), 0_u64);
     while begin.elapsed() < span {
         let input = mutator.next(&inputs);
         count += 1;
-        if catch_unwind(|| (target.run)(&input)).is_err() {
-            let path =
-                std::env::temp_dir().join(format!("duke-fuzz-{}-{seed}-{count}", target.name));
-            fs::write(&path, &input)?;
-            say(&format!(
-                "{}: wrong after {count} inputs\nagain: cargo run --release -p duke-fuzz -- {} {}",
-                target.name,
-                target.name,
-                path.display()
-            ));
-            return Ok(false);
-        }
+        *TRIED.lock().unwrap_or_else(PoisonError::into_inner) = Some((target.name, input.clone()));
+        (target.run)(&input);
     }
     let rate = count / span.as_secs().max(1);
     say(&format!(
         "{}: {count} inputs, {rate} a second, nothing wrong",
         target.name
     ));
-    Ok(true)
+    Ok(())
 }

@@ -1,48 +1,36 @@
-//! Stories of both kinds of group: one line, one thing that happens.
+//! Groups in the simulator's world, to which a [story](duke_sim::story) of any lines happens.
 
-use duke_core::{Engine, Secrets, Time, sentinel_conf::Conf, settings};
+use std::io;
 
-use crate::stage::{PEER_PASSWORD, Stage};
+use duke_sim::{
+    SECOND,
+    story::{Story, script, stories},
+};
 
 /// Lines of one story.
 const LINES_MAX: usize = 400;
-const OPEN: &str = "port 26379\nsentinel myid 1111111111111111111111111111111111111111\n\
-                    sentinel monitor lake 10.0.0.1 6379 1\n\
-                    sentinel down-after-milliseconds lake 1000\n\
-                    sentinel known-replica lake 10.0.0.2 6379\n\
-                    sentinel known-sentinel lake 10.0.1.2 26379 2222222222222222222222222222222222222222\n\
-                    sentinel resolve-hostnames yes\nsentinel deny-scripts-reconfig no\n";
-const CLOSED: &str = "port 26379\nduke group mymaster\nduke state /data/duke.state\n\
-                      sentinel down-after-milliseconds mymaster 1000\n";
+/// Its virtual time, in seconds.
+const SECONDS_MAX: u64 = 60;
 
-fn play(engine: Engine, bytes: &[u8]) {
-    let mut stage = Stage::new(engine);
+/// Plays the lines that mean something. Broken promises do not count: with lies and with any order none is made.
+pub(crate) fn play(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
-    for line in text.lines().take(LINES_MAX) {
-        stage.play(line);
+    let mut lines = text.lines().take(LINES_MAX);
+    let Some(mut story) = lines.find_map(|line| Story::begin(line, None).ok()) else {
+        return;
+    };
+    story.limit(SECONDS_MAX * SECOND);
+    for line in lines.flat_map(|line| [line, "probe"]) {
+        drop(story.obey(line));
     }
 }
 
-pub(crate) fn open_group(bytes: &[u8]) {
-    let conf = Conf::read(OPEN, &[]);
-    let Ok(conf) = conf else {
-        panic!("the group every story begins with: {conf:?}");
+/// The scripts of the simulator's own stories.
+pub(crate) fn scripts() -> io::Result<Vec<Vec<u8>>> {
+    let lines = |story: &str| {
+        script(story)
+            .flat_map(|line| [line, "\n"])
+            .collect::<String>()
     };
-    play(Engine::open(conf, 7, Time::default()), bytes);
-}
-
-pub(crate) fn closed_group(bytes: &[u8]) {
-    let settings = settings::parse(CLOSED);
-    let Ok(settings) = settings else {
-        panic!("the group every story begins with: {settings:?}");
-    };
-    let secrets = Secrets {
-        data: "d".to_owned(),
-        admin: "a".to_owned(),
-        peer: PEER_PASSWORD.to_owned(),
-        agent: "g".to_owned(),
-        clients: None,
-    };
-    let engine = Engine::new(settings, secrets, None, 7, Time::default());
-    play(engine, bytes);
+    Ok(stories()?.iter().map(|(_, it)| lines(it).into()).collect())
 }

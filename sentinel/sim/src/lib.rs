@@ -21,8 +21,7 @@ mod oracle;
 mod queue;
 mod run;
 mod server;
-#[cfg(test)]
-mod story;
+pub mod story;
 mod world;
 
 pub use fault::{Fault, Kind};

@@ -221,6 +221,8 @@ pub(crate) struct Server {
 
 /// What a master says whose disk is full.
 pub(crate) const FULL: &str = "MISCONF Errors writing to the AOF file: No space left on device";
+/// What a server answers to a command that no Duke has reason to send.
+pub(crate) const UNKNOWN: &str = "ERR unknown command";
 
 /// Where every server starts: following nothing.
 pub(crate) fn nowhere() -> SocketAddr {

@@ -35,420 +35,320 @@
 //! break d1 | mend d1        a Duke's disk writes nothing
 //! operator d1 WORDS…        somebody asks a Duke; others: peer, agent, anyone. Of the answer only what is named behind |
 //! order d1 [WORD]           somebody orders a failover at a Duke of an open group, and does not wait for the answer
+//! client 1 d1 WORDS…        a client that stays connected says this, and does not wait for the answer; leave 1 d1: it goes
+//! distort n1 OLD NEW…       from now on a host says these words, joined, to Dukes in the place of the first one
+//! babble n1 BYTES           a host says this on all of the Dukes' connections, whatever they asked
+//! probe                     every Duke's directory has to name the master that its engine names
+//! name HOSTNAME n1          a name leads to this host from now on
 //! show                      who is what
 //! ```
 //!
 //! `leader` is the Duke that is replacing the master. In questions `@n1` stands for its address in two words, `#d1` for
 //! a Duke's id, `#n1` for a server's run id, `&d1` for id and address, and `#roster` for the list of Dukes that d1 holds.
+//! `\s`, `\r` and `\n` are a space and the ends of lines. `\0` is nothing, and so an empty word.
 
+#[cfg(test)]
 mod interrupted;
+#[cfg(test)]
 mod mishap;
+#[cfg(test)]
+mod tests;
+mod transcript;
 
-use std::{collections::BTreeMap, fmt::Write as _, fs, panic::catch_unwind, path::Path};
+use std::{fs, io, path::Path, str::FromStr};
 
-use duke_resp::Frame;
+use anyhow::{Context as _, Result, bail, ensure};
 
+use self::transcript::{Transcript, printed};
 use crate::{
     fault::Kind,
     mutant::Mutation,
+    network::Host,
     options::Group,
     queue::{MILLI, Micros, SECOND},
     world::World,
 };
 
-/// Where they are.
+/// Where the stories are.
 const STORIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stories");
+/// What ends the commands of a block.
+const RULE: &str = "----";
+/// The most Dukes, and the most nodes, of a group.
+const HOSTS_MAX: usize = 9;
+/// How long `until` waits.
+const PATIENCE: Micros = 10 * SECOND;
 
-/// What repeats what another line tells.
-const REPEATED: [&str; 12] = [
-    "+config-update-from",
-    "+convert-to-slave",
-    "+failover-end",
-    "+failover-state",
-    "+fix-slave-config",
-    "+new-epoch",
-    "+promoted-slave",
-    "+role-change",
-    "+sentinel",
-    "+slave ",
-    "is told",
-    "starts",
-];
-
-struct Story {
+/// A group to which one line of a script after the other happens.
+#[derive(Debug)]
+pub struct Story {
     world: World,
-    /// Up to where its log was told.
-    told: usize,
-    /// What is written in another way.
-    names: Vec<(String, String)>,
+    transcript: Transcript,
+    /// No line may name a time that ends later.
+    horizon: Micros,
 }
 
 impl Story {
-    fn begin(words: &[&str], mutation: Option<Mutation>) -> Self {
-        let [verb, dukes, nodes] = words else {
-            panic!("a story begins with its group, not with {words:?}");
+    /// Begins with the group that the first line of a script describes.
+    ///
+    /// # Errors
+    ///
+    /// When the line describes none.
+    pub fn begin(line: &str, mutation: Option<Mutation>) -> Result<Self> {
+        let [verb, dukes, nodes] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+            bail!("a story begins with its group, not with '{line}'");
         };
-        let count = |word: &str| word.split_once('=').unwrap().1.parse().unwrap();
-        let (group, prelude): (Group, &[&str]) = match *verb {
+        let count = |word: &str, name| {
+            let count = word.strip_prefix(name).and_then(|it| it.parse().ok());
+            let count = count.filter(|count| (1..=HOSTS_MAX).contains(count));
+            count.with_context(|| format!("'{word}' is not {name}1 to {name}{HOSTS_MAX}"))
+        };
+        let (group, prelude): (Group, &[&str]) = match verb {
             "fresh" => (Group::Closed, &[]),
             "group" => (Group::Closed, &["seed n1", "run 3s"]),
             // Replicas are found by the master's second INFO.
             "open" => (Group::Open, &["run 15s"]),
-            _ => panic!("a story begins with its group, not with '{verb}'"),
+            _ => bail!("a story begins with its group, not with '{verb}'"),
         };
+        let (dukes, nodes) = (count(dukes, "dukes=")?, count(nodes, "nodes=")?);
         let mut story = Self {
-            world: World::scripted(group, count(dukes), count(nodes), mutation),
-            told: 0,
-            names: vec![("127.0.0.1:1".to_owned(), "nobody".to_owned())],
+            world: World::scripted(group, dukes, nodes, mutation),
+            transcript: Transcript::default(),
+            horizon: 3600 * SECOND,
         };
         for line in prelude {
-            story.obey(line);
-            story.told = story.world.log().len();
+            story.obey(line)?;
+            story.transcript.skip(&story.world);
         }
-        story
+        Ok(story)
     }
 
-    fn obey(&mut self, line: &str) {
+    /// Lines are refused that would take the story beyond so much from now.
+    pub fn limit(&mut self, time: Micros) {
+        self.horizon = self.world.now + time;
+    }
+
+    /// The first promise that was broken, if one was.
+    #[must_use]
+    pub fn broken(&self) -> Option<&str> {
+        self.world.oracle.broken()
+    }
+
+    /// What happened since that was told last, each line behind a line break.
+    pub fn tell(&mut self) -> String {
+        self.transcript.tell(&self.world)
+    }
+
+    /// Does what a line says.
+    ///
+    /// # Errors
+    ///
+    /// When it means nothing in this group at this time. The story can go on with the next one.
+    ///
+    /// # Panics
+    ///
+    /// When a Duke does, or does what none may whatever it is told: it writes a file that it cannot read, is never done
+    /// with what is due, or its directory and its engine name different masters.
+    pub fn obey(&mut self, line: &str) -> Result<()> {
+        ensure!(self.world.now <= self.horizon, "the story is too long");
         let words: Vec<&str> = line.split_whitespace().collect();
-        let world = &mut self.world;
-        let host = |world: &World, name: &str| {
-            let host = world.host(name);
-            host.unwrap_or_else(|| panic!("{line}: who is {name}?"))
+        let outcome = match words.as_slice() {
+            [] => Ok(()),
+            [
+                who @ ("operator" | "peer" | "agent" | "anyone"),
+                duke,
+                words @ ..,
+            ] => self.ask(who, duke, words),
+            [verb, words @ ..] => self.command(verb, words),
         };
-        match words.as_slice() {
-            ["seed", node] => world.look_after(Some(host(world, node))),
-            ["feed"] => world.look_after(None),
-            ["run", time] => world.run(time_of(time)),
-            ["serve", time] => world.serve(time_of(time), |_, _| ()),
-            ["set", name, value] => world.set_everywhere(name, value),
-            ["until", told @ ..] => world.run_until_told(&told.join(" "), world.now + 10 * SECOND),
-            ["cut", one, others @ ..] => {
-                for other in others {
-                    let hosts = [host(world, one), host(world, other)];
-                    world.spoil(Kind::Cut, hosts);
-                }
-            }
-            ["reset", one, others @ ..] => {
-                for other in others {
-                    world.reset_between(host(world, one), host(world, other));
-                }
-            }
-            ["lag", time, hosts @ ..] => {
-                for name in hosts {
-                    world.delay_packets(host(world, name), time_of(time));
-                }
-            }
-            ["heal"] => world.restore("heal", 0),
-            ["write", node, count] => world.write(host(world, node), count.parse().unwrap()),
-            ["point", node, master] => {
-                world.point(host(world, node), Some(host(world, master)));
-            }
-            ["reject", node, others @ ..] => {
-                for other in others {
-                    world.shut_out(host(world, other), host(world, node));
-                }
-            }
-            ["allow", node] => world.open_up(host(world, node)),
-            ["slow", time, dukes @ ..] => {
-                for duke in dukes {
-                    world.slow_down(host(world, duke), time_of(time));
-                }
-            }
-            ["leap", time, dukes @ ..] => {
-                for duke in dukes {
-                    world.jump(host(world, duke), time_of(time) / MILLI);
-                }
-            }
-            ["priority", priority, node] => {
-                world.rank(host(world, node), priority.parse().unwrap());
-            }
-            ["order", duke, how @ ..] => world.order_unanswered(host(world, duke), how),
-            ["show"] => world.show(),
-            [who @ ("operator" | "peer" | "agent" | "anyone"), duke, ..] => {
-                let question = line.splitn(3, ' ').nth(2).unwrap();
-                let duke = host(world, duke);
-                self.ask(who, duke, question);
-            }
-            [verb, hosts @ ..] => {
-                for name in hosts {
-                    let host = host(world, name);
-                    befall(world, verb, host);
-                }
-            }
-            [] => {}
-        }
-        self.learn_names();
+        self.transcript.learn_names(&self.world);
+        outcome.with_context(|| format!("in '{line}'"))
     }
 
-    fn ask(&mut self, who: &str, duke: usize, question: &str) {
-        let (question, wanted) = question.split_once(" | ").unwrap_or((question, ""));
-        let mut question = question.replace("#roster", &self.world.roster());
-        for (name, text) in self.symbols() {
-            question = question.replace(&name, &text);
+    fn command(&mut self, verb: &str, words: &[&str]) -> Result<()> {
+        match (verb, words) {
+            ("seed", [node]) => self.world.look_after(Some(self.node(node)?)),
+            ("feed", []) => self.world.look_after(None),
+            ("run", [time]) => self.world.run(self.time(time)?),
+            ("serve", [time]) => self.world.serve(self.time(time)?, |_, _| ()),
+            ("until", told) => {
+                let end = self.horizon.min(self.world.now + PATIENCE);
+                self.world.run_until_told(&told.join(" "), end);
+            }
+            ("set", [name, value]) => ensure!(self.world.set_everywhere(name, value), "refused"),
+            ("heal", []) => ensure!(self.world.restore("heal", 0), "nothing is cut"),
+            ("write", [node, count]) => self.world.write(self.node(node)?, number(count)?),
+            ("priority", [priority, node]) => self.world.rank(self.node(node)?, number(priority)?),
+            ("point", [node, to]) => self.world.point(self.node(node)?, Some(self.node(to)?)),
+            ("order", [duke, how @ ..]) => self.world.order_unanswered(self.duke(duke)?, how),
+            ("client", [client, duke, words @ ..]) => {
+                let (duke, words) = (self.duke(duke)?, self.spell(words));
+                self.world.client_says(duke, number(client)?, &words);
+            }
+            ("leave", [client, duke]) => {
+                self.world.client_leaves(self.duke(duke)?, number(client)?);
+            }
+            ("distort", [host, old, new @ ..]) => {
+                let (old, new) = (self.spell(&[old]).concat(), self.spell(new).concat());
+                self.world.distort(self.host(host)?, old, new);
+            }
+            ("babble", [host, bytes]) => self.world.babble(self.host(host)?, &unescaped(bytes)),
+            ("name", [name, host]) => self.world.register(name, self.host(host)?),
+            ("probe", []) => self.world.probe_directories(),
+            ("show", []) => self.world.show(),
+            ("cut" | "reset" | "reject" | "lag" | "slow" | "leap", [first, others @ ..]) => {
+                for other in others {
+                    self.relate(verb, first, other)?;
+                }
+            }
+            (_, []) => bail!("nobody understands that"),
+            (_, hosts) => hosts.iter().try_for_each(|name| self.befall(verb, name))?,
         }
-        let words: Vec<&str> = question.split_whitespace().collect();
-        let answer = self.world.consult(who, duke, &words);
-        let wanted: Vec<&str> = wanted.split_whitespace().collect();
-        let answer = answer.map_or_else(str::to_owned, |reply| printed(&reply, &wanted));
+        Ok(())
+    }
+
+    /// What a verb says of its first word and of one of the hosts behind that.
+    fn relate(&mut self, verb: &str, first: &str, name: &str) -> Result<()> {
+        let host = self.host(name)?;
+        match verb {
+            "cut" => self.world.spoil(Kind::Cut, [self.host(first)?, host]),
+            "reset" => self.world.reset_between(self.host(first)?, host),
+            "reject" => self.world.shut_out(host, self.node(first)?),
+            "lag" => self.world.delay_packets(host, time_of(first)?),
+            "slow" => self.world.slow_down(self.duke(name)?, time_of(first)?),
+            _ => self.world.jump(self.duke(name)?, time_of(first)? / MILLI),
+        }
+        Ok(())
+    }
+
+    /// Something begins or ends for a host.
+    fn befall(&mut self, verb: &str, name: &str) -> Result<()> {
+        let (host, duke, node) = (self.host(name)?, self.duke(name), self.node(name));
+        let world = &mut self.world;
+        match verb {
+            "kill" => world.kill(host, false),
+            "empty" => world.kill(host, true),
+            "freeze" if duke.is_ok() => world.spoil(Kind::FreezeDuke, [host; 2]),
+            "freeze" => world.spoil(Kind::FreezeNode, [host; 2]),
+            "break" => world.spoil(Kind::FailDisk, [duke?; 2]),
+            "withhold" => world.spoil(Kind::Withhold, [node?; 2]),
+            "lock" => world.spoil(Kind::Refuse, [node?; 2]),
+            "recycle" => world.spoil(Kind::Recycle, [node?; 2]),
+            "disobey" => world.spoil(Kind::Disobey, [node?; 2]),
+            "allow" => world.open_up(node?),
+            "forbid" => world.forbid_pause(node?),
+            "loading" | "loaded" => world.load(node?, verb == "loaded"),
+            "snapshot" => world.snapshot(node?),
+            "fill" | "room" => world.fill(node?, verb == "fill"),
+            "trim" => world.trim_backlog(node?),
+            "rename" => world.rename(node?),
+            "promote" => world.point(node?, None),
+            "start" | "thaw" | "mend" | "give" | "unlock" => {
+                ensure!(world.restore(verb, host), "there is nothing to end");
+            }
+            _ => bail!("nobody understands that"),
+        }
+        Ok(())
+    }
+
+    /// Somebody asks a Duke, and the answer is told.
+    fn ask(&mut self, who: &str, duke: &str, words: &[&str]) -> Result<()> {
+        let duke = self.duke(duke)?;
+        let mut parts = words.splitn(2, |word| *word == "|");
+        let question = self.spell(parts.next().unwrap_or_default());
+        let question: Vec<&str> = question.iter().map(String::as_str).collect();
+        let answer = self.world.consult(who, duke, &question);
+        let wanted = parts.next().unwrap_or_default();
+        let answer = answer.map_or_else(str::to_owned, |reply| printed(&reply, wanted));
         self.world.note(&format!("d{} answers {answer}", duke + 1));
+        Ok(())
     }
 
-    /// What stands for something else in a question.
-    fn symbols(&self) -> Vec<(String, String)> {
-        let mut symbols = Vec::new();
+    /// The words that these stand for.
+    fn spell(&self, words: &[&str]) -> Vec<String> {
+        let mut text = words.join(" ").replace("#roster", &self.world.roster());
         for (name, id, address) in self.world.everybody() {
             let (ip, port) = (address.ip(), address.port());
-            symbols.push((format!("&{name}"), format!("{id}@{address}")));
-            symbols.push((format!("#{name}"), id));
-            symbols.push((format!("@{name}"), format!("{ip} {port}")));
+            text = text
+                .replace(&format!("&{name}"), &format!("{id}@{address}"))
+                .replace(&format!("#{name}"), &id)
+                .replace(&format!("@{name}"), &format!("{ip} {port}"));
         }
-        symbols
+        text.split_whitespace().map(unescaped).collect()
     }
 
-    /// Ids and addresses are told as names. Whoever lost its disk has another id.
-    fn learn_names(&mut self) {
-        for (name, id, address) in self.world.everybody() {
-            let place = format!("{} {}", address.ip(), address.port());
-            for text in [id, place, address.to_string()] {
-                let known = self.names.iter().any(|(known, _)| *known == text);
-                if !known && !text.is_empty() {
-                    self.names.push((text, name.clone()));
-                }
-            }
-        }
+    fn host(&self, name: &str) -> Result<Host> {
+        let host = self.world.host(name);
+        host.with_context(|| format!("who is {name}?"))
     }
 
-    /// What happened since it was told last. What several do in the same moment is one line.
-    fn tell(&mut self) -> String {
-        let mut log = self.world.log()[self.told..].to_owned();
-        self.told += log.len();
-        for (text, name) in &self.names {
-            log = log.replace(text, name);
-        }
-        let mut lines: Vec<(&str, String, String)> = Vec::new();
-        for line in log.lines() {
-            let [time, who, what] = line.splitn(3, ' ').collect::<Vec<_>>()[..] else {
-                panic!("the log has a line '{line}'");
-            };
-            let time = &time[..time.len() - 3];
-            if who == "fault:" || REPEATED.iter().any(|word| what.starts_with(word)) {
-                continue;
-            }
-            let what = plain(what);
-            let now = lines.iter_mut().rev();
-            let mut now = now.take_while(|(known, _, _)| *known == time);
-            let said = what.starts_with("answers");
-            if let Some((_, all, _)) = now.find(|(_, _, known)| !said && *known == what) {
-                write!(all, " {who}").unwrap();
-            } else {
-                lines.push((time, who.to_owned(), what));
-            }
-        }
-        let lines = lines.iter();
-        let lines = lines.map(|(time, who, what)| format!("\n{time} {who}: {what}"));
-        lines.collect()
+    fn duke(&self, name: &str) -> Result<Host> {
+        let host = self.host(name)?;
+        ensure!(host < self.world.options.dukes, "{name} is no Duke");
+        Ok(host)
+    }
+
+    fn node(&self, name: &str) -> Result<Host> {
+        let host = self.host(name)?;
+        ensure!(host >= self.world.options.dukes, "{name} is no data node");
+        Ok(host)
+    }
+
+    /// A time that is to pass.
+    fn time(&self, word: &str) -> Result<Micros> {
+        let time = time_of(word)?;
+        ensure!(
+            self.world.now + time <= self.horizon,
+            "the story is too long"
+        );
+        Ok(time)
     }
 }
 
-/// Something begins or ends for a host.
-fn befall(world: &mut World, verb: &str, host: usize) {
-    match verb {
-        "kill" => world.kill(host, false),
-        "empty" => world.kill(host, true),
-        "freeze" if host < world.options.dukes => world.spoil(Kind::FreezeDuke, [host; 2]),
-        "freeze" => world.spoil(Kind::FreezeNode, [host; 2]),
-        "break" => world.spoil(Kind::FailDisk, [host; 2]),
-        "withhold" => world.spoil(Kind::Withhold, [host; 2]),
-        "lock" => world.spoil(Kind::Refuse, [host; 2]),
-        "recycle" => world.spoil(Kind::Recycle, [host; 2]),
-        "disobey" => world.spoil(Kind::Disobey, [host; 2]),
-        "forbid" => world.forbid_pause(host),
-        "loading" => world.load(host, false),
-        "loaded" => world.load(host, true),
-        "snapshot" => world.snapshot(host),
-        "fill" | "room" => world.fill(host, verb == "fill"),
-        "trim" => world.trim_backlog(host),
-        "rename" => world.rename(host),
-        "promote" => world.point(host, None),
-        "start" | "thaw" | "mend" | "give" | "unlock" => world.restore(verb, host),
-        _ => panic!("nobody understands '{verb}'"),
-    }
-}
-
-/// An event without what everybody knows, or nobody wants to: the group's name, its present master, and places in the
-/// true history.
-fn plain(what: &str) -> String {
-    let what = what.replace("mymaster ", "");
-    if let Some((deed, place)) = what.split_once(" at ")
-        && place.starts_with(|first: char| first.is_ascii_digit())
-    {
-        let remark = place.find(',').map_or("", |end| &place[end..]);
-        return format!("{deed}{remark}");
-    }
-    let Some((what, _)) = what.split_once(" @ ") else {
-        return what;
-    };
-    // Servers and Dukes are named twice: by name and by address.
-    let (what, _) = what.rsplit_once(' ').unwrap();
-    what.to_owned()
-}
-
-/// An answer; of pairs only those that are wanted, if any are named.
-fn printed(frame: &Frame, wanted: &[&str]) -> String {
-    let text = frame.as_text().or_else(|| frame.as_error());
-    if let Some(text) = text {
-        return String::from_utf8_lossy(text).into_owned();
-    }
-    let Some(items) = frame.as_array() else {
-        let number = frame.as_integer();
-        return number.map_or_else(|| "null".to_owned(), |number| number.to_string());
-    };
-    let mut all: Vec<String> = items.iter().map(|item| printed(item, wanted)).collect();
-    let pairs = items.first().is_some_and(|item| item.as_text().is_some());
-    if pairs && !wanted.is_empty() {
-        let pairs = all.chunks(2).filter(|pair| wanted.contains(&&*pair[0]));
-        all = pairs.map(|pair| pair.join("=")).collect();
-    }
-    format!("[{}]", all.join(" "))
-}
-
-fn time_of(word: &str) -> Micros {
-    let millis = word
-        .strip_suffix("ms")
-        .map(|number| number.parse::<Micros>().unwrap() * MILLI);
-    millis.unwrap_or_else(|| word.strip_suffix('s').unwrap().parse::<Micros>().unwrap() * SECOND)
-}
-
-/// Plays a script and tells it anew, with the first promise that is broken, if one is.
-fn play(text: &str, mutation: Option<Mutation>) -> String {
-    let mut story: Option<Story> = None;
-    let mut blocks = Vec::new();
-    let mut broken_before = false;
-    for block in text.trim_end().split("\n\n") {
-        let commands: Vec<&str> = block.lines().take_while(|line| *line != "----").collect();
-        let mut told = commands.join("\n");
-        for line in commands.into_iter().filter(|line| !line.starts_with('#')) {
-            if let Some(story) = &mut story {
-                story.obey(line);
-            } else {
-                let words: Vec<&str> = line.split_whitespace().collect();
-                story = Some(Story::begin(&words, mutation));
-            }
-        }
-        if let Some(story) = &mut story {
-            told += "\n----";
-            told += &story.tell();
-            if let Some(broken) = story.world.oracle.broken().filter(|_| !broken_before) {
-                told += "\nbroken: ";
-                told += broken;
-                broken_before = true;
-            }
-        }
-        blocks.push(told);
-    }
-    blocks.join("\n\n") + "\n"
-}
-
-/// Every story by its name. Those of open groups are in a folder of their own.
-fn stories() -> Vec<(String, String)> {
+/// Every story that is committed, by its name, with what happened in it. Those of open groups are in a folder of their own.
+///
+/// # Errors
+///
+/// When the source tree cannot be read.
+pub fn stories() -> io::Result<Vec<(String, String)>> {
     let mut stories = Vec::new();
     for folder in ["", "open/"] {
-        for file in fs::read_dir(Path::new(STORIES).join(folder)).unwrap() {
-            let file = file.unwrap().path();
-            if file.is_file() {
-                let name = file.file_stem().unwrap().to_string_lossy();
-                let text = fs::read_to_string(&file).unwrap();
-                stories.push((format!("{folder}{name}"), text));
+        for file in fs::read_dir(Path::new(STORIES).join(folder))? {
+            let file = file?.path();
+            if let Some(name) = file.file_stem().filter(|_| file.is_file()) {
+                let name = format!("{folder}{}", name.display());
+                stories.push((name, fs::read_to_string(&file)?));
             }
         }
     }
     stories.sort();
-    stories
+    Ok(stories)
 }
 
-#[test]
-fn every_story_goes_as_it_is_told() {
-    let mut wrong = String::new();
-    let only = std::env::var_os("STORY").unwrap_or_default();
-    let only = only.to_str().unwrap();
-    let mut stories = stories();
-    stories.retain(|(name, _)| name.contains(only));
-    assert!(!stories.is_empty(), "no story has '{only}' in its name");
-    for (name, told) in stories {
-        let happened = play(&told, None);
-        assert_eq!(happened, play(&told, None), "{name} twice");
-        if told == happened {
-            continue;
-        }
-        if std::env::var_os("UPDATE").is_some() {
-            fs::write(format!("{STORIES}/{name}.txt"), &happened).unwrap();
-            continue;
-        }
-        let lines = told.lines().zip(happened.lines());
-        let first = lines
-            .enumerate()
-            .find(|(_, (told, happened))| told != happened);
-        writeln!(wrong, "{name}: {first:?}").unwrap();
-    }
-    assert!(wrong.is_empty(), "{wrong}(UPDATE=1 rewrites what happened)");
+/// The lines of a story that are to be obeyed: neither its comments nor what happened.
+pub fn script(story: &str) -> impl Iterator<Item = &str> {
+    let blocks = story.split("\n\n");
+    let lines = blocks.flat_map(|block| block.lines().take_while(|line| *line != RULE));
+    lines.filter(|line| !line.starts_with('#'))
 }
 
-#[test]
-fn a_broken_rule_changes_the_story_it_is_about() {
-    let stories: BTreeMap<String, String> = stories().into_iter().collect();
-    let about = [
-        ("AcknowledgeEarly", "durable_votes"),
-        ("ForgetEpochs", "votes_survive_a_crash"),
-        ("BelieveAbsurdEpochs", "absurd_epochs"),
-        ("BelieveOneRefusal", "firewall"),
-        ("CountStrangers", "members_replaced"),
-        ("GoOnWithoutReason", "master_is_back"),
-        ("HearOlderGenerations", "reseeded"),
-        ("HearOlderMasters", "minority"),
-        ("IgnoreLineage", "history_of_before"),
-        ("IgnoreRefusals", "recycled_address"),
-        ("IgnoreReplicas", "firewall"),
-        ("IgnoreRosters", "absurd_epochs"),
-        ("KeepRole", "handover_refused"),
-        ("LeadBeforeOwnVote", "own_vote_late"),
-        ("LeadWithoutMajority", "members_replaced"),
-        ("LeaveFormerMasters", "frozen_master"),
-        ("PromoteAtOnce", "handover_target_lags"),
-        ("PromoteFirst", "handover"),
-        ("PromoteHalfSynced", "unsynced_replica"),
-        ("PromoteLeftBehind", "left_behind_by_a_replicas_word"),
-        ("PromoteLowest", "offset_before_priority"),
-        ("PromoteUnconfirmed", "confirmed_writes"),
-        ("RecoverFromOne", "lost_memory"),
-        ("RelyOnFailingDisk", "failing_disk"),
-        ("StandAgainInEpoch", "split_vote"),
-        ("StandLate", "killed_master"),
-        ("SteerAside", "set_aside_beside_the_master"),
-        ("SteerInMinority", "cut_off_duke"),
-        ("TrustFewerWitnesses", "too_few_witnesses"),
-        ("TrustUnseenProcesses", "confirmed_by_a_former_process"),
-        ("VoteTwice", "votes_survive_a_crash"),
-        ("VoteWithoutMemory", "lost_memory"),
-    ];
-    let mut unnoticed = String::new();
-    let rules = Mutation::CLOSED.len() + Mutation::TOLD.len();
-    assert_eq!(about.len(), rules, "each rule has a story");
-    for (rule, name) in about {
-        let mutation: Mutation = rule.parse().unwrap();
-        let told = stories[name].clone();
-        // Some rules are such that the engine's own assertions do not hold without them.
-        let same = catch_unwind(move || play(&told, Some(mutation)) == told);
-        if same.unwrap_or(false) {
-            write!(unnoticed, "{rule} in {name}; ").unwrap();
-        }
-    }
-    assert_eq!(unnoticed, "");
+fn number<T: FromStr>(word: &str) -> Result<T> {
+    let number = word.parse().ok();
+    number.with_context(|| format!("'{word}' is no number that fits there"))
 }
 
-#[test]
-fn the_oracle_notices_a_loss_beyond_the_bound() {
-    let stories: BTreeMap<String, String> = stories().into_iter().collect();
-    let careless = "PromoteLeftBehind".parse().ok();
-    let told = play(&stories["left_behind_by_a_replicas_word"], careless);
-    assert!(told.contains("which lacks 3000 ms of writes"), "{told}");
+/// Reads `30ms` or `2s`.
+fn time_of(word: &str) -> Result<Micros> {
+    let (count, unit) = match word.strip_suffix("ms") {
+        Some(count) => (Some(count), MILLI),
+        None => (word.strip_suffix('s'), SECOND),
+    };
+    let count = count.with_context(|| format!("'{word}' is no time, as 30ms and 2s are"))?;
+    Ok(Micros::from(number::<u16>(count)?) * unit)
+}
+
+fn unescaped(word: &str) -> String {
+    word.replace("\\0", "")
+        .replace("\\s", " ")
+        .replace("\\r", "\r")
+        .replace("\\n", "\n")
 }

@@ -17,18 +17,23 @@ mod open;
 mod operator;
 mod peace;
 mod roster;
-#[cfg(test)]
 mod script;
 mod stranger;
 mod trouble;
 
-use std::{collections::VecDeque, fmt::Write as _, net::SocketAddr};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    fmt::Write as _,
+    net::SocketAddr,
+};
 
-use duke_core::{LinkError, RequestId};
+use duke_core::{LinkError, RequestId, driver::Event as Happening};
 use duke_resp::{Bytes, Frame};
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
-use self::{client::Client, duke::Duke, health::Health, operator::Operator};
+use self::{
+    client::Client, duke::Duke, health::Health, operator::Operator, script::nonsense::Distortion,
+};
 use crate::{
     confirmed::Confirmed,
     fault::{Fault, Kind as FaultKind, Undo},
@@ -81,6 +86,12 @@ pub(crate) enum Event {
     Written {
         duke: usize,
         life: u32,
+    },
+    /// Something that a Duke's process wanted is done, or cannot be.
+    Done {
+        duke: usize,
+        life: u32,
+        outcome: Box<Happening>,
     },
     /// A server's once-a-second work.
     Cron {
@@ -182,6 +193,9 @@ pub struct World {
     disturbed: Micros,
     /// Since when no server takes writes.
     masterless: Option<Micros>,
+    distortions: Vec<Distortion>,
+    /// Where names lead.
+    host_names: BTreeMap<String, Host>,
     log: Option<String>,
 }
 
@@ -218,6 +232,8 @@ impl World {
             peace: false,
             disturbed: 0,
             masterless: None,
+            distortions: Vec::new(),
+            host_names: BTreeMap::new(),
             log: logs.then(String::new),
             options,
         };
@@ -310,6 +326,11 @@ impl World {
         match event {
             Event::Network(passage) => self.pass(passage),
             Event::Written { duke, life } => self.written(duke, life),
+            Event::Done {
+                duke,
+                life,
+                outcome,
+            } => self.done(duke, life, *outcome),
             Event::Cron { node, life } => self.cron(node, life),
             Event::Resume { node, life } => self.pause_ends(node, life),
             Event::Loaded { node, life } => self.loaded(node, life),

@@ -22,7 +22,6 @@ const BOUND: Micros = 2_500 * MILLI;
 
 impl Oracle {
     /// A story makes its group `Bounded`.
-    #[cfg(test)]
     pub(crate) fn bound_loss(&mut self) {
         self.durability = Durability::Bounded;
     }

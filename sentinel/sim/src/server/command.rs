@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use duke_resp::{Bytes, Frame};
 
-use super::{Change, Effect, FULL, Role, Server};
+use super::{Change, Effect, FULL, Role, Server, UNKNOWN};
 use crate::{history::History, network::ConnectionId, options::Group, queue::Micros};
 
 impl Server {
@@ -53,10 +53,7 @@ impl Server {
             b"CLIENT" => self.client(now, words),
             b"AUTH" => Effect::plain(Frame::ok()),
             _ if self.open.group == Group::Open => self.take_open(now, from, words, history),
-            other => panic!(
-                "a Duke sent {} to a data node",
-                String::from_utf8_lossy(other)
-            ),
+            _ => Effect::plain(Frame::error(UNKNOWN)),
         }
     }
 

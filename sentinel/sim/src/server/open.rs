@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use duke_resp::{Bytes, Frame};
 
-use super::{Backlog, Consequence, Effect, Link, Persistence, Role, Server};
+use super::{Backlog, Consequence, Effect, Link, Persistence, Role, Server, UNKNOWN};
 use crate::{history::History, network::ConnectionId, options::Group, queue::Micros};
 
 /// What is different in an open group.
@@ -95,10 +95,7 @@ impl Server {
                 ];
                 Effect::plain(Frame::Array(reply))
             }
-            (other, _) => panic!(
-                "a Duke sent {} to a data node",
-                String::from_utf8_lossy(other)
-            ),
+            (_, _) => Effect::plain(Frame::error(UNKNOWN)),
         }
     }
 }

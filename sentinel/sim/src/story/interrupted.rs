@@ -84,7 +84,7 @@ impl Trial {
     fn begin(class: Class, nodes: usize) -> Self {
         let script = format!("group dukes=3 nodes={nodes}");
         let mut trial = Self {
-            story: Story::begin(&script.split(' ').collect::<Vec<_>>(), None),
+            story: Story::begin(&script, None).unwrap(),
             script,
             class,
             dead: BTreeSet::new(),
@@ -123,7 +123,7 @@ impl Trial {
                 _ => {}
             }
             let command = words.join(" ");
-            self.story.obey(&command);
+            self.story.obey(&command).unwrap();
             self.script.extend(["; ", &command]);
             let mut held = self.story.world.held_writes();
             held.sort_unstable_by(|one, other| other.cmp(one));

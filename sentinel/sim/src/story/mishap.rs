@@ -99,14 +99,8 @@ impl Plot {
         let mut commands = self.commands.iter().map(String::as_str).chain(end);
         let outcome = commands.try_for_each(|command| trial.obey(command));
         let breach = outcome.and_then(|()| trial.settle()).err()?;
-        trial.script.extend(
-            trial
-                .story
-                .world
-                .oracle
-                .broken()
-                .map(|why| format!("# {why}")),
-        );
+        let why = trial.story.broken().map(|why| format!("# {why}"));
+        trial.script.extend(why);
         Some((breach, trial.script.join("; ")))
     }
 
@@ -140,7 +134,7 @@ struct Trial {
 impl Trial {
     fn begin(plot: &Plot) -> Self {
         let first = format!("group dukes=3 nodes={}", plot.nodes);
-        let story = Story::begin(&first.split(' ').collect::<Vec<_>>(), None);
+        let story = Story::begin(&first, None).unwrap();
         let mut trial = Self {
             judge: Judge::new(&story.world, plot.durability == "bounded"),
             story,
@@ -156,20 +150,24 @@ impl Trial {
     }
 
     fn obey(&mut self, command: &str) -> Result<(), Breach> {
-        let Some(command) = self.narrow(command) else {
-            return Ok(());
-        };
+        if let Some(command) = self.narrow(command) {
+            self.carry_out(&command);
+            self.script.push(command);
+        }
+        self.judge.verdict()
+    }
+
+    fn carry_out(&mut self, command: &str) {
         let Self { story, judge, .. } = self;
         if let Some(time) = command.strip_prefix("serve ") {
+            let time = time_of(time).unwrap();
             story
                 .world
-                .serve(time_of(time), |world, write| judge.look(world, write));
+                .serve(time, |world, write| judge.look(world, write));
         } else {
-            story.obey(&command);
+            story.obey(command).unwrap();
             judge.look(&story.world, None);
         }
-        self.script.push(command);
-        judge.verdict()
     }
 
     /// A command for those of its hosts that it can happen to, if there are any.

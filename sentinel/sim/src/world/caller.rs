@@ -281,16 +281,21 @@ impl World {
 
     // --- clients and people ---
 
-    /// A client asks for the master on the connection it has, or on a new one; the answer, if that comes at once.
-    pub(super) fn ask_for_master(&mut self, duke: usize, asker: usize, turn: u64) -> Option<Frame> {
+    /// The connection that a client has to a Duke, or a new one.
+    pub(super) fn asker(&mut self, duke: usize, asker: usize) -> Option<ClientId> {
         let known = &self.dukes[duke].callers.askers;
         let known = known.iter().find(|(number, _)| *number == asker);
         let client = known.map(|(_, client)| *client);
-        let client = client.or_else(|| {
-            let client = self.arrive(duke, Self::duke_address(104 + asker))?;
+        client.or_else(|| {
+            let client = self.arrive(duke, Self::duke_address(104 + asker % 100))?;
             self.dukes[duke].callers.askers.push((asker, client));
             Some(client)
-        })?;
+        })
+    }
+
+    /// A client asks for the master; the answer, if that comes at once.
+    pub(super) fn ask_for_master(&mut self, duke: usize, asker: usize, turn: u64) -> Option<Frame> {
+        let client = self.asker(duke, asker)?;
         let question: &[&str] = &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"];
         let ping: &[&str] = &["PING"];
         // What the directory answers, and what it must leave to the engine because of what stands before it.

@@ -258,6 +258,7 @@ impl World {
             | Event::Operate
             | Event::Trouble
             | Event::Exited { .. }
+            | Event::Done { .. }
             | Event::Undo(_) => None,
         }
     }

@@ -4,6 +4,7 @@
 //! true before anything of it is said.
 
 mod clock;
+mod errand;
 mod link;
 
 use std::{
@@ -40,6 +41,11 @@ const LIMITS: Limits = Limits {
     held_max: 320,
 };
 
+/// So many ticks in a row may leave something due, each a millisecond after the other.
+const RESTLESS_MAX: u32 = 100;
+/// What one event may have a Duke do.
+const ACTIONS_MAX: u32 = 20_000;
+
 /// One Duke.
 #[derive(Debug)]
 pub(super) struct Duke {
@@ -50,6 +56,8 @@ pub(super) struct Duke {
     pub(super) life: u32,
     /// When its process must be told the time; never, while that is past everything.
     pub(super) wake: Micros,
+    /// How many ticks in a row have left something due.
+    restless: u32,
     /// What its disk takes on top of the usual.
     pub(super) slow: Micros,
     /// Its disk writes nothing.
@@ -97,6 +105,7 @@ impl Duke {
             },
             life: 0,
             wake: Micros::MAX,
+            restless: 0,
             slow: 0,
             fails: false,
             settings: settings::parse(&text).expect("the options make a configuration"),
@@ -236,8 +245,12 @@ impl World {
     /// Lets time pass on a Duke.
     pub(super) fn tick(&mut self, duke: usize) {
         let now = self.time(duke);
-        if let Some(driver) = &mut self.dukes[duke].engine {
+        let one = &mut self.dukes[duke];
+        if let Some(driver) = &mut one.engine {
             driver.tick(now);
+            let is_due = driver.engine().deadline().is_some_and(|due| due <= now);
+            one.restless = if is_due { one.restless + 1 } else { 0 };
+            assert!(one.restless < RESTLESS_MAX, "d{} turns in place", duke + 1);
             self.observe(duke);
             self.drain(duke);
         }
@@ -266,8 +279,15 @@ impl World {
 
     /// Carries out everything a driver wants, as Duke's shell does.
     fn drain(&mut self, duke: usize) {
+        let mut actions = 0;
         loop {
             while let Some(action) = self.dukes[duke].engine.as_mut().and_then(Driver::poll) {
+                actions += 1;
+                assert!(
+                    actions < ACTIONS_MAX,
+                    "d{} never ends: {action:?}",
+                    duke + 1
+                );
                 self.carry_out(duke, action);
             }
             if !self.dukes[duke].engine.as_mut().is_some_and(Driver::step) {
@@ -329,8 +349,9 @@ impl World {
                     self.begin_writing(duke);
                 }
             }
-            // What a closed group never wants done, or what nobody here looks at.
-            Action::Control(_) | Action::Errand(_) | Action::Flush => {}
+            Action::Errand(errand) => self.run_errand(duke, errand),
+            // What nobody here looks at.
+            Action::Control(_) | Action::Flush => {}
         }
     }
 

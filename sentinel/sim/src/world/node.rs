@@ -4,7 +4,7 @@ mod channel;
 mod replication;
 
 use duke_core::{LinkError, RequestId};
-use duke_resp::Bytes;
+use duke_resp::{Bytes, Frame};
 use rand::RngExt as _;
 
 use super::{Event, Message, World, caller::AGENT};
@@ -13,7 +13,7 @@ use crate::{
     network::{ConnectionId, Kind, Segment, Side},
     options::Group,
     queue::{MILLI, Micros, SECOND},
-    server::{Change, Link, Postponed, Role, Witness, nowhere},
+    server::{Change, Link, Postponed, Role, UNKNOWN, Witness, nowhere},
 };
 
 /// What a master says to its replicas now and then, so that they know it is there.
@@ -149,6 +149,13 @@ impl World {
             return;
         }
         let effect = self.nodes[node].take(now, id, words, &mut self.history);
+        let is_unknown = |reply: &Frame| reply.as_error().is_some_and(|text| text == UNKNOWN);
+        let replies = effect.reply.as_array().unwrap_or_default();
+        if is_unknown(&effect.reply) || replies.iter().any(is_unknown) {
+            self.oracle.fail(format!(
+                "a data node does not know {words:?}, or a command of that transaction"
+            ));
+        }
         let witness = is(b"INFO").then(|| Box::new(self.testify(node)));
         self.send(id, 0, Message::Reply(request, effect.reply, witness));
         if let Some(change) = effect.change {

@@ -24,7 +24,7 @@ impl World {
             String::new()
         };
         format!(
-            "# Written by hand.\nport 26379\nsentinel monitor {MASTER} {} {} {}\n\
+            "# Written by hand.\nport 26379\nsentinel deny-scripts-reconfig no\nsentinel monitor {MASTER} {} {} {}\n\
              sentinel down-after-milliseconds {MASTER} {}\nsentinel failover-timeout {MASTER} {}\n\
              sentinel parallel-syncs {MASTER} {}\n{password}",
             master.ip(),

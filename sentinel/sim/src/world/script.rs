@@ -1,7 +1,10 @@
 //! What a story commands: the swarm's faults, each until the story ends it, an operator that does only what it is
-//! told, and writes; and who is what.
+//! told, and clients; and who is what.
 
+pub(super) mod nonsense;
+#[cfg(test)]
 mod truth;
+mod writer;
 
 use std::net::SocketAddr;
 
@@ -12,7 +15,6 @@ use super::{
     Event, World,
     caller::{AGENT, Callers, DUKE},
     duke::Duke,
-    node::WRITE_BYTES,
     operator::OPERATOR,
 };
 use crate::{
@@ -29,6 +31,8 @@ use crate::{
 const LASTING: Micros = 1_000_000 * SECOND;
 /// How long somebody waits for a Duke's answer, which may have to wait for its disk.
 const PATIENCE: Micros = 5 * SECOND;
+/// The number of a client that no story can name.
+const PROBER: usize = 256;
 
 impl World {
     /// A group in which nothing happens by chance.
@@ -97,8 +101,8 @@ impl World {
         }
     }
 
-    /// What went wrong ends now, if it is what this verb ends.
-    pub(crate) fn restore(&mut self, verb: &str, host: Host) {
+    /// What went wrong ends now, if it is what this verb ends; false if there is no such thing.
+    pub(crate) fn restore(&mut self, verb: &str, host: Host) -> bool {
         let dukes = self.options.dukes;
         let ends = |undo: &Undo| match (verb, undo) {
             ("heal", Undo::Mend(_)) => true,
@@ -112,10 +116,11 @@ impl World {
         let over = self
             .queue
             .extract(|event| matches!(event, Event::Undo(undo) if ends(undo)));
-        assert!(!over.is_empty(), "{verb}: there is nothing to end");
+        let is_any = !over.is_empty();
         for event in over {
             self.happen(event);
         }
+        is_any
     }
 
     /// A firewall refuses one's connections to a node that lives.
@@ -138,6 +143,11 @@ impl World {
             self.reset_connection(id);
         }
         self.examine(true, None);
+    }
+
+    /// A name leads to this host from now on.
+    pub(crate) fn register(&mut self, name: &str, host: Host) {
+        self.host_names.insert(name.to_owned(), host);
     }
 
     /// A host's packets take so much longer from now on.
@@ -259,11 +269,41 @@ impl World {
         answer.ok_or(instead)
     }
 
-    /// The operator gives every Duke a setting.
-    pub(crate) fn set_everywhere(&mut self, name: &str, value: &str) {
+    /// The operator gives every Duke a setting; false if one does not take it.
+    pub(crate) fn set_everywhere(&mut self, name: &str, value: &str) -> bool {
+        let words = ["SENTINEL", "SET", MASTER, name, value];
+        (0..self.options.dukes)
+            .all(|duke| self.consult("operator", duke, &words) == Ok(Frame::ok()))
+    }
+
+    /// A client that stays connected says these words.
+    pub(crate) fn client_says(&mut self, duke: usize, client: u8, words: &[String]) {
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        if let Some(id) = self.asker(duke, client.into()) {
+            self.hear(duke, id, &[&words]);
+        }
+    }
+
+    /// It goes away.
+    pub(crate) fn client_leaves(&mut self, duke: usize, client: u8) {
+        if let Some(client) = self.asker(duke, client.into()) {
+            self.give(duke, Happening::Left { client });
+        }
+    }
+
+    /// A client asks each Duke for the master twice at once. The directory may answer the first question, but not the one behind a PING.
+    /// Both answers have to be the same, and to come at the same time.
+    pub(crate) fn probe_directories(&mut self) {
+        let question: &[&str] = &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER];
         for duke in 0..self.options.dukes {
-            let words = ["SENTINEL", "SET", MASTER, name, value];
-            assert_eq!(self.consult("operator", duke, &words), Ok(Frame::ok()));
+            let Some(client) = self.asker(duke, PROBER).filter(|_| !self.frozen[duke]) else {
+                continue;
+            };
+            self.tick(duke);
+            let answers = self.listen_for(duke, client, &[question, &["PING"], question]);
+            // Without any answer the first question waits for the disk, too.
+            let is_same = answers.is_empty() || answers.first() == answers.get(2);
+            assert!(is_same, "d{} answers {answers:?}", duke + 1);
         }
     }
 
@@ -277,45 +317,12 @@ impl World {
         );
     }
 
-    /// A client writes so often at a node.
-    pub(crate) fn write(&mut self, host: Host, count: u32) {
-        let node = self.node(host);
-        let name = self.name(host);
-        for _ in 0..count {
-            let (now, needed) = (self.now, self.options.min_replicas);
-            let server = &mut self.nodes[node];
-            if !server.alive || self.frozen[host] || server.is_paused(now) {
-                return self.tell(format_args!("{name} lets a write wait"));
-            }
-            match server.write(now, WRITE_BYTES, needed) {
-                Ok(place) => {
-                    self.history.write(place);
-                    self.history.acknowledge(now, place);
-                }
-                Err(refusal) => {
-                    return self.tell(format_args!("{name} refuses a write: {refusal}"));
-                }
-            }
-        }
-        self.stream(node);
-    }
-
     // --- who is what ---
 
     /// How many acknowledged writes each node holds, or held when it died.
     pub(crate) fn held_writes(&self) -> Vec<usize> {
         let nodes = self.nodes.iter();
         nodes.map(|it| self.history.held_writes(it.place)).collect()
-    }
-
-    /// The node that takes writes, if all Dukes with memory name it and all other living nodes are in touch with it.
-    pub(crate) fn sole_master(&self) -> Option<usize> {
-        let living = || self.nodes.iter().filter(|it| it.alive);
-        let master = living().find(|it| it.role == Role::Master)?.address;
-        let mut views = self.dukes.iter().filter_map(Duke::view);
-        let is_named = views.all(|view| !view.memory || view.master == Some(master));
-        let is_followed = living().all(|it| it.address == master || it.in_touch() == Some(master));
-        self.node_at(master).filter(|_| is_named && is_followed)
     }
 
     /// Tells who is what.

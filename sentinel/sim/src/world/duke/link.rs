@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use duke_core::{LinkId, RequestId, driver::Event as Happening};
+use duke_core::{LinkError, LinkId, RequestId, driver::Event as Happening};
 use duke_resp::{Bytes, Frame};
 
 use crate::{
@@ -18,9 +18,12 @@ const CHANNEL: Bytes = Bytes::from_static(b"__sentinel__:hello");
 
 impl World {
     pub(super) fn dial(&mut self, duke: usize, link: LinkId, kind: Kind, address: SocketAddr) {
-        let to = self
-            .host_at(address)
-            .expect("Dukes are told true addresses");
+        let Some(to) = self.host_at(address) else {
+            let what = format!("d{} called {address}, where nobody ever was", duke + 1);
+            self.oracle.fail(what);
+            let error = LinkError::Unreachable;
+            return self.finish_soon(duke, Happening::LinkDown { link, error });
+        };
         let id = self.connect(kind, duke, to);
         self.dukes[duke].links.push((link, id));
     }
@@ -108,7 +111,7 @@ impl World {
             }
             Segment::Data(Message::Push(hello)) => {
                 let words = [Bytes::from_static(b"message"), CHANNEL, hello];
-                let frame = Frame::Array(words.map(Frame::Bulk).to_vec());
+                let frame = self.distorted(id, Frame::Array(words.map(Frame::Bulk).to_vec()));
                 self.give(duke, Happening::Received { link, frame });
             }
             Segment::End(error) => {
@@ -117,6 +120,7 @@ impl World {
                 self.give(duke, Happening::LinkDown { link, error });
             }
             Segment::Data(Message::Reply(request, reply, witness)) => {
+                let reply = self.distorted(id, reply);
                 self.note_login(duke, request, &reply);
                 if let Some(witness) = witness.filter(|it| !self.is_overtaken(duke, it, request)) {
                     let infos = &self.dukes[duke].infos;

@@ -1,11 +1,7 @@
-//! What the servers truly hold, whatever Dukes were told of it, and a client that writes wherever an agent would let it.
+//! What the servers truly hold, whatever Dukes were told of it.
 
 use super::World;
-use crate::{
-    history::Place,
-    queue::{MILLI, Micros},
-    server::{Role, Server},
-};
+use crate::{history::Place, server::Role, world::duke::Duke};
 
 /// One server's data.
 #[derive(Clone, Copy, Debug)]
@@ -18,9 +14,6 @@ pub(crate) struct Holding {
 }
 
 impl World {
-    /// From one write to the next while a group [serves](Self::serve).
-    pub(crate) const WRITE_PERIOD: Micros = 250 * MILLI;
-
     pub(crate) fn holding(&self, node: usize) -> Holding {
         let server = &self.nodes[node];
         let is_reached = |duke| self.is_conversation_possible(duke, server.host);
@@ -34,41 +27,13 @@ impl World {
         }
     }
 
-    /// Lets time pass while a client writes. `look` is called after each event, and after each write with the place of that.
-    pub(crate) fn serve(&mut self, time: Micros, mut look: impl FnMut(&Self, Option<Place>)) {
-        let end = self.now + time;
-        while self.now < end {
-            let beat = (self.now + 1).next_multiple_of(Self::WRITE_PERIOD);
-            while self.step(beat.min(end)) {
-                look(self, None);
-            }
-            self.now = beat.min(end);
-            if self.now == beat {
-                let write = self.write_under_lease();
-                look(self, write);
-            }
-        }
-    }
-
-    /// A client writes once, if a master has its lease. Returns where that write ends.
-    fn write_under_lease(&mut self) -> Option<Place> {
-        let node = self.nodes.iter().position(|it| self.has_lease(it))?;
-        self.write(self.nodes[node].host, 1);
-        Some(self.nodes[node].place)
-    }
-
-    /// Whether a server takes writes, and a majority of the Dukes or all other servers stand by it.
-    fn has_lease(&self, master: &Server) -> bool {
-        let is_near = |host| self.is_conversation_possible(host, master.host);
-        let names = |duke: &usize| {
-            let view = self.dukes[*duke].view();
-            is_near(*duke) && view.is_some_and(|view| view.master == Some(master.address))
-        };
-        let follows = |it: &Server| it.alive && it.in_touch() == Some(master.address);
-        let mut others = self.nodes.iter().filter(|it| it.host != master.host);
-        let is_backed = (0..self.options.dukes).filter(names).count() >= self.options.majority()
-            || others.all(|it| is_near(it.host) && follows(it));
-        let is_able = master.alive && !master.is_full && !master.is_paused(self.now);
-        master.role == Role::Master && is_able && is_backed
+    /// The node that takes writes, if all Dukes with memory name it and all other living nodes are in touch with it.
+    pub(crate) fn sole_master(&self) -> Option<usize> {
+        let living = || self.nodes.iter().filter(|it| it.alive);
+        let master = living().find(|it| it.role == Role::Master)?.address;
+        let mut views = self.dukes.iter().filter_map(Duke::view);
+        let is_named = views.all(|view| !view.memory || view.master == Some(master));
+        let is_followed = living().all(|it| it.address == master || it.in_touch() == Some(master));
+        self.node_at(master).filter(|_| is_named && is_followed)
     }
 }
