@@ -194,7 +194,7 @@ impl Closed {
             oldest: self.durable.current_epoch,
         };
         let is_free = member && self.is_reasonable(epoch) && self.leadership().may_vote(request);
-        if is_free && memory && agrees && !nominee.is_some_and(|node| self.holds_back(node)) {
+        if is_free && memory && agrees && !nominee.is_some_and(|node| self.objects_to(node)) {
             if epoch > self.durable.current_epoch {
                 self.publish("+new-epoch", &epoch.to_string());
             }

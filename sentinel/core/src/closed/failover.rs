@@ -5,6 +5,7 @@
 
 pub(super) mod account;
 mod appraisal;
+mod objection;
 mod reserve;
 mod steering;
 

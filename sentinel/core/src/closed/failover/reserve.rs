@@ -17,7 +17,7 @@ use crate::{
     closed::{Closed, node::Node, settings::Durability},
     group::{
         choice::{Lag, NodeView, Reserve},
-        history::{Data, MasterData, Position},
+        history::Position,
         standing::Standing,
     },
     mutation::Mutant,
@@ -49,43 +49,6 @@ impl Closed {
         })
     }
 
-    /// Whether this Duke keeps a candidate's `nominee` from a lost master's place because it lags. A Duke that has not seen it fall
-    /// behind would promote it.
-    pub(crate) fn holds_back(&self, nominee: SocketAddr) -> bool {
-        let Some(master) = self.durable.master else {
-            return false;
-        };
-        let group = self.group_view(master);
-        let Some((node, said)) = self.nodes.get(&nominee).zip(group.nodes.get(&nominee)) else {
-            return false;
-        };
-        let position = self.presumed_position(node, said, master).or(said.position);
-        let is_far = position.is_some_and(|at| self.history.is_outdated(&node.info, at.offset));
-        let Some(down) = self.master_down() else {
-            // For all that this Duke knows the master still has everything.
-            return is_far;
-        };
-        let awaited = group.awaited_by(nominee);
-        let mut replicas = self.nodes.values().filter(|it| it.address != master);
-        let is_current = if nominee == master {
-            tells_position(said)
-        } else {
-            !replicas.any(Node::owes_info) && !node.is_away() && node.informed > Some(down)
-        };
-        if !is_current {
-            // The candidate may have newer word of the nodes, but none of what the master had written.
-            let own = group.nodes.get(&master).filter(|it| it.could_lead());
-            let master_has_more = awaited.contains(&master)
-                || self.master_data(master) != MasterData::Settled
-                || own.is_some_and(|it| it.position > position);
-            let is_too_early =
-                self.worth(node, master) == Data::ANCIENT && !self.is_beyond_hope(master);
-            return is_far && (master_has_more || is_too_early);
-        }
-        let is_outdone = said.data.obstacle().is_some() || group.fullest(nominee).is_some();
-        ((is_far && is_outdone) || !awaited.is_empty()) && group.successor(None) != Some(nominee)
-    }
-
     /// The table above.
     fn awaited_from(&self, node: &Node, said: &NodeView<'_>, master: SocketAddr) -> Option<Lag> {
         let is_bounded = self.master_settings().durability == Durability::Bounded
@@ -111,7 +74,7 @@ impl Closed {
 
     /// How far a node's data goes by its own last word, or by its master's. A master that does not tell, and a whole copy of its
     /// data, are presumed to have everything. Nothing if it has none that could be compared.
-    fn presumed_position(
+    pub(super) fn presumed_position(
         &self,
         node: &Node,
         said: &NodeView<'_>,
@@ -130,6 +93,6 @@ impl Closed {
 }
 
 /// Whether a node says just now how much it has.
-fn tells_position(said: &NodeView<'_>) -> bool {
+pub(super) fn tells_position(said: &NodeView<'_>) -> bool {
     said.is_fresh && !said.is_absent && !said.info.loading && !said.info.has_read_log()
 }
