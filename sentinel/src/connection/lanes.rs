@@ -15,14 +15,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 use std::time::Instant;
 
-use bytes::Bytes;
 use duke_core::driver::{Event, Lane};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::yield_now;
 
 /// Events that may wait in each lane before their senders do.
 const EVENTS_MAX: usize = 1024;
-/// From this [`weight`] on an event is bulk: it is more than a library's greeting and its question.
+/// From this [weight](Event::weight) on an event is bulk: it is more than a library's greeting and its question.
 const BULKY: u32 = 5;
 /// The weight of all bulk that may wait for the driver.
 const BULK_MAX: usize = 1024;
@@ -87,7 +86,7 @@ impl Lanes {
         if lane == Lane::Members {
             return self.members.send(event).await.map_err(|_| Abandoned);
         }
-        let room = match u32::try_from(weight(&event).min(BULK_MAX)) {
+        let room = match u32::try_from(event.weight().min(BULK_MAX)) {
             Ok(weight @ BULKY..) => Arc::clone(&self.bulk).acquire_many_owned(weight).await.ok(),
             Ok(_) | Err(_) => None,
         };
@@ -172,28 +171,6 @@ async fn woken() {
     .await;
 }
 
-/// How much work an event is, in small requests: 8 words or 256 bytes count as another one.
-fn weight(event: &Event) -> usize {
-    let Event::Requested { requests, .. } = event else {
-        return 0;
-    };
-    let bytes = |words: &[Bytes]| words.iter().map(Bytes::len).sum::<usize>();
-    requests
-        .iter()
-        .map(|words| 1 + words.len() / 8 + bytes(words) / 256 + answer_weight(words))
-        .sum()
-}
-
-/// What a short request costs that has a long answer: a line for each client, or for each command.
-fn answer_weight(words: &[Bytes]) -> usize {
-    let is = |word: &Bytes, name: &str| word.eq_ignore_ascii_case(name.as_bytes());
-    match words {
-        [first, second, ..] if is(first, "client") && is(second, "list") => BULK_MAX / 4,
-        [first, ..] if is(first, "command") => 32,
-        _ => 0,
-    }
-}
-
 impl Arrivals {
     /// Waits for the next event; nothing once all connections' tasks are gone. May be given up at any time.
     pub(crate) async fn next(&mut self) -> Option<Event> {
@@ -218,6 +195,7 @@ mod tests {
     use std::sync::atomic::AtomicUsize;
     use std::time::Duration;
 
+    use bytes::Bytes;
     use duke_core::ClientId;
 
     use super::*;
@@ -260,7 +238,7 @@ mod tests {
                 client: ClientId(1),
                 requests: vec![request.split(' ').map(Bytes::from).collect()],
             };
-            assert_eq!(weight(&event) >= BULKY as usize, is_bulk, "{request}");
+            assert_eq!(event.weight() >= BULKY as usize, is_bulk, "{request}");
         }
     }
 

@@ -8,6 +8,7 @@ use crate::{
     id::{ClientId, LinkId, RequestId},
     input::{ErrandInput, LinkError},
     output::{Control, Errand},
+    words::Words,
 };
 
 /// One thing that happened around the engine.
@@ -75,6 +76,32 @@ pub enum Event {
     Saved(u64),
     /// The state with this number could not be written. It is tried again until a newer one comes.
     SaveFailed(u64),
+}
+
+impl Event {
+    /// How much work it is, in small requests: 8 words or 256 bytes count as another one, and so does a long answer.
+    #[must_use]
+    pub fn weight(&self) -> usize {
+        let Self::Requested { requests, .. } = self else {
+            return 0;
+        };
+        let weights = requests.iter().flat_map(|words| {
+            let bytes: usize = words.iter().map(Bytes::len).sum();
+            [1, words.len() / 8, bytes / 256, answer_weight(Words(words))]
+        });
+        weights.sum()
+    }
+}
+
+/// What a short request costs that has a long answer: a line for each client, or for each command.
+fn answer_weight(words: Words<'_>) -> usize {
+    if words.is(0, "client") && words.is(1, "list") {
+        256
+    } else if words.is(0, "command") {
+        32
+    } else {
+        0
+    }
 }
 
 /// One thing to do. The order matters.
