@@ -13,6 +13,8 @@ pub(crate) struct Address {
     pub(crate) host: String,
     pub(crate) ip: Option<IpAddr>,
     pub(crate) port: u16,
+    /// Found out once: the file has thousands of addresses, and is written for every vote.
+    is_name: bool,
 }
 
 /// The longest name a host may have.
@@ -30,10 +32,12 @@ pub(crate) fn is_host(text: &str, names: bool) -> bool {
 
 impl Address {
     pub(crate) fn new(host: &str, port: u16, ip: Option<IpAddr>) -> Self {
+        let literal = crate::sentinel_conf::ip(host);
         Self {
             host: host.to_owned(),
-            ip: ip.or_else(|| crate::sentinel_conf::ip(host)),
+            ip: ip.or(literal),
             port,
+            is_name: literal.is_none(),
         }
     }
 
@@ -50,7 +54,7 @@ impl Address {
 
     /// Whether the host is a name that is to be looked up.
     pub(crate) fn is_name(&self) -> bool {
-        crate::sentinel_conf::ip(&self.host).is_none()
+        self.is_name
     }
 
     /// The host as others are told of it.
@@ -89,6 +93,7 @@ impl Address {
     /// Whether both are the same place.
     pub(crate) fn same(&self, other: &Self) -> bool {
         let known = self.ip.is_some() && self.ip == other.ip;
-        self.port == other.port && (known || self.host.eq_ignore_ascii_case(&other.host))
+        let is_namesake = || self.is_name && self.host.eq_ignore_ascii_case(&other.host);
+        self.port == other.port && (known || is_namesake())
     }
 }
