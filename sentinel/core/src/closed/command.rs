@@ -54,6 +54,7 @@ const COMMANDS: &[&str] = &[
 fn only_looks(words: Words<'_>) -> bool {
     words.is_among(0, &["auth", "client", "command", "info", "ping", "role"])
         || is_report(words)
+        || asks_for_group(words)
         || introduces(words)
         || (words.is(0, "sentinel") && sentinel::only_looks(words))
 }
@@ -63,14 +64,21 @@ fn is_report(words: Words<'_>) -> bool {
     words.is(0, "duke") && words.is(1, "status")
 }
 
+/// Whether it is an agent's question for the master, and for who else there is.
+fn asks_for_group(words: Words<'_>) -> bool {
+    words.is(0, "duke") && words.is(1, "group")
+}
+
 /// Whether whoever asks this says by it what it thinks of the master.
 fn tells_opinion(words: Words<'_>) -> bool {
     words.is(0, "sentinel") && sentinel::asks_opinion(words)
 }
 
-/// Whether the answer to a command tells clients where to write, or the operator, who tells them.
+/// Whether the answer to a command tells clients where to write, or the operator or an agent, who lead them there.
 fn names_master(words: Words<'_>) -> bool {
-    is_report(words) || (words.is(0, "sentinel") && sentinel::names_master(words))
+    is_report(words)
+        || asks_for_group(words)
+        || (words.is(0, "sentinel") && sentinel::names_master(words))
 }
 
 impl Closed {

@@ -33,7 +33,7 @@ impl Closed {
         let sub = words.lower(1);
         let needed = match sub.as_str() {
             "challenge" | "prove" => Right::Discover,
-            "exited" | "handover" => Right::Agent,
+            "exited" | "group" | "handover" => Right::Agent,
             "recover" => Right::Peer,
             _ => Right::Admin,
         };
@@ -47,6 +47,7 @@ impl Closed {
                 Frame::ok()
             }
             ("forget", 3) => self.forget(words),
+            ("group", 2) => self.report_group(),
             ("handover", 4 | 6) => self.order_handover(words),
             ("nodes", 4..) => self.take_nodes(words),
             // Two passwords while they are changed step by step, and two before if that was broken off.
@@ -57,12 +58,12 @@ impl Closed {
             ("status", 2) => self.status(),
             ("switchover", 2 | 4) => self.order_switchover(words),
             (
-                "challenge" | "exited" | "forget" | "handover" | "nodes" | "prove" | "recover"
-                | "roster" | "seed" | "status" | "switchover",
+                "challenge" | "exited" | "forget" | "group" | "handover" | "nodes" | "prove"
+                | "recover" | "roster" | "seed" | "status" | "switchover",
                 _,
             ) => wrong_arity(&format!("duke|{sub}")),
             (_, _) => Frame::error(format!(
-                "ERR unknown subcommand '{}'. Try DUKE FORGET, HANDOVER, NODES, ROSTER, SEED, STATUS or SWITCHOVER.",
+                "ERR unknown subcommand '{}'. Try DUKE FORGET, GROUP, HANDOVER, NODES, ROSTER, SEED, STATUS or SWITCHOVER.",
                 shortened(words.text(1))
             )),
         }

@@ -1,4 +1,6 @@
-//! `SENTINEL MASTER`, `REPLICAS` and `SENTINELS`: what a closed group tells of whom.
+//! `SENTINEL MASTER`, `REPLICAS` and `SENTINELS`, and `DUKE GROUP`: what a closed group tells of whom.
+
+use std::net::SocketAddr;
 
 use duke_resp::Frame;
 
@@ -44,10 +46,23 @@ impl Closed {
         fields.add("quorum", self.durable.roster.quorum());
         fields.add("failover-timeout", millis(settings.failover_timeout));
         fields.add("parallel-syncs", settings.parallel_syncs);
+        // Agents from before `DUKE GROUP` go by these two, until their pods are replaced.
         fields.add(Durability::OPTION, settings.durability.as_str());
         let nodes: Vec<String> = self.nodes.keys().map(|it| it.ip().to_string()).collect();
         fields.add("data-nodes", nodes.join(","));
         Some(fields.frame())
+    }
+
+    /// `DUKE GROUP`: the master that clients are told of, the other Dukes, the data nodes, and the durability. Four texts, since
+    /// a master's agent asks five times a second. Addresses are `ip:port`, with the plain port, and have spaces between them.
+    pub(super) fn report_group(&self) -> Frame {
+        let texts = [
+            listed(self.usable_master()),
+            listed(self.peers.values().map(|peer| peer.address)),
+            listed(self.nodes.keys().copied()),
+            self.master_settings().durability.as_str().to_owned(),
+        ];
+        Frame::Array(texts.map(Frame::bulk).into())
     }
 
     pub(super) fn report_replicas(&self, transport: Transport) -> Vec<Frame> {
@@ -139,4 +154,9 @@ impl Closed {
         fields.add_word(peer.last_hello, &peer.opinion);
         fields.frame()
     }
+}
+
+fn listed(addresses: impl IntoIterator<Item = SocketAddr>) -> String {
+    let all: Vec<String> = addresses.into_iter().map(|it| it.to_string()).collect();
+    all.join(" ")
 }
