@@ -53,14 +53,15 @@ impl Closed {
         Some(fields.frame())
     }
 
-    /// `DUKE GROUP`: the master that clients are told of, the other Dukes, the data nodes, and the durability. Four texts, since
-    /// a master's agent asks five times a second. Addresses are `ip:port`, with the plain port, and have spaces between them.
+    /// `DUKE GROUP`: the master that clients are told of, the other Dukes, the data nodes, the durability, and who says so. Five
+    /// texts, since a master's agent asks five times a second. Addresses are `ip:port`, with the plain port, between spaces.
     pub(super) fn report_group(&self) -> Frame {
         let texts = [
             listed(self.usable_master()),
             listed(self.peers.values().map(|peer| peer.address)),
             listed(self.nodes.keys().copied()),
             self.master_settings().durability.as_str().to_owned(),
+            self.durable.id.clone(),
         ];
         Frame::Array(texts.map(Frame::bulk).into())
     }
