@@ -2,13 +2,17 @@
 
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::path::Path;
-use std::time::SystemTime;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use super::snapshot::begun;
 
 /// The log: a folder with a list of what belongs to it, and a part that does not yet.
 pub(crate) const LOG: &str = "appendonlydir";
 const LIST: &str = "appendonly.aof.manifest";
 pub(crate) const UNFINISHED: &str = "temp-appendonly.aof.incr";
+/// How the name of its first part ends, which has the form of a snapshot.
+const BASE: &str = ".base.rdb";
 /// The log of servers before 7.0.
 const OLDER_LOG: &str = "appendonly.aof";
 
@@ -23,17 +27,33 @@ pub(crate) fn written(path: &Path) -> io::Result<Option<SystemTime>> {
 
 /// When the log in a folder was written last, if there is a whole one.
 pub(crate) fn last_written(folder: &Path) -> io::Result<Option<SystemTime>> {
+    Ok(parts(folder)?.into_iter().map(|(_, time)| time).max())
+}
+
+/// Up to when it has its server's writes. A base that was written anew has those from before that began, however long it took.
+pub(crate) fn last_logged(folder: &Path) -> io::Result<Option<SystemTime>> {
+    let reach = |(part, time): (PathBuf, SystemTime)| {
+        let is_base = part.to_string_lossy().ends_with(BASE);
+        let begun = is_base.then(|| begun(&part)).flatten();
+        begun.map_or(time, |second| UNIX_EPOCH + Duration::from_secs(second))
+    };
+    Ok(parts(folder)?.into_iter().map(reach).max())
+}
+
+/// The files of the log that are not empty, and when each was written last.
+fn parts(folder: &Path) -> io::Result<Vec<(PathBuf, SystemTime)>> {
     let log = folder.join(LOG);
-    if written(&log.join(LIST))?.is_none() {
-        return written(&folder.join(OLDER_LOG));
-    }
-    let mut last = None;
-    for part in fs::read_dir(log)? {
-        let part = part?;
-        let name = part.file_name();
-        if name != LIST && name != UNFINISHED {
-            last = last.max(written(&part.path())?);
+    let paths = if written(&log.join(LIST))?.is_some() {
+        let paths = fs::read_dir(log)?.map(|part| Ok(part?.path()));
+        paths.collect::<io::Result<_>>()?
+    } else {
+        vec![folder.join(OLDER_LOG)]
+    };
+    let mut parts = Vec::new();
+    for path in paths {
+        if !path.ends_with(LIST) && !path.ends_with(UNFINISHED) {
+            parts.extend(written(&path)?.map(|time| (path, time)));
         }
     }
-    Ok(last)
+    Ok(parts)
 }

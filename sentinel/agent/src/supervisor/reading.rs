@@ -8,7 +8,7 @@
 //! |---|---|
 //! | only a snapshot | that |
 //! | only a log that is kept, or was until an hour ago at most: a snapshot is written within minutes | that |
-//! | a log that was written to after the second in which the snapshot was begun | the log |
+//! | a log with writes of after the second in which the snapshot was begun | the log |
 //! | an older log that the last server kept, unless that was writing it anew after it had been given a copy | the log |
 //! | any other log beside a snapshot | the snapshot |
 //! | nothing, or a log of long ago alone | what its configuration says |
@@ -18,7 +18,7 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::lineage::Lineage;
-use crate::lineage::log::{LOG, UNFINISHED, last_written, written};
+use crate::lineage::log::{LOG, UNFINISHED, last_logged, written};
 use crate::lineage::snapshot::{SNAPSHOT, begun};
 
 /// For how many seconds a log that was switched off may be all that there is. Later somebody does without both.
@@ -31,7 +31,7 @@ const RECENT: u64 = 3600;
 /// When something is there that cannot be looked at: the server will say so itself.
 pub(super) fn appendonly(folder: &Path, now: SystemTime) -> io::Result<Option<&'static str>> {
     let snapshot = written(&folder.join(SNAPSHOT))?.map(seconds);
-    let log = last_written(folder)?.map(seconds);
+    let log = last_logged(folder)?.map(seconds);
     let kept = Lineage::read(folder).map(|noted| noted.keeps_log);
     let (Some(snapshot), Some(log)) = (snapshot, log) else {
         return Ok(match (snapshot, log) {
@@ -74,11 +74,16 @@ mod tests {
         file.set_modified(time).unwrap();
     }
 
+    /// The beginning of a snapshot that was begun at this second.
+    fn head(second: u32) -> Vec<u8> {
+        [b"REDIS0010\xfa", TIME, &second.to_le_bytes(), b"\xfa"].concat()
+    }
+
     #[test]
     fn a_server_reads_what_is_newest() {
         let folder = env::temp_dir().join(format!("duke-agent-reading-{}", std::process::id()));
         // The snapshot was begun at 100, and written until 103.
-        let head = [b"REDIS0010\xfa", TIME, &100_u32.to_le_bytes(), b"\xfa"].concat();
+        let head = head(100);
         for (snapshot, log, unfinished, note, expected) in [
             (false, None, None, "", None),
             (true, None, None, "", Some("no")),
@@ -124,6 +129,36 @@ mod tests {
             assert_eq!(found, expected, "{row:?}");
             fs::remove_dir_all(&folder).unwrap();
         }
+    }
+
+    /// The replica was writing its log anew when its master began the copy, and finished that while the copy was on its way.
+    #[test]
+    fn a_copy_is_newer_than_a_log_that_was_only_finished_after_it_was_begun() {
+        let folder = env::temp_dir().join(format!("duke-agent-copied-{}", std::process::id()));
+        put(&folder, SNAPSHOT, &head(100), 103);
+        put(
+            &folder,
+            "appendonlydir/appendonly.aof.manifest",
+            b"file",
+            102,
+        );
+        put(
+            &folder,
+            "appendonlydir/appendonly.aof.2.incr.aof",
+            b"SET",
+            97,
+        );
+        put(&folder, "lineage", b"replica snapshots a", 101);
+        for (begun, expected) in [(95, "no"), (101, "yes")] {
+            put(
+                &folder,
+                "appendonlydir/appendonly.aof.2.base.rdb",
+                &head(begun),
+                102,
+            );
+            assert_eq!(appendonly(&folder, UNIX_EPOCH).unwrap(), Some(expected));
+        }
+        fs::remove_dir_all(&folder).unwrap();
     }
 
     #[test]
