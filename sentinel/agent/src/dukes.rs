@@ -5,10 +5,15 @@
 //!
 //! Connections wait for the next question, so that nobody connects or shakes hands in the midst of a failover.
 
+mod opinion;
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -17,25 +22,18 @@ use tokio::sync::Mutex as Turns;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use self::opinion::{FORMER_QUESTIONS, Opinion, QUESTION, Replies};
+pub(crate) use self::opinion::{GROUP, Replicas};
 use crate::link::kept::KeptLink;
 use crate::link::tls::Tls;
 use crate::link::{Link, LinkError};
 use crate::settings::Settings;
 
-/// The name under which the Dukes know the group, as Sentinel clients ask for it.
-pub(crate) const GROUP: &str = "mymaster";
 /// How long one Duke may take to answer, from connecting on.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 /// How long their Service may take to lead to one before others are tried. A name that is looked up in vain takes seconds.
 const SERVICE_PATIENCE: Duration = Duration::from_millis(150);
-
-/// Whom a Duke names, which other Dukes it knows, and what it knows of the group.
-const QUESTIONS: [&[&str]; 3] = [
-    &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", GROUP],
-    &["SENTINEL", "SENTINELS", GROUP],
-    &["SENTINEL", "MASTER", GROUP],
-];
 
 /// The Dukes of a group. Clones share what is learnt.
 #[derive(Clone, Debug)]
@@ -48,14 +46,17 @@ pub struct Dukes {
     pub(crate) announced: SocketAddr,
     /// The folder with the agent's password.
     pub(crate) users: PathBuf,
-    /// Connections that wait for the next question.
-    kept: Arc<Mutex<BTreeMap<SocketAddr, SharedLink>>>,
+    /// Connections that wait for the next question, by `HOST:PORT`.
+    kept: Arc<Mutex<BTreeMap<String, Arc<Lines>>>>,
     /// How they are reached, in a group that has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
+    /// Whether one of them has refused the [`QUESTION`]. All are asked the [`FORMER_QUESTIONS`] from then on.
+    has_former: Arc<AtomicBool>,
 }
 
-/// The connection to one Duke, at which those who ask take turns.
-type SharedLink = Arc<Turns<Option<Link>>>;
+/// The connections to one Duke, at which those who ask take turns. The second one is for when the first waits for an answer: a
+/// packet that was lost is sent again later than a new connection is made.
+type Lines = [Turns<Option<Link>>; 2];
 
 /// What a majority of the Dukes agrees on.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -64,47 +65,6 @@ pub(crate) struct Consent {
     pub(crate) master: SocketAddr,
     /// Who has to follow one that takes writes without them; nothing where nothing is bounded.
     pub(crate) replicas: Option<Replicas>,
-    /// Where the Dukes are.
-    pub(crate) dukes: BTreeSet<SocketAddr>,
-}
-
-/// The data nodes that the Dukes could make master instead of the agent's server.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Replicas {
-    pub(crate) count: usize,
-    /// Where they are. Dukes of an earlier version do not say.
-    pub(crate) hosts: BTreeSet<IpAddr>,
-}
-
-impl Replicas {
-    /// Those of both.
-    fn and(mut self, other: Self) -> Self {
-        self.count = self.count.max(other.count);
-        self.hosts.extend(other.hosts);
-        self
-    }
-}
-
-/// What one Duke says.
-struct Opinion {
-    master: Option<SocketAddr>,
-    replicas: Option<Replicas>,
-    others: Vec<SocketAddr>,
-}
-
-/// What a Duke answered, and whether it was asked by TLS.
-struct Replies {
-    frames: Vec<Frame>,
-    by_tls: bool,
-}
-
-impl Replies {
-    async fn of(duke: &mut Link, questions: &[&[&str]]) -> Option<Self> {
-        Some(Self {
-            frames: duke.ask(questions).await.ok()?,
-            by_tls: duke.is_encrypted(),
-        })
-    }
 }
 
 impl Dukes {
@@ -127,6 +87,7 @@ impl Dukes {
             users,
             kept: Arc::default(),
             tls: None,
+            has_former: Arc::default(),
         }
     }
 
@@ -197,17 +158,18 @@ impl Dukes {
     pub(crate) async fn consult(&self) -> Option<Consent> {
         let first = timeout(PATIENCE, async {
             let mut link = self.enter().await.ok()?;
-            self.read_opinion(&Replies::of(&mut link, &QUESTIONS).await?)
+            self.read_opinion(&converse(&mut link, self.questions()).await?)
         });
         let first = first.await.ok()??;
-        let others = first.others.clone();
-        self.agree(Some(first), &others).await
+        let others = first.others.iter().map(SocketAddr::to_string).collect();
+        self.agree(Some(first), others).await
     }
 
     /// The same by those that are known, which is quicker, and by the Service as well if they do not soon agree.
     pub(crate) async fn consult_known(&self) -> Option<Consent> {
-        let known = self.known().clone();
-        let mut by_known = pin!(self.consult_all(&known));
+        let dukes = self.addresses();
+        self.kept().retain(|duke, _| dukes.contains(duke));
+        let mut by_known = pin!(self.agree(None, dukes));
         match timeout(SERVICE_PATIENCE, &mut by_known).await {
             Ok(Some(consent)) => Some(consent),
             Ok(None) => self.consult().await,
@@ -219,96 +181,98 @@ impl Dukes {
         }
     }
 
-    /// What a majority of these Dukes agrees on, none of whom has to answer.
-    async fn consult_all(&self, dukes: &BTreeSet<SocketAddr>) -> Option<Consent> {
-        self.forget_all_but(dukes);
-        let dukes: Vec<SocketAddr> = dukes.iter().copied().collect();
-        self.agree(None, &dukes).await
+    /// Where they are asked. Dukes are known by each other: a single one only by its Service.
+    fn addresses(&self) -> Vec<String> {
+        let known: Vec<String> = self.known().iter().map(SocketAddr::to_string).collect();
+        if known.is_empty() {
+            vec![self.service.clone()]
+        } else {
+            known
+        }
     }
 
     /// Tells them that the server's process with this run id has ended; returns how many took that, unless one is given up.
     /// They find out by themselves, too: only later, where somebody else takes the server's connections.
     pub(crate) async fn report_exit(&self, run_id: &str) -> Option<usize> {
-        let tell = |duke: &SocketAddr| {
-            let (dukes, duke, run_id) = (self.clone(), *duke, run_id.to_owned());
+        let tell = |duke: String| {
+            let (dukes, run_id) = (self.clone(), run_id.to_owned());
             async move { dukes.ask(duke, &[&["DUKE", "EXITED", &run_id]]).await }
         };
-        let all: JoinSet<_> = self.known().iter().map(tell).collect();
-        let told = async {
-            if all.is_empty() {
-                // Dukes are known by each other: a single one only by its Service.
-                let mut duke = self.enter().await.ok()?;
-                let taken = duke.order(&["DUKE", "EXITED", run_id]).await;
-                return Some(usize::from(taken.is_ok()));
-            }
-            let replies = all.join_all().await.into_iter().flatten();
-            Some(replies.filter(|it| it.frames == [Frame::ok()]).count())
-        };
-        timeout(PATIENCE, told).await.ok()?
+        let all: JoinSet<_> = self.addresses().into_iter().map(tell).collect();
+        let replies = timeout(PATIENCE, all.join_all()).await.ok()?;
+        let replies = replies.into_iter().flatten();
+        Some(replies.filter(|it| it.frames == [Frame::ok()]).count())
     }
 
-    /// Asks this one, on the connection that is left of the last question if it is still good.
-    async fn ask(&self, duke: SocketAddr, questions: &[&[&str]]) -> Option<Replies> {
-        let kept = Arc::clone(self.kept().entry(duke).or_default());
-        let mut kept = kept.lock().await;
+    /// Asks this one, on a connection that is left of an earlier question if that is still good.
+    async fn ask(&self, duke: String, questions: &[&[&str]]) -> Option<Replies> {
+        let lines = Arc::clone(self.kept().entry(duke.clone()).or_default());
+        let [usual, spare] = &*lines;
+        let mut kept = tokio::select! {
+            biased;
+            kept = usual.lock() => kept,
+            kept = spare.lock() => kept,
+        };
         let is_fit = |link: &Link| link.is_encrypted() || self.required_tls().is_none();
         // Taken out meanwhile: a question that is given up leaves no answer behind for the next one.
         if let Some(mut link) = kept.take().filter(is_fit)
-            && let Some(replies) = Replies::of(&mut link, questions).await
+            && let Some(replies) = converse(&mut link, questions).await
         {
             *kept = Some(link);
             return Some(replies);
         }
-        let mut link = self.enter_at(&duke.to_string()).await.ok()?;
-        let replies = Replies::of(&mut link, questions).await?;
+        let mut link = self.enter_at(&duke).await.ok()?;
+        let replies = converse(&mut link, questions).await?;
         *kept = Some(link);
         Some(replies)
     }
 
     /// What this one says.
-    async fn hear_from(&self, duke: SocketAddr) -> Option<Opinion> {
-        self.read_opinion(&self.ask(duke, &QUESTIONS).await?)
+    async fn hear_from(&self, duke: String) -> Option<Opinion> {
+        self.read_opinion(&self.ask(duke, self.questions()).await?)
     }
 
-    /// Reads the replies to [`QUESTIONS`].
-    fn read_opinion(&self, replies: &Replies) -> Option<Opinion> {
-        let [named, others, master] = replies.frames.as_slice() else {
-            return None;
-        };
-        let mut named = read_address(named);
-        if let Some(named) = named.as_mut().filter(|_| replies.by_tls) {
-            // Who asks by TLS is told the port for TLS; servers are known by the other one.
-            named.set_port(self.announced.port());
+    fn questions(&self) -> &'static [&'static [&'static str]] {
+        if self.has_former.load(Ordering::Relaxed) {
+            &FORMER_QUESTIONS
+        } else {
+            &QUESTION
         }
-        let others = others.as_array().unwrap_or_default();
-        Some(Opinion {
-            master: named,
-            replicas: read_replicas(master, self.announced.ip()),
-            others: others.iter().filter_map(read_peer).collect(),
-        })
     }
 
-    /// Ends the connections to others than these.
-    pub(crate) fn forget_all_but(&self, dukes: &BTreeSet<SocketAddr>) {
-        self.kept().retain(|duke, _| dukes.contains(duke));
+    fn read_opinion(&self, replies: &Replies) -> Option<Opinion> {
+        if let [Frame::Error(_)] = replies.frames.as_slice() {
+            self.has_former.store(true, Ordering::Relaxed);
+        }
+        Opinion::read(replies, self.announced)
     }
 
-    fn kept(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, SharedLink>> {
+    /// Ends the connections that wait for the next question.
+    pub(crate) fn hang_up(&self) {
+        self.kept().clear();
+    }
+
+    fn kept(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Lines>>> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn agree(&self, first: Option<Opinion>, others: &[SocketAddr]) -> Option<Consent> {
-        let size = others.len() + usize::from(first.is_some());
-        let ask = |duke: &SocketAddr| {
-            let (dukes, duke) = (self.clone(), *duke);
+    /// Asks the `others`, none of whom has to answer, until a majority agrees: of all who are asked, and of all whom any one of
+    /// them knows. The group may have grown since it was last asked.
+    async fn agree(&self, first: Option<Opinion>, others: Vec<String>) -> Option<Consent> {
+        let mut size = others.len() + usize::from(first.is_some());
+        let ask = |duke: String| {
+            let dukes = self.clone();
             async move { timeout(PATIENCE, dukes.hear_from(duke)).await.ok()? }
         };
-        let mut asked: JoinSet<_> = others.iter().map(ask).collect();
+        let mut asked: JoinSet<_> = others.into_iter().map(ask).collect();
         let mut heard = first;
         let mut naming: BTreeMap<SocketAddr, (usize, Option<Replicas>)> = BTreeMap::new();
-        let mut dukes = BTreeSet::new();
+        let (mut dukes, mut speakers) = (BTreeSet::new(), BTreeSet::new());
         loop {
-            if let Some(opinion) = heard.take() {
+            // Lists lag behind: a Duke may answer at an address that is still another one's there.
+            let is_new = |it: &Opinion| it.speaker.clone().is_none_or(|id| speakers.insert(id));
+            if let Some(opinion) = heard.take().filter(is_new) {
+                size = size.max(opinion.others.len() + 1);
                 dukes.extend(opinion.others);
                 if let Some(master) = opinion.master {
                     let (agreeing, replicas) = naming.entry(master).or_default();
@@ -319,14 +283,9 @@ impl Dukes {
                     if *agreeing > size / 2 {
                         // The others' connections wait for the next question, too.
                         asked.detach_all();
-                        if !dukes.is_empty() {
-                            self.known().clone_from(&dukes);
-                        }
-                        return Some(Consent {
-                            master,
-                            replicas: replicas.take(),
-                            dukes,
-                        });
+                        *self.known() = dukes;
+                        let replicas = replicas.take();
+                        return Some(Consent { master, replicas });
                     }
                 }
             }
@@ -335,126 +294,9 @@ impl Dukes {
     }
 }
 
-/// An address and a port, as `SENTINEL GET-MASTER-ADDR-BY-NAME` tells them.
-fn read_address(reply: &Frame) -> Option<SocketAddr> {
-    let [ip, port] = reply.as_array()? else {
-        return None;
-    };
-    address(ip, port)
-}
-
-/// Who has to stand by a master at `own`, by the reply to `SENTINEL MASTER`; nothing where nothing is bounded.
-fn read_replicas(master: &Frame, own: IpAddr) -> Option<Replicas> {
-    let text = |name| std::str::from_utf8(value(master, name)?.as_text()?).ok();
-    let is_bounded = text("durability") == Some("bounded");
-    let count = text("num-slaves").filter(|_| is_bounded)?.parse().ok()?;
-    let nodes = text("data-nodes").unwrap_or_default().split(',');
-    let hosts = nodes
-        .filter_map(|ip| ip.parse().ok())
-        .filter(|ip| *ip != own);
-    Some(Replicas {
-        count,
-        hosts: hosts.collect(),
+async fn converse(duke: &mut Link, questions: &[&[&str]]) -> Option<Replies> {
+    Some(Replies {
+        frames: duke.ask(questions).await.ok()?,
+        by_tls: duke.is_encrypted(),
     })
-}
-
-/// Where a Duke in the reply to `SENTINEL SENTINELS` answers.
-fn read_peer(fields: &Frame) -> Option<SocketAddr> {
-    address(value(fields, "ip")?, value(fields, "port")?)
-}
-
-/// The value of a field: names and values take turns.
-fn value<'a>(fields: &'a Frame, name: &str) -> Option<&'a Frame> {
-    let mut pairs = fields.as_array()?.chunks_exact(2);
-    let is_it = |key: &Frame| key.as_text().is_some_and(|key| key == name.as_bytes());
-    pairs.find_map(|pair| pair.last().filter(|_| pair.first().is_some_and(is_it)))
-}
-
-fn address(ip: &Frame, port: &Frame) -> Option<SocketAddr> {
-    let text = |frame: &Frame| String::from_utf8(frame.as_text()?.to_vec()).ok();
-    let ip: IpAddr = text(ip)?.parse().ok()?;
-    Some(SocketAddr::new(ip, text(port)?.parse().ok()?))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::stage::Electorate;
-
-    const NEW: &str = "10.0.0.2:6379";
-    const OLD: &str = "10.0.0.1:6379";
-
-    async fn named_by(dukes: &Dukes) -> Option<String> {
-        Some(dukes.consult().await?.master.to_string())
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_majority_decides() {
-        for (named, found) in [
-            (&[Some(NEW)][..], Some(NEW)),
-            (&[Some(NEW), Some(NEW), Some(NEW)], Some(NEW)),
-            (&[Some(NEW), Some(OLD), Some(NEW)], Some(NEW)),
-            (&[Some(OLD), Some(NEW), Some(NEW)], Some(NEW)),
-            (&[Some(NEW), None, Some(NEW)], Some(NEW)),
-            (&[None, Some(NEW), Some(NEW)], Some(NEW)),
-            (&[Some(NEW), Some(OLD), None], None),
-            (&[Some(NEW), None, None], None),
-            (&[Some(NEW), Some(OLD)], None),
-        ] {
-            let electorate = Electorate::start(named.len(), 2);
-            electorate.name(named);
-            let dukes = electorate.seen_by(OLD);
-            assert_eq!(named_by(&dukes).await.as_deref(), found, "{named:?}");
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn who_was_known_is_asked_when_the_service_leads_nowhere() {
-        let electorate = Electorate::start(3, 2);
-        electorate.name(&[Some(NEW); 3]);
-        let dukes = electorate.seen_by(OLD);
-        // One takes connections and says nothing; one refuses them.
-        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let services = [&silent, &closed].map(|service| service.local_addr().unwrap().to_string());
-        drop(closed);
-        for service in services {
-            let elsewhere = Dukes {
-                service,
-                ..dukes.clone()
-            };
-            dukes.known().clear();
-            assert_eq!(named_by(&elsewhere).await, None, "nobody is known yet");
-            assert_eq!(named_by(&dukes).await.as_deref(), Some(NEW));
-            assert_eq!(named_by(&elsewhere).await.as_deref(), Some(NEW));
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn dukes_that_are_known_need_no_service() {
-        let electorate = Electorate::start(3, 2);
-        electorate.name(&[Some(NEW); 3]);
-        electorate.give_durability("bounded");
-        let dukes = electorate.seen_by(OLD);
-        let mut known = dukes.consult().await.unwrap().dukes;
-        assert_eq!(known.len(), 3);
-        // One of them is gone.
-        let first = dukes.service.parse().unwrap();
-        assert!(known.remove(&first));
-        known.insert("10.0.0.9:26379".parse().unwrap());
-        let agreed = dukes.consult_all(&known).await.unwrap();
-        assert_eq!(agreed.master.to_string(), NEW);
-        assert_eq!(agreed.replicas.unwrap().count, 2);
-        assert!(agreed.dukes.contains(&first));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn whoever_does_not_know_the_password_is_not_believed() {
-        let electorate = Electorate::start(1, 2);
-        electorate.name(&[Some(NEW)]);
-        let dukes = electorate.seen_by(OLD);
-        assert_eq!(named_by(&dukes).await.as_deref(), Some(NEW));
-        std::fs::write(dukes.users.join("agent"), "other\n").unwrap();
-        assert_eq!(named_by(&dukes).await, None);
-    }
 }

@@ -101,8 +101,8 @@ impl Lease {
 
     /// Renews it as long as the server is master, each time that it is.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
+        let mut replicas = None;
         loop {
-            let mut replicas = None;
             tokio::select! {
                 biased;
                 () = monitor.wait_until(Knowledge::is_master) => {}
@@ -110,7 +110,7 @@ impl Lease {
             }
             // It has the same data nodes around it as the master before, and may be cut off before it hears of them.
             let (mandate, terms) = watch::channel(Mandate {
-                replicas,
+                replicas: replicas.take(),
                 is_refuted: false,
             });
             tokio::select! {
@@ -121,6 +121,8 @@ impl Lease {
                 never = self.enforce(terms) => never,
             }
             self.metrics.stop_writes(false);
+            // A leader that is cut off with it may give it its role back, and no majority is there to ask.
+            replicas.clone_from(&mandate.borrow().replicas);
         }
     }
 
@@ -135,7 +137,7 @@ impl Lease {
             }
             // Not at once: the relay of a master that was just deposed asks on the same connections.
             sleep(PATIENCE).await;
-            self.dukes.forget_all_but(&BTreeSet::new());
+            self.dukes.hang_up();
             sleep(pause.saturating_sub(PATIENCE)).await;
             pause = (pause * 2).min(REST);
         }

@@ -1,8 +1,8 @@
 //! Keeps one connection to the server open, and knows what the server last said of itself.
 //!
-//! Asks once a second, and at once when somebody needs a newer answer. One question is under way at a
-//! time, however many wait for its answer, so that nobody can have the server asked without end. A
-//! connection that was lost is made again at once, since every change of roles cuts all of them.
+//! Asks once a second, more often while it has no master, and at once when somebody needs a newer answer.
+//! One question is under way at a time, however many wait for its answer, so that nobody can have the server asked without end.
+//! A connection that was lost is made again at once, since every change of roles cuts all of them.
 
 use std::convert::Infallible;
 use std::io::ErrorKind;
@@ -15,11 +15,14 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tracing::info;
 
 use crate::link::{Link, LinkError, field};
-use crate::readiness::{Answer, Contact, Knowledge};
+use crate::readiness::{Answer, Contact, Knowledge, Replication, Role};
 use crate::settings::Server;
 
 /// From one question to the next, if nobody needs an answer sooner.
 const PERIOD: Duration = Duration::from_secs(1);
+/// The same for a replica without a master. One that is seeded or gets its role back becomes master without an end of its
+/// connections, and has no lease until that is noticed.
+const PERIOD_UNATTACHED: Duration = Duration::from_millis(50);
 /// From one attempt to connect to the next.
 const RETRY: Duration = Duration::from_millis(100);
 /// The same right after a connection ended that had stood.
@@ -135,11 +138,15 @@ impl Monitor {
                 has_run_id = run_id.is_some();
                 self.tell(|knowledge| knowledge.run_id = run_id);
             }
+            let period = match self.knowledge.borrow().role() {
+                Some(Role::Replica(Replication::Nobody | Replication::Down)) => PERIOD_UNATTACHED,
+                Some(_) | None => PERIOD,
+            };
             tokio::select! {
                 biased;
                 error = link.end() => return Err(ended(&error)),
                 () = self.wanted.notified() => {}
-                () = sleep_until(asked + PERIOD) => {}
+                () = sleep_until(asked + period) => {}
             }
             asked = Instant::now();
         }
@@ -214,7 +221,6 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::readiness::{Replication, Role};
     use crate::stage::{IN_SYNC, MASTER, Server};
 
     const SOON: Duration = Duration::from_millis(400);

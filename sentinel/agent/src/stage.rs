@@ -298,13 +298,6 @@ async fn converse(stream: Stream, answer: impl Fn(&[String]) -> Frame) {
     }
 }
 
-/// A Duke, as another one tells of it.
-fn row(address: &SocketAddr) -> Frame {
-    let port = address.port().to_string();
-    let fields = ["name", "it", "ip", "127.0.0.1", "port", &port];
-    Frame::Array(fields.map(|field| Frame::bulk(field.to_owned())).to_vec())
-}
-
 /// What a Duke says to a request; the next one for each request, the last one for ever.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Says {

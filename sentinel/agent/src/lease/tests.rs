@@ -4,7 +4,7 @@ use tokio::task::AbortHandle;
 
 use super::*;
 use crate::settings::Server as Address;
-use crate::stage::{Electorate, IN_SYNC, MASTER, Server as Stage};
+use crate::stage::{DEMOTED, Electorate, IN_SYNC, MASTER, Server as Stage};
 
 const LONG: Duration = Duration::from_mins(1);
 
@@ -19,6 +19,10 @@ struct Scene {
 
 impl Scene {
     async fn new(durability: &'static str) -> Self {
+        Self::with(Electorate::start(3, 2), durability).await
+    }
+
+    async fn with(dukes: Electorate, durability: &'static str) -> Self {
         let server = Stage::start(MASTER);
         let replicas = [(); 2].map(|()| Stage::start(IN_SYNC));
         let line = |(number, replica): (usize, &Stage)| {
@@ -31,7 +35,6 @@ impl Scene {
         let lines: String = replicas.iter().enumerate().map(line).collect();
         server.say_in_info(format!("role:master\r\n{lines}"));
         let own = server.address().to_string();
-        let dukes = Electorate::start(3, 2);
         dukes.give_durability(durability);
         dukes.name(&[Some(own.as_str()); 3]);
         let agent = start(&server, &dukes);
@@ -167,7 +170,9 @@ async fn a_replica_that_stays_in_reach_counts_until_it_has_been_silent_for_three
 #[tokio::test(start_paused = true)]
 async fn a_follower_that_has_left_the_group_stands_in_for_nobody() {
     let scene = Scene::new("bounded").await;
-    scene.dukes.give_nodes("127.0.0.1,10.0.0.9");
+    scene
+        .dukes
+        .give_nodes("127.0.0.1:6379 127.0.0.1:6380 10.0.0.9:6379");
     sleep(LONG).await;
     scene.dukes.name(&[None; 3]);
     assert!(scene.is_held(BOUND).await);
@@ -312,4 +317,49 @@ async fn a_new_master_that_is_named_late_is_not_held() {
     scene.dukes.name(&[Some(scene.own.as_str()); 3]);
     sleep(LONG).await;
     assert_eq!(scene.server.holds(), 0);
+}
+
+/// The leader of a move is cut off with it, and undoes the move. That ends no connection of the server's.
+#[tokio::test(start_paused = true)]
+async fn a_master_that_gets_its_role_back_behind_a_cut_is_held_in_time() {
+    for offset in (0..1_000).step_by(130).map(Duration::from_millis) {
+        let scene = Scene::new("bounded").await;
+        scene.dukes.name(&[Some(&scene.own), None, None]);
+        scene.server.become_role(DEMOTED);
+        sleep(NOTICE * 4 + offset).await;
+        scene.replicas[1].stop();
+        scene.server.become_role(MASTER);
+        assert!(scene.is_held(BOUND).await, "{offset:?}");
+        scene.agent.abort();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_single_duke_renews_the_lease_while_no_names_are_found() {
+    let scene = Scene::with(Electorate::start(1, 2), "bounded").await;
+    scene.dukes.close_service();
+    scene.replicas[1].stop();
+    sleep(LONG).await;
+    assert_eq!(scene.server.holds(), 0);
+}
+
+/// As after a short loss of all packets: those of a question are sent again only after a while.
+#[tokio::test(start_paused = true)]
+async fn questions_that_hang_hold_nobody_while_new_connections_are_answered() {
+    let scene = Scene::new("bounded").await;
+    scene.replicas[1].stop();
+    scene.dukes.stall_connections();
+    sleep(LONG).await;
+    assert_eq!(scene.server.holds(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn dukes_of_an_earlier_version_renew_the_lease_and_end_it() {
+    let scene = Scene::new("bounded").await;
+    scene.replicas[1].stop();
+    scene.dukes.downgrade();
+    sleep(LONG).await;
+    assert_eq!(scene.server.holds(), 0);
+    scene.dukes.name(&[Some(&scene.own), None, None]);
+    assert!(scene.is_held(BOUND).await);
 }

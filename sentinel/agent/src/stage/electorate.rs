@@ -1,11 +1,15 @@
 //! A majority of Dukes, as the agent of a master sees it.
 
+use std::future::pending;
+use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
 use duke_resp::Frame;
+use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
-use super::{Users, converse, listen, row};
+use super::{Users, converse, listen};
 use crate::dukes::Dukes;
 
 /// Dukes that name whom a test has them name.
@@ -13,12 +17,59 @@ use crate::dukes::Dukes;
 pub(crate) struct Electorate {
     /// Of the first one.
     pub(crate) address: String,
-    named: Arc<Mutex<Vec<Option<String>>>>,
-    durability: Arc<Mutex<&'static str>>,
-    nodes: Arc<Mutex<String>>,
+    state: Arc<Mutex<State>>,
+    stall: Arc<Notify>,
     users: Users,
     /// Lets in whoever comes to the first one.
     service: AbortHandle,
+}
+
+/// What they say.
+#[derive(Debug)]
+struct State {
+    named: Vec<Option<String>>,
+    durability: &'static str,
+    nodes: String,
+    are_former: bool,
+    are_one: bool,
+}
+
+impl State {
+    fn answer(&self, duke: usize, others: &[SocketAddr], words: &[String]) -> Frame {
+        let named = self.named[duke].as_deref();
+        match words[1].as_str() {
+            "GROUP" if self.are_former => Frame::error("NOPERM this user has no permissions"),
+            "GROUP" => {
+                let others: Vec<String> = others.iter().map(SocketAddr::to_string).collect();
+                let others = others.join(" ");
+                texts(&[
+                    named.unwrap_or_default(),
+                    &others,
+                    &self.nodes,
+                    self.durability,
+                    &if self.are_one { 0 } else { duke }.to_string(),
+                ])
+            }
+            "SENTINELS" => {
+                let row =
+                    |at: &SocketAddr| texts(&["ip", "127.0.0.1", "port", &at.port().to_string()]);
+                Frame::Array(others.iter().map(row).collect())
+            }
+            "MASTER" => {
+                let replicas = self.nodes.matches(' ').count().to_string();
+                texts(&["num-slaves", &replicas, "durability", self.durability])
+            }
+            _ => {
+                let named = named.and_then(|master| master.rsplit_once(':'));
+                named.map_or(Frame::Null, |(ip, port)| texts(&[ip, port]))
+            }
+        }
+    }
+}
+
+fn texts(words: &[&str]) -> Frame {
+    let text = |word: &&str| Frame::bulk((*word).to_owned());
+    Frame::Array(words.iter().map(text).collect())
 }
 
 impl Electorate {
@@ -26,47 +77,30 @@ impl Electorate {
     pub(crate) fn start(dukes: usize, replicas: usize) -> Self {
         let (addresses, calls): (Vec<_>, Vec<_>) = (0..dukes).map(|_| listen()).unzip();
         let address = addresses.first().unwrap().to_string();
-        let named = Arc::new(Mutex::new(vec![None; dukes]));
-        let durability = Arc::new(Mutex::new("async"));
-        let nodes = Arc::<Mutex<String>>::default();
+        let state = Arc::new(Mutex::new(State {
+            named: vec![None; dukes],
+            durability: "async",
+            nodes: vec!["127.0.0.1:6379"; replicas + 1].join(" "),
+            are_former: false,
+            are_one: false,
+        }));
+        let stall = Arc::new(Notify::new());
         let mut services = Vec::new();
         for (duke, mut calls) in calls.into_iter().enumerate() {
-            let others = addresses.iter().enumerate();
-            let others = others.filter(|(other, _)| *other != duke);
-            let others: Vec<_> = others.map(|(_, address)| row(address)).collect();
-            let named: Arc<Mutex<Vec<Option<String>>>> = Arc::clone(&named);
-            let (durability, nodes) = (Arc::clone(&durability), Arc::clone(&nodes));
-            let answer = move |words: &[String]| {
-                let sub = words.get(1).map(String::as_str);
-                if sub == Some("SENTINELS") {
-                    return Frame::Array(others.clone());
-                }
-                let Some(master) = named.lock().unwrap()[duke].clone() else {
-                    return Frame::Null;
-                };
-                let (ip, port) = master.rsplit_once(':').unwrap();
-                let durability = *durability.lock().unwrap();
-                let replicas = replicas.to_string();
-                let nodes = nodes.lock().unwrap();
-                let master = [
-                    "num-slaves",
-                    &replicas,
-                    "durability",
-                    durability,
-                    "data-nodes",
-                    &nodes,
-                ];
-                let told = if sub == Some("MASTER") {
-                    &master[..]
-                } else {
-                    &[ip, port]
-                };
-                let word = |word: &&str| Frame::bulk((*word).to_owned());
-                Frame::Array(told.iter().map(word).collect())
-            };
+            let mut others = addresses.clone();
+            others.remove(duke);
+            let (state, stall) = (Arc::clone(&state), Arc::clone(&stall));
+            let answer = move |words: &[String]| state.lock().unwrap().answer(duke, &others, words);
             let service = tokio::spawn(async move {
                 while let Some(stream) = calls.recv().await {
-                    tokio::spawn(converse(stream, answer.clone()));
+                    let (talk, stall) = (converse(stream, answer.clone()), Arc::clone(&stall));
+                    tokio::spawn(async move {
+                        let mut talk = pin!(talk);
+                        tokio::select! {
+                            () = &mut talk => {}
+                            () = stall.notified() => pending().await,
+                        }
+                    });
                 }
             });
             services.push(service.abort_handle());
@@ -75,20 +109,34 @@ impl Electorate {
             service: services.swap_remove(0),
             users: Users::new(&address),
             address,
-            named,
-            durability,
-            nodes,
+            state,
+            stall,
         }
+    }
+
+    /// They do not know `DUKE GROUP` from now on.
+    pub(crate) fn downgrade(&self) {
+        self.state.lock().unwrap().are_former = true;
+    }
+
+    /// It is the first one who answers at all their addresses from now on.
+    pub(crate) fn become_one(&self) {
+        self.state.lock().unwrap().are_one = true;
+    }
+
+    /// Nothing comes any more on the connections that they have now.
+    pub(crate) fn stall_connections(&self) {
+        self.stall.notify_waiters();
     }
 
     /// What may become of writes at a master that is cut off, as Dukes write it.
     pub(crate) fn give_durability(&self, durability: &'static str) {
-        *self.durability.lock().unwrap() = durability;
+        self.state.lock().unwrap().durability = durability;
     }
 
     /// Where the data nodes are, as Dukes write it.
     pub(crate) fn give_nodes(&self, nodes: &str) {
-        nodes.clone_into(&mut self.nodes.lock().unwrap());
+        nodes.clone_into(&mut self.state.lock().unwrap().nodes);
     }
 
     /// From now on the first one is not found, to which their name leads.
@@ -105,6 +153,6 @@ impl Electorate {
     /// Has each Duke name a master, or none.
     pub(crate) fn name(&self, named: &[Option<&str>]) {
         let owned = named.iter().map(|master| master.map(str::to_owned));
-        *self.named.lock().unwrap() = owned.collect();
+        self.state.lock().unwrap().named = owned.collect();
     }
 }

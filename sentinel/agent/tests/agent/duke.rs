@@ -40,16 +40,18 @@ impl Duke {
         let successor = Arc::clone(&duke.successor);
         let successor = move || successor.load(Ordering::Relaxed);
         let answer = move |words: &[&str]| match words {
-            ["SENTINEL", "SENTINELS", _] => Frame::Array(Vec::new()),
-            ["SENTINEL", "MASTER", _] => {
+            ["DUKE", "GROUP"] => {
                 asked.store(true, Ordering::Relaxed);
-                Frame::command(["num-slaves", "2", "durability", "bounded"].map(Bytes::from))
+                let master = has_moved
+                    .load(Ordering::Relaxed)
+                    .then(|| format!("127.0.0.1:{}", successor()));
+                let nodes = "127.0.0.1:1 127.0.0.1:2 127.0.0.1:3";
+                Frame::command(
+                    [&master.unwrap_or_default(), "", nodes, "bounded", "duke"]
+                        .map(|it| Bytes::from(it.to_owned())),
+                )
             }
             ["SENTINEL", "REPLICAS", _] => Frame::Array(vec![Frame::Null; 2]),
-            ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", _] if has_moved.load(Ordering::Relaxed) => {
-                Frame::command(["127.0.0.1".to_owned(), successor().to_string()].map(Bytes::from))
-            }
-            ["SENTINEL", ..] => Frame::Null,
             ["DUKE", "HANDOVER", _, port] if *port == server.to_string() => {
                 if orders.fetch_add(1, Ordering::Relaxed) < refusals {
                     return Frame::error("INPROG another failover");
@@ -84,7 +86,7 @@ impl Duke {
         self.fail_over();
     }
 
-    /// Whether anybody has asked who is master, and for all there is to know.
+    /// Whether anybody has asked who is master.
     pub(crate) fn was_asked(&self) -> bool {
         self.asked.load(Ordering::Relaxed)
     }
