@@ -19,7 +19,10 @@ pub mod settings;
 mod tests;
 pub(crate) mod view;
 
-use std::{collections::BTreeMap, net::SocketAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+};
 
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
@@ -240,8 +243,12 @@ impl Closed {
         self.outbox.next()
     }
 
-    pub(crate) fn held(&self) -> usize {
-        self.outbox.held()
+    pub(crate) fn outbox(&self) -> &Outbox {
+        &self.outbox
+    }
+
+    pub(crate) fn forget_answers(&mut self, clients: &BTreeSet<ClientId>) {
+        self.outbox.forget_all(clients);
     }
 
     /// When [`Closed::tick`] must be called at the latest.

@@ -22,6 +22,7 @@ mod boundary;
 mod clients;
 mod directory;
 mod intake;
+mod jam;
 mod links;
 mod publication;
 mod send_buffer;
@@ -40,6 +41,7 @@ use duke_resp::{Bytes, BytesMut, Frame, Protocol, RequestError, encode};
 
 use self::{
     clients::{Clients, FULL, Refused},
+    jam::Jam,
     links::Links,
     publication::Publication,
     send_buffer::{End, Overflow},
@@ -50,7 +52,7 @@ use crate::{
     input::{ClientInput, DiskInput, Input, LinkError, LinkInput},
     mutation::{Broken, DriverMutant},
     output::Output,
-    time::Time,
+    time::{Time, earliest},
 };
 
 /// Subscribers that hear of an event at once.
@@ -67,7 +69,7 @@ pub struct Limits {
     /// minute; our events are a hundred bytes each, and a client ten thousand events behind is lost.
     pub buffer_bytes_max: usize,
     /// Outputs that may wait for a state to become durable. Beyond it clients wait in their sockets, so a
-    /// disk that hangs cannot make answers pile up without bound.
+    /// disk that hangs cannot make answers pile up without bound; after a second those who are owed one are cut off.
     pub held_max: usize,
 }
 
@@ -98,6 +100,7 @@ pub struct Driver {
     publication: Option<Publication>,
     clients: Clients,
     links: Links,
+    jam: Jam,
     /// The state being written.
     saving: Option<u64>,
     /// The newest one behind it.
@@ -119,6 +122,7 @@ impl Driver {
             publication: None,
             clients: Clients::new(limits.clients_max, limits.reserved, limits.buffer_bytes_max),
             links: Links::default(),
+            jam: Jam::default(),
             saving: None,
             unsaved: None,
             broken: Broken::default(),
@@ -193,12 +197,13 @@ impl Driver {
         self.pass(now);
         self.ticked = Some(self.now);
         self.engine.tick(self.now);
+        self.clear_jam();
     }
 
     /// When [`Driver::tick`] is due; never twice within a millisecond, the engine's unit.
     #[must_use]
     pub fn deadline(&self) -> Option<Time> {
-        let deadline = self.engine.deadline()?;
+        let deadline = earliest([self.engine.deadline(), self.jam.deadline()])?;
         let next = |ticked: Time| ticked.after(Duration::from_millis(1));
         Some(
             self.ticked
@@ -247,6 +252,7 @@ impl Driver {
             }
             return true;
         }
+        self.jam.note(self.now, !self.takes_requests());
         false
     }
 

@@ -3,11 +3,14 @@
 //! Decides only which set of rules it goes by. The two share connections, replies and the outbox,
 //! but hardly a decision: a closed group is told its members and servers, an open one finds them.
 
+use std::collections::BTreeSet;
+
 use crate::{
     closed::{Closed, durable::Durable, settings::Settings, view::View},
     id::ClientId,
     input::Input,
     open::{Open, OpenView},
+    outbox::Outbox,
     output::Output,
     secret::Secrets,
     sentinel_conf::Conf,
@@ -87,9 +90,21 @@ impl Engine {
     /// bound of its own keeps a disk that hangs from filling the memory.
     #[must_use]
     pub fn held(&self) -> usize {
+        self.outbox().held()
+    }
+
+    pub(crate) fn outbox(&self) -> &Outbox {
         match &self.0 {
-            Rules::Closed(closed) => closed.held(),
-            Rules::Open(open) => open.held(),
+            Rules::Closed(closed) => closed.outbox(),
+            Rules::Open(open) => open.outbox(),
+        }
+    }
+
+    /// Drops all that waits for the disk to be said to these clients, who are about to be cut off.
+    pub(crate) fn forget_answers(&mut self, clients: &BTreeSet<ClientId>) {
+        match &mut self.0 {
+            Rules::Closed(closed) => closed.forget_answers(clients),
+            Rules::Open(open) => open.forget_answers(clients),
         }
     }
 

@@ -23,7 +23,11 @@ mod server;
 mod session;
 mod timer;
 
-use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    time::Duration,
+};
 
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
@@ -217,8 +221,12 @@ impl Open {
         name
     }
 
-    pub(crate) fn held(&self) -> usize {
-        self.outbox.held()
+    pub(crate) fn outbox(&self) -> &Outbox {
+        &self.outbox
+    }
+
+    pub(crate) fn forget_answers(&mut self, clients: &BTreeSet<ClientId>) {
+        self.outbox.forget_all(clients);
     }
 
     /// Takes one thing that happened. Whatever else is due waits for [`Open::tick`]: its answer may be the next input.

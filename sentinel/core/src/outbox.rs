@@ -216,9 +216,26 @@ impl Outbox {
         }
     }
 
+    /// These clients are about to be cut off: nothing waits for them any longer, not even what others are to hear, too.
+    pub(crate) fn forget_all(&mut self, gone: &BTreeSet<ClientId>) {
+        self.seekers.retain(|client, _| !gone.contains(client));
+        for held in &mut self.held {
+            if let Output::Publish { clients, .. } = &mut held.output {
+                clients.retain(|client| !gone.contains(client));
+            }
+        }
+        let is_gone = |to: Connection| to.client().is_some_and(|client| gone.contains(&client));
+        self.behind.retain(|to, _| !is_gone(*to));
+        self.take_back(|output| {
+            let is_unheard =
+                matches!(output, Output::Publish { clients, .. } if clients.is_empty());
+            is_unheard || connections(output).any(is_gone)
+        });
+    }
+
     /// Drops what waits for any one of these clients alone. In one pass, since they may be thousands.
     fn take_back_answers(&mut self, is_meant: impl Fn(ClientId) -> bool) {
-        let is_meant = |to| matches!(to, Connection::Client(client) if is_meant(client));
+        let is_meant = |to: Connection| to.client().is_some_and(&is_meant);
         self.take_back(|output| connections(output).map(is_meant).eq([true]));
     }
 
@@ -246,6 +263,22 @@ impl Outbox {
     /// Whether something said to a client waits for the disk.
     pub(crate) fn is_owed(&self, client: ClientId) -> bool {
         self.behind.contains_key(&Connection::Client(client))
+    }
+
+    /// Every client to whom something is said that waits for the disk.
+    pub(crate) fn owed(&self) -> BTreeSet<ClientId> {
+        let connections = self.behind.keys().copied();
+        connections.filter_map(Connection::client).collect()
+    }
+
+    /// Those of them who wait for more than events.
+    pub(crate) fn askers(&self) -> BTreeSet<ClientId> {
+        let outputs = self.held.iter().map(|held| &held.output);
+        let answers = outputs.filter(|output| !matches!(output, Output::Publish { .. }));
+        answers
+            .flat_map(connections)
+            .filter_map(Connection::client)
+            .collect()
     }
 
     pub(crate) fn is_durable(&self, sequence: u64) -> bool {
@@ -307,14 +340,23 @@ enum Connection {
     Link(LinkId),
 }
 
+impl Connection {
+    fn client(self) -> Option<ClientId> {
+        match self {
+            Self::Client(client) => Some(client),
+            Self::Link(_) => None,
+        }
+    }
+}
+
 fn connections(output: &Output) -> impl Iterator<Item = Connection> {
     let one = match output {
         Output::Answer { client, .. }
+        | Output::Close { client }
         | Output::Protocol { client, .. }
         | Output::Trust { client } => Some(Connection::Client(*client)),
         Output::Listen { link } | Output::Request { link, .. } => Some(Connection::Link(*link)),
-        Output::Close { .. }
-        | Output::Connect { .. }
+        Output::Connect { .. }
         | Output::Control(_)
         | Output::Directory { .. }
         | Output::Disconnect { .. }
@@ -334,144 +376,4 @@ fn connections(output: &Output) -> impl Iterator<Item = Connection> {
 }
 
 #[cfg(test)]
-mod tests {
-    use duke_resp::Frame;
-
-    use super::*;
-
-    fn request(link: u64, request: u64) -> Output {
-        Output::Request {
-            link: LinkId(link),
-            request: RequestId(request),
-            words: Vec::new(),
-        }
-    }
-
-    fn answer(client: u64) -> Output {
-        Output::Answer {
-            client: ClientId(client),
-            reply: Frame::ok(),
-        }
-    }
-
-    #[test]
-    fn an_answer_waits_for_the_disk_and_a_question_does_not() {
-        let mut outbox = Outbox::default();
-        outbox.hold(answer(1));
-        outbox.persist("state".into());
-        outbox.hold(answer(2));
-        outbox.free(request(7, 1));
-        outbox.free(answer(3));
-        assert_eq!(outbox.next(), Some(answer(1)), "it has nothing to wait for");
-        assert_eq!(outbox.next(), Some(request(7, 1)));
-        assert_eq!(outbox.next(), Some(answer(3)));
-        assert!(matches!(
-            outbox.next(),
-            Some(Output::Persist { sequence: 1, .. })
-        ));
-        assert_eq!(outbox.next(), None);
-        outbox.acknowledge(1);
-        assert_eq!(outbox.next(), Some(answer(2)));
-    }
-
-    #[test]
-    fn what_is_said_on_one_connection_keeps_its_order() {
-        let mut outbox = Outbox::default();
-        outbox.persist("state".into());
-        outbox.hold(request(7, 1));
-        outbox.free(request(7, 2));
-        outbox.free(request(8, 3));
-        assert_eq!(outbox.next(), Some(request(8, 3)));
-        assert!(matches!(outbox.next(), Some(Output::Persist { .. })));
-        assert_eq!(outbox.next(), None);
-        outbox.acknowledge(1);
-        assert_eq!(outbox.next(), Some(request(7, 1)));
-        assert_eq!(outbox.next(), Some(request(7, 2)));
-    }
-
-    #[test]
-    fn what_only_keeps_its_place_does_not_wait_for_a_later_state() {
-        let mut outbox = Outbox::default();
-        outbox.persist("first".into());
-        outbox.hold(request(7, 1));
-        outbox.persist("second".into());
-        outbox.hold(request(8, 2));
-        outbox.free(request(7, 3));
-        assert!(matches!(outbox.next(), Some(Output::Persist { .. })));
-        outbox.acknowledge(1);
-        assert_eq!(outbox.next(), Some(request(7, 1)));
-        assert_eq!(outbox.next(), Some(request(7, 3)));
-        assert_eq!(outbox.next(), None);
-    }
-
-    #[test]
-    fn what_was_withdrawn_does_not_leave_and_nothing_waits_behind_it() {
-        let mut outbox = Outbox::default();
-        outbox.persist("state".into());
-        outbox.hold(request(7, 1));
-        outbox.hold(request(8, 2));
-        let both = BTreeSet::from([RequestId(1), RequestId(9)]);
-        assert_eq!(outbox.withdraw(&both), BTreeSet::from([RequestId(1)]));
-        outbox.free(request(7, 3));
-        assert_eq!(outbox.next(), Some(request(7, 3)));
-        assert!(matches!(outbox.next(), Some(Output::Persist { .. })));
-        outbox.acknowledge(1);
-        assert_eq!(outbox.next(), Some(request(8, 2)));
-        assert_eq!(outbox.next(), None);
-    }
-
-    #[test]
-    fn nothing_waits_behind_news() {
-        let mut outbox = Outbox::default();
-        outbox.persist("state".into());
-        outbox.hold_apart(request(7, 1));
-        outbox.free(request(7, 2));
-        assert_eq!(outbox.next(), Some(request(7, 2)));
-        outbox.hold(request(7, 3));
-        outbox.free(request(7, 4));
-        assert!(matches!(outbox.next(), Some(Output::Persist { .. })));
-        assert_eq!(outbox.next(), None);
-        outbox.acknowledge(1);
-        for number in [1, 3, 4] {
-            assert_eq!(outbox.next(), Some(request(7, number)));
-        }
-    }
-
-    #[test]
-    fn what_is_said_to_many_keeps_its_place_with_each() {
-        let mut outbox = Outbox::default();
-        outbox.persist("state".into());
-        let publish = Output::Publish {
-            clients: vec![ClientId(1), ClientId(2)],
-            message: Frame::ok(),
-        };
-        outbox.hold(publish.clone());
-        outbox.free(answer(2));
-        outbox.free(answer(3));
-        assert!(outbox.is_owed(ClientId(1)));
-        assert_eq!(outbox.next(), Some(answer(3)));
-        assert!(matches!(outbox.next(), Some(Output::Persist { .. })));
-        outbox.acknowledge(1);
-        assert_eq!(outbox.next(), Some(publish));
-        assert!(!outbox.is_owed(ClientId(1)));
-        assert!(outbox.is_owed(ClientId(2)));
-        assert_eq!(outbox.next(), Some(answer(2)));
-    }
-
-    #[test]
-    fn a_newer_state_replaces_one_that_was_not_taken() {
-        let mut outbox = Outbox::default();
-        outbox.persist("old".into());
-        outbox.hold(answer(1));
-        outbox.persist("new".into());
-        let persist = Output::Persist {
-            sequence: 2,
-            text: "new".into(),
-        };
-        assert_eq!(outbox.next(), Some(persist));
-        assert_eq!(outbox.next(), None);
-        // A newer state holds all that an older one did.
-        outbox.acknowledge(2);
-        assert_eq!(outbox.next(), Some(answer(1)));
-    }
-}
+mod tests;

@@ -88,6 +88,17 @@ impl Scene {
         }
     }
 
+    /// Lets time pass until requests are taken.
+    fn wait_to_be_heard(&mut self) {
+        while !self.driver.takes_requests() {
+            let due = self.driver.deadline().unwrap();
+            self.now = due.as_millis();
+            assert!(self.now < 60_000, "nobody is heard any more");
+            self.driver.tick(due);
+            self.drain();
+        }
+    }
+
     fn carry_out(&mut self, action: &Action) {
         if let Action::Save { sequence, .. } = *action {
             self.saves.push(sequence);
@@ -232,6 +243,43 @@ fn requests_wait_while_much_waits_for_the_disk() {
     scene.tell(Event::Saved(scene.saves[0]));
     assert!(scene.driver.takes_requests());
     assert_eq!(scene.ask(operator, &["PING"]).0, "+PONG\r\n");
+}
+
+/// That it has left cannot be heard: that waits with all requests.
+#[test]
+fn a_stranger_who_waits_for_a_disk_that_hangs_keeps_others_out_for_a_second() {
+    let limits = Limits {
+        held_max: 3,
+        ..Limits::default()
+    };
+    let mut scene = Scene::closed(limits);
+    let [operator, stranger, other] = [1, 2, 3].map(|last| scene.join(last).unwrap());
+    scene.ask(operator, &["AUTH operator secret"]);
+    scene.slow = true;
+    scene.ask(operator, &["DUKE NODES 1 127.0.0.1:1"]);
+    scene.ask(stranger, &["HELLO 2", "PING", "PING"]);
+    scene.wait_to_be_heard();
+    assert_eq!(scene.now, 1_000);
+    assert_eq!(scene.ask(other, &["PING"]).0, "+PONG\r\n");
+    assert_eq!(scene.driver.engine().outbox().owed(), [operator].into());
+}
+
+#[test]
+fn subscribers_who_wait_for_it_are_given_five_seconds() {
+    let limits = Limits {
+        held_max: 3,
+        ..Limits::default()
+    };
+    let mut scene = Scene::open(limits);
+    let [first, second, one, other] = [1, 2, 3, 4].map(|last| scene.join(last).unwrap());
+    for subscriber in [one, other] {
+        scene.ask(subscriber, &["PSUBSCRIBE * +* +s*"]);
+    }
+    scene.slow = true;
+    scene.ask(first, &["SENTINEL SET lake quorum 2"]);
+    scene.ask(second, &["SENTINEL SET lake quorum 3"]);
+    scene.wait_to_be_heard();
+    assert_eq!((scene.now, scene.driver.engine().held()), (5_000, 0));
 }
 
 #[test]

@@ -253,6 +253,7 @@ impl World {
             assert!(one.restless < RESTLESS_MAX, "d{} turns in place", duke + 1);
             self.observe(duke);
             self.drain(duke);
+            self.take_requests(duke);
         }
     }
 

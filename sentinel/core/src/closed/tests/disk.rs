@@ -36,11 +36,11 @@ fn whoever_asks_for_a_master_that_cannot_be_written_down_is_sent_on() {
 fn nothing_is_kept_for_clients_that_have_given_up() {
     let mut duke = with_unsaved_master();
     duke.tick(duke.now);
-    let before = duke.held();
+    let before = duke.outbox.held();
     for client in (1..100).map(ClientId) {
         ask(&mut duke, client);
         assert!(duke.outbox.is_owed(client));
         duke.handle(duke.now, Input::Client(client, ClientInput::Left));
     }
-    assert_eq!(duke.held(), before);
+    assert_eq!(duke.outbox.held(), before);
 }
