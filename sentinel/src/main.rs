@@ -3,6 +3,7 @@
 use std::io::{Write as _, stderr, stdout};
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use duke::argument::{self, Arguments, USAGE};
 
@@ -29,6 +30,8 @@ fn start(config: &Path, lines: &[String]) -> anyhow::Result<()> {
     // One thread: one engine decides everything, and a second thread would only add wake-ups.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
+        // The thread that writes votes stays: where processes have run out, no other could be started.
+        .thread_keep_alive(Duration::MAX)
         .build()?;
     runtime.block_on(duke::run(config, lines))?;
     duke::log::finish();

@@ -12,6 +12,7 @@ use std::time::Duration;
 use duke_core::{ErrandInput, Secrets};
 use thiserror::Error;
 use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -82,7 +83,12 @@ pub(crate) async fn watch(
     let mut trouble = String::new();
     while !changes.is_closed() {
         sleep(PERIOD).await;
-        match all(&folder) {
+        // The folder may be on a disk that hangs.
+        let folder = folder.clone();
+        let Ok(read) = spawn_blocking(move || all(&folder)).await else {
+            return;
+        };
+        match read {
             Ok(present) => {
                 trouble.clear();
                 if present != known {

@@ -9,7 +9,7 @@
 mod mirror;
 mod rewrite;
 
-use std::fs;
+use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -57,8 +57,8 @@ pub enum StoreError {
         /// The folder.
         path: PathBuf,
     },
-    /// The file exists and cannot be read.
-    #[error("cannot read the state file {}", path.display())]
+    /// The file exists and cannot be read, or what was read cannot be flushed.
+    #[error("cannot read the state file {}, or see that it is on disk", path.display())]
     Unreadable {
         /// The state file.
         path: PathBuf,
@@ -71,7 +71,7 @@ pub enum StoreError {
 ///
 /// # Errors
 ///
-/// A file that exists and has no whole copy of a state, or a folder that does not exist.
+/// A file that exists and has no whole copy of a state or cannot be flushed, or a folder that does not exist.
 pub fn load(path: &Path) -> Result<Option<String>, StoreError> {
     let folder = folder(path);
     if !folder.is_dir() {
@@ -79,7 +79,7 @@ pub fn load(path: &Path) -> Result<Option<String>, StoreError> {
             path: folder.to_owned(),
         });
     }
-    match fs::read(path) {
+    match read_flushed(path) {
         Ok(bytes) => mirror::read(&bytes)
             .map(Some)
             .map_err(|reason| StoreError::Damaged {
@@ -92,6 +92,15 @@ pub fn load(path: &Path) -> Result<Option<String>, StoreError> {
             source,
         }),
     }
+}
+
+/// Reads a file, and sees that it is on disk. The process before may have been killed between writing and flushing it, and a vote
+/// that is read here is said again without another write.
+fn read_flushed(path: &Path) -> io::Result<Vec<u8>> {
+    let bytes = fs::read(path)?;
+    File::open(path)?.sync_all()?;
+    File::open(folder(path))?.sync_all()?;
+    Ok(bytes)
 }
 
 /// What became of a state.
@@ -185,6 +194,8 @@ async fn run(
 ) {
     let mut pause = None;
     let mut target = Target::new(&path, form);
+    // Starts the thread for it now, while that is still possible.
+    drop(spawn_blocking(|| ()).await);
     loop {
         // After a failure a newer state is tried at once, the same one after a pause.
         let changed = match timeout(pause.unwrap_or(LULL), wanted.changed()).await {

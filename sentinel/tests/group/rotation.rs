@@ -1,6 +1,9 @@
 //! Passwords that are changed while everything runs, at one Duke after the other.
 
+use std::fs;
+
 use anyhow::ensure;
+use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
 
 use crate::impostor::refused;
 use crate::world::{Duke, World, wait_for};
@@ -51,4 +54,22 @@ fn passwords_are_changed_without_a_refusal_and_without_a_cut_connection() {
             assert_eq!(refused(duke, id), 0, "{} refused {id}", duke.ip);
         }
     }
+}
+
+/// A pipe into which nothing is written stands for a disk that hangs.
+#[test]
+fn a_password_that_cannot_be_read_to_its_end_holds_up_no_answer() {
+    let world = World::seeded("unread");
+    let duke = &world.dukes[0];
+    let file = duke.password_file("peer");
+    fs::remove_file(&file).unwrap();
+    mkfifoat(CWD, &file, Mode::RWXU).unwrap();
+    let _silence = wait_for("the Duke to open the file", || {
+        Ok(open(
+            &file,
+            OFlags::WRONLY | OFlags::NONBLOCK,
+            Mode::empty(),
+        )?)
+    });
+    duke.anonymous().unwrap().ask(&["PING"]).unwrap();
 }

@@ -351,7 +351,11 @@ impl Duke {
 
     /// Changes one of its password files.
     pub(crate) fn set_password(&self, user: &str, password: &str) {
-        fs::write(self.folder.join("users").join(user), password).unwrap();
+        fs::write(self.password_file(user), password).unwrap();
+    }
+
+    pub(crate) fn password_file(&self, user: &str) -> PathBuf {
+        self.folder.join("users").join(user)
     }
 
     /// A second Duke with the same configuration.

@@ -175,7 +175,11 @@ impl Watch {
         self.tell(&news);
         while self.tls.is_in_use() {
             sleep(PERIOD).await;
-            let look = self.source.look();
+            // The files may be on a disk that hangs.
+            let source = self.source.clone();
+            let Ok(look) = spawn_blocking(move || source.look()).await else {
+                return;
+            };
             if look == self.seen {
                 continue;
             }
