@@ -151,8 +151,14 @@ impl PodFacts {
     /// hours: its node has lost touch with the API server, and maybe with nobody else.
     #[must_use]
     pub fn may_serve(&self, now: Timestamp) -> bool {
-        let is_overdue = |by: Timestamp| now.duration_since(by) > OVERDUE;
-        self.is_running() && (!self.terminating || self.gone_by.is_some_and(is_overdue))
+        self.is_running() && (!self.terminating || self.is_overdue(now))
+    }
+
+    /// Whether it was deleted, and should be gone by now.
+    #[must_use]
+    pub fn is_overdue(&self, now: Timestamp) -> bool {
+        self.gone_by
+            .is_some_and(|by| now.duration_since(by) > OVERDUE)
     }
 
     /// Whether its processes may run: also those of a pod that is deleted, which its kubelet may not have heard of.

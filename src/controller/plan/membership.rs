@@ -120,7 +120,9 @@ impl Membership {
         let is_other =
             |report: &DukeReport| report.nodes_version == newest && known(report) != self.nodes;
         let version = newest.saturating_add(u64::from(reports().any(is_other)));
-        let staying = now.answering().filter(|(pod, _)| !pod.facts.terminating);
+        let staying = now
+            .answering()
+            .filter(|(pod, report)| now.is_in_office(pod, report));
         let lacking = staying.filter(|(_, report)| known(report) != self.nodes);
         let step = |(pod, _): (&DukePod, &DukeReport)| {
             let (name, count) = (&pod.facts.name, self.nodes.len());
@@ -165,15 +167,26 @@ fn former(now: &Situation<'_>, newest: &DukeReport) -> Option<Roster> {
     Some(roster(now, version, members))
 }
 
-/// The list of this version, as it is told.
+/// The list of this version, as it is told. A version stands for names: whoever has another address by now is listed with that, or
+/// a list that is not in force yet might never be.
 fn roster(now: &Situation<'_>, version: &Version, members: &[Member]) -> Roster {
     let count = u32::try_from(members.len()).unwrap_or(u32::MAX);
+    let present = |member: &Member| Member {
+        address: answers_at(now, &member.id).unwrap_or(member.address),
+        ..member.clone()
+    };
     Roster {
         generation: version.generation,
         number: version.number,
         quorum: now.wanted.quorum_of(count),
-        members: members.to_vec(),
+        members: members.iter().map(present).collect(),
     }
+}
+
+/// Where the Duke of this name answers, if it does.
+fn answers_at(now: &Situation<'_>, id: &str) -> Option<SocketAddr> {
+    let (pod, _) = now.answering().find(|(_, report)| report.id == id)?;
+    pod.address()
 }
 
 /// Whether all Dukes are of the present template and number.
@@ -217,6 +230,8 @@ fn members(now: &Situation<'_>) -> Vec<Member> {
     let told: BTreeMap<SocketAddr, &Member> = now
         .answering()
         .flat_map(|(_, report)| &report.members)
+        // Its former address may be another one's by now.
+        .filter(|member| answers_at(now, &member.id).is_none())
         .map(|member| (member.address, member))
         .collect();
     let dukes = now.seen.dukes.iter();
@@ -231,6 +246,8 @@ fn members(now: &Situation<'_>) -> Vec<Member> {
             Some(Member { id, address })
         })
         .collect();
+    members.sort();
+    members.dedup_by(|one, other| one.id == other.id);
     let wanted = usize::try_from(now.wanted.dukes).unwrap_or(usize::MAX);
     for gone in listed {
         if members.len() < wanted && !is_among(&members, gone) {

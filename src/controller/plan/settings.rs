@@ -103,7 +103,10 @@ pub(super) fn durability(now: &Situation<'_>) -> api::Durability {
 
 fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Step> {
     let mut steps = Vec::new();
-    for (pod, report) in now.remembering().filter(|(pod, _)| !pod.facts.terminating) {
+    let staying = now
+        .remembering()
+        .filter(|(pod, report)| now.is_in_office(pod, report));
+    for (pod, report) in staying {
         let Some(duke) = pod.address() else { continue };
         for (option, value) in differing(wanted, report) {
             let why = format!("{} has another {option} than wanted", pod.facts.name);

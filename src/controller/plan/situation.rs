@@ -80,6 +80,15 @@ impl<'a> Situation<'a> {
         self.answering().filter(|(_, report)| report.memory)
     }
 
+    /// Whether a Duke is to be kept up to date. One that is deleted is, if it does not go and still belongs to the group: its kubelet
+    /// may be dead, and it the only one that can replace a master.
+    #[must_use]
+    pub fn is_in_office(&self, pod: &DukePod, report: &DukeReport) -> bool {
+        let names_it = |newest: &DukeReport| newest.members.iter().any(|it| it.id == report.id);
+        let lingers = pod.facts.is_overdue(self.seen.time) && self.newest.is_some_and(names_it);
+        !pod.facts.terminating || lingers
+    }
+
     /// Whether a majority of the Dukes answers and remembers: only they decide then.
     #[must_use]
     pub fn has_majority(&self) -> bool {

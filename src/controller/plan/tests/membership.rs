@@ -62,6 +62,44 @@ fn dukes_that_all_have_other_addresses_are_told_them() {
     assert_eq!(told(&mut scene, "TellRoster").len(), 2);
 }
 
+/// Their node was started anew, and one of them is slower than the other.
+#[test]
+fn a_silent_duke_at_another_ones_former_address_is_not_taken_for_that_one() {
+    let mut scene = Scene::settled(3, 3);
+    scene.duke(2).facts.ip = Some(duke(0).ip());
+    scene.duke(0).facts.ip = Some(duke(2).ip());
+    scene.mute_duke(0);
+    let steps = told(&mut scene, "TellRoster");
+    assert_eq!(steps[0], "TellRoster 10.0.1.2 1.2: 2 of id0 id1 id2");
+}
+
+/// They agree on it by their hellos, which go to these addresses.
+#[test]
+fn a_list_that_is_not_in_force_follows_its_dukes_to_other_addresses() {
+    let mut scene = Scene::settled(3, 3);
+    for index in 0..3 {
+        hold(&mut scene, index, 2, &[0, 1, 2], false);
+        scene.duke(index).facts.ip = Some(duke(index + 6).ip());
+    }
+    let all = ["10.0.1.7", "10.0.1.8", "10.0.1.9"];
+    let same = all.map(|duke| format!("TellRoster {duke} 1.2: 2 of id0 id1 id2"));
+    assert_eq!(told(&mut scene, "TellRoster"), same);
+}
+
+/// Its kubelet is dead. It runs on, and is the only one that can replace a master.
+#[test]
+fn a_duke_that_should_long_be_gone_is_still_told_of_data_nodes() {
+    let mut scene = Scene::settled(3, 1);
+    scene.duke(0).facts.terminating = true;
+    scene.pod(2).facts.ip = Some(node(9).ip());
+    assert_eq!(told(&mut scene, "TellNodes"), [""; 0]);
+    let long_ago = scene.seen.time - SignedDuration::from_secs(60);
+    scene.duke(0).facts.gone_by = Some(long_ago);
+    assert_eq!(told(&mut scene, "TellNodes").len(), 1);
+    "replaced".clone_into(&mut scene.report(0).members[0].id);
+    assert_eq!(told(&mut scene, "TellNodes"), [""; 0]);
+}
+
 #[test]
 fn a_silent_duke_stays_a_member() {
     let mut scene = Scene::settled(3, 3);
