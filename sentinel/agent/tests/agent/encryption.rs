@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
@@ -67,7 +67,7 @@ enum Call {
     HungUp,
 }
 
-/// A Duke that knows the agent's password and no master, so that it is called again and again.
+/// A Duke that knows the agent's password and no master, and hangs up after each answer, so that it is called again and again.
 struct Duke {
     port: u16,
     shown: Arc<Mutex<Arc<ServerConfig>>>,
@@ -83,8 +83,10 @@ impl Duke {
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let call = std::cell::Cell::new(Call::HungUp);
+                let line = stream.try_clone().unwrap();
                 let asked = |how| {
                     call.set(how);
+                    drop(line.shutdown(Shutdown::Read));
                     Frame::Null
                 };
                 let mut first = [0];
