@@ -13,7 +13,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -50,8 +49,6 @@ pub struct Dukes {
     kept: Arc<Mutex<BTreeMap<String, Arc<Lines>>>>,
     /// How they are reached, in a group that has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
-    /// Whether one of them has refused the [`QUESTION`]. All are asked the [`FORMER_QUESTIONS`] from then on.
-    has_former: Arc<AtomicBool>,
 }
 
 /// The connections to one Duke, at which those who ask take turns. The second one is for when the first waits for an answer: a
@@ -87,7 +84,6 @@ impl Dukes {
             users,
             kept: Arc::default(),
             tls: None,
-            has_former: Arc::default(),
         }
     }
 
@@ -158,7 +154,11 @@ impl Dukes {
     pub(crate) async fn consult(&self) -> Option<Consent> {
         let first = timeout(PATIENCE, async {
             let mut link = self.enter().await.ok()?;
-            self.read_opinion(&converse(&mut link, self.questions()).await?)
+            let mut replies = converse(&mut link, &QUESTION).await?;
+            if replies.is_refusal() {
+                replies = converse(&mut link, &FORMER_QUESTIONS).await?;
+            }
+            Opinion::read(&replies, self.announced)
         });
         let first = first.await.ok()??;
         let others = first.others.iter().map(SocketAddr::to_string).collect();
@@ -229,22 +229,11 @@ impl Dukes {
 
     /// What this one says.
     async fn hear_from(&self, duke: String) -> Option<Opinion> {
-        self.read_opinion(&self.ask(duke, self.questions()).await?)
-    }
-
-    fn questions(&self) -> &'static [&'static [&'static str]] {
-        if self.has_former.load(Ordering::Relaxed) {
-            &FORMER_QUESTIONS
-        } else {
-            &QUESTION
+        let mut replies = self.ask(duke.clone(), &QUESTION).await?;
+        if replies.is_refusal() {
+            replies = self.ask(duke, &FORMER_QUESTIONS).await?;
         }
-    }
-
-    fn read_opinion(&self, replies: &Replies) -> Option<Opinion> {
-        if let [Frame::Error(_)] = replies.frames.as_slice() {
-            self.has_former.store(true, Ordering::Relaxed);
-        }
-        Opinion::read(replies, self.announced)
+        Opinion::read(&replies, self.announced)
     }
 
     /// Ends the connections that wait for the next question.

@@ -48,6 +48,13 @@ pub(super) struct Replies {
     pub(super) by_tls: bool,
 }
 
+impl Replies {
+    /// Whether the Duke does not know the [`QUESTION`].
+    pub(super) fn is_refusal(&self) -> bool {
+        matches!(self.frames.as_slice(), [Frame::Error(_)])
+    }
+}
+
 /// What one Duke says.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) struct Opinion {

@@ -89,6 +89,18 @@ async fn a_duke_that_answers_at_several_addresses_counts_once() {
     assert_eq!(named_by(&electorate.seen_by(OLD)).await, None);
 }
 
+#[tokio::test(start_paused = true)]
+async fn dukes_are_told_apart_again_when_those_of_an_earlier_version_are_gone() {
+    let electorate = Electorate::start(3, 2);
+    electorate.name(&[Some(OLD); 3]);
+    let dukes = electorate.seen_by(OLD);
+    electorate.downgrade();
+    assert_eq!(named_by(&dukes).await.as_deref(), Some(OLD));
+    electorate.upgrade();
+    electorate.become_one();
+    assert_eq!(named_by(&dukes).await, None);
+}
+
 /// The only Duke that was known has got two others.
 #[tokio::test(start_paused = true)]
 async fn one_duke_is_no_majority_of_a_group_that_has_grown() {

@@ -119,6 +119,11 @@ impl Electorate {
         self.state.lock().unwrap().are_former = true;
     }
 
+    /// They know it again.
+    pub(crate) fn upgrade(&self) {
+        self.state.lock().unwrap().are_former = false;
+    }
+
     /// It is the first one who answers at all their addresses from now on.
     pub(crate) fn become_one(&self) {
         self.state.lock().unwrap().are_one = true;
