@@ -114,13 +114,24 @@ impl Source {
         let conf = self.read().unwrap_or_default();
         let named = FILES.iter().filter_map(|name| word(&conf, name));
         let named = named.map(|path| Stamp::of(Path::new(path)));
-        Look(own.into_iter().chain(named).collect())
+        let said = |name| word(&conf, name).unwrap_or_default().to_owned();
+        Look {
+            stamps: own.into_iter().chain(named).collect(),
+            certificate: said("tls-cert-file"),
+            asks_clients: said("tls-auth-clients"),
+        }
     }
 }
 
-/// What files look like.
+/// What files look like, and what the engine is told of them.
 #[derive(Debug, Eq, PartialEq)]
-struct Look(Vec<Option<Stamp>>);
+struct Look {
+    stamps: Vec<Option<Stamp>>,
+    /// The path of Duke's own certificate.
+    certificate: String,
+    /// Whether clients are asked for theirs, in the directive's words.
+    asks_clients: String,
+}
 
 /// What changes when a file does, or when another one takes its place.
 #[derive(Debug, Eq, PartialEq)]
@@ -208,9 +219,8 @@ impl Watch {
     }
 
     fn tell(&self, news: &mpsc::UnboundedSender<ErrandInput>) {
-        let conf = self.source.read().unwrap_or_default();
-        let [path, asks] = ["tls-cert-file", "tls-auth-clients"]
-            .map(|name| word(&conf, name).unwrap_or_default().to_owned());
+        let path = self.seen.certificate.clone();
+        let asks = self.seen.asks_clients.clone();
         // Nobody is left to be told when the process ends.
         drop(news.send(ErrandInput::CertificatesRead { path, asks }));
     }
