@@ -247,7 +247,7 @@ impl Closed {
         &self.outbox
     }
 
-    pub(crate) fn forget_answers(&mut self, clients: &BTreeSet<ClientId>) {
+    pub(crate) fn forget_clients(&mut self, clients: &BTreeSet<ClientId>) {
         self.outbox.forget_all(clients);
     }
 

@@ -101,10 +101,10 @@ impl Engine {
     }
 
     /// Drops all that waits for the disk to be said to these clients, who are about to be cut off.
-    pub(crate) fn forget_answers(&mut self, clients: &BTreeSet<ClientId>) {
+    pub(crate) fn forget_clients(&mut self, clients: &BTreeSet<ClientId>) {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.forget_answers(clients),
-            Rules::Open(open) => open.forget_answers(clients),
+            Rules::Closed(closed) => closed.forget_clients(clients),
+            Rules::Open(open) => open.forget_clients(clients),
         }
     }
 

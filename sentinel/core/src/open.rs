@@ -225,7 +225,7 @@ impl Open {
         &self.outbox
     }
 
-    pub(crate) fn forget_answers(&mut self, clients: &BTreeSet<ClientId>) {
+    pub(crate) fn forget_clients(&mut self, clients: &BTreeSet<ClientId>) {
         self.outbox.forget_all(clients);
     }
 

@@ -62,7 +62,7 @@ impl Driver {
             clients,
             "too much waits for the disk: cut off the clients that wait"
         );
-        self.engine.forget_answers(&waiting);
+        self.engine.forget_clients(&waiting);
         for client in waiting {
             self.close(client, End::Cut);
         }
