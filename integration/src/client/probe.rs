@@ -163,6 +163,24 @@ impl Client {
         }
         Ok(wire)
     }
+
+    /// The same, also where a fixed address has become that of a replica. Its agent passes writes on to the next master for a
+    /// while, and it has these only later.
+    async fn open_master(&self) -> Result<Wire> {
+        let mut wire = self.open().await?;
+        let info = wire.ask(&["INFO", "replication"]).await?.concat();
+        let field = |name| info.lines().find_map(|line| line.strip_prefix(name));
+        let (Some(host), Some(port)) = (field("master_host:"), field("master_port:")) else {
+            return Ok(wire);
+        };
+        let target = Target::Address(format!("{host}:{port}"));
+        Self {
+            target,
+            ..self.clone()
+        }
+        .open()
+        .await
+    }
 }
 
 /// Whether a server's words are about a login.
@@ -348,7 +366,7 @@ async fn look(client: &Client, words: &[&str]) -> Result<u64> {
     let begun = Instant::now();
     loop {
         let attempt = async {
-            let mut wire = client.open().await?;
+            let mut wire = client.open_master().await?;
             let answer = wire.ask(words).await?.concat();
             answer.parse::<u64>().context("the answer is a number")
         };
@@ -383,7 +401,45 @@ pub async fn fetch(address: &str, path: &str) -> Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use tokio::net::TcpListener;
+
     use super::*;
+
+    /// The address of a server that says `info` of itself, and that it has so many of any keys.
+    async fn server(info: String, keys: u64) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        tokio::spawn(async move {
+            while let Ok((mut wire, _)) = listener.accept().await {
+                let mut question = [0; 256];
+                while let Ok(1..) = wire.read(&mut question).await {
+                    let answer = if question.starts_with(b"*2\r\n$4\r\nINFO") {
+                        format!("${}\r\n{info}\r\n", info.len())
+                    } else {
+                        format!(":{keys}\r\n")
+                    };
+                    wire.write_all(answer.as_bytes()).await.ok();
+                }
+            }
+        });
+        address
+    }
+
+    #[tokio::test]
+    async fn writes_are_looked_for_at_the_master_and_not_at_a_replica_that_lags() {
+        let master = server("role:master\r\n".to_owned(), 1).await;
+        let (host, port) = master.split_once(':').unwrap();
+        let info = format!("role:slave\r\nmaster_host:{host}\r\nmaster_port:{port}\r\n");
+        let client = Client {
+            target: Target::Address(server(info, 0).await),
+            password: None,
+            reconnects: false,
+            confirmations: 0,
+            is_durable: false,
+            lists_writes: false,
+        };
+        assert_eq!(look(&client, &["EXISTS", "key"]).await.unwrap(), 1);
+    }
 
     #[test]
     fn an_outage_belongs_to_every_time_it_reaches_into() {
