@@ -43,15 +43,28 @@ const KUBERNETES_PACKAGES: [&str; 3] =
 /// The version of helm, as in its module.
 const HELM: &str = "4.2.0";
 
+/// The module of the clients of Kubernetes that run beside it. They have one, so that what they share is compiled once.
+const ADDONS: &str = "addons";
+/// For the compiler: those do little, and most of their libraries never run, so nothing of that is optimised.
+const UNOPTIMISED: &[&str] = &[
+    "-gcflags=k8s.io/...=-dwarf=false -N -l",
+    "-gcflags=sigs.k8s.io/...=-dwarf=false -N -l",
+    "-gcflags=github.com/cert-manager/...=-dwarf=false -N -l",
+];
+
 /// One module of ours below `integration/go` and what is built in it.
 #[derive(Debug, Clone)]
 struct Recipe {
+    /// What it is called, in the cache and for people.
+    name: String,
     /// The folder below `integration/go`.
     folder: String,
     /// Go packages; the programs are named after their last element.
     packages: &'static [&'static str],
     /// The programs' names.
     programs: &'static [&'static str],
+    /// For the compiler.
+    compiler_flags: &'static [&'static str],
     /// For the linker.
     flags: String,
     /// The packages to install instead where that is possible, each as `NAME=VERSION`.
@@ -66,9 +79,11 @@ impl Recipe {
         programs: &'static [&'static str],
     ) -> Self {
         Self {
+            name: folder.to_owned(),
             folder: folder.to_owned(),
             packages,
             programs,
+            compiler_flags: &[],
             flags: "-s -w".to_owned(),
             ready_made: Vec::new(),
         }
@@ -132,7 +147,9 @@ pub async fn ensure_programs(kubernetes: &str) -> Result<Programs> {
     let minor = kubernetes.split('.').nth(1).unwrap_or_default();
     let version = "k8s.io/component-base/version";
     let recipe = Recipe {
+        name: format!("kubernetes-{kubernetes}"),
         folder: format!("kubernetes-{kubernetes}"),
+        compiler_flags: &[],
         packages: KUBERNETES_PROGRAMS,
         programs: &[
             "kube-apiserver",
@@ -156,7 +173,7 @@ pub async fn ensure_programs(kubernetes: &str) -> Result<Programs> {
     let (built, etcd, coredns, pause, delay) = tokio::try_join!(
         Box::pin(ensure_built(&recipe)),
         Box::pin(simple("etcd", &["go.etcd.io/etcd/server/v3"], &["etcd"])),
-        Box::pin(simple("coredns", &["."], &["coredns"])),
+        Box::pin(addon(&["./coredns"], &["coredns"])),
         Box::pin(simple("pause", &["."], &["pause"])),
         Box::pin(ensure_delay()),
     )?;
@@ -202,7 +219,7 @@ pub async fn ensure_helm() -> Result<PathBuf> {
 pub async fn ensure_operator_verify() -> Result<PathBuf> {
     const PROGRAM: &str = "operator-verify";
     let packages = &["github.com/operator-framework/api/cmd/operator-verify"];
-    Ok(simple(PROGRAM, packages, &[PROGRAM]).await?.join(PROGRAM))
+    Ok(addon(packages, &[PROGRAM]).await?.join(PROGRAM))
 }
 
 /// Makes sure that cert-manager's controllers are built; returns the program, and the folder of its definitions.
@@ -211,10 +228,10 @@ pub async fn ensure_operator_verify() -> Result<PathBuf> {
 /// As [`ensure_helm`].
 pub async fn ensure_cert_manager() -> Result<(PathBuf, PathBuf)> {
     const PROGRAM: &str = "cert-manager";
-    let program = simple(PROGRAM, &["."], &[PROGRAM]).await?.join(PROGRAM);
+    let program = addon(&["./cert-manager"], &[PROGRAM]).await?.join(PROGRAM);
     let mut command = Command::new("go");
     command
-        .current_dir(modules().join(PROGRAM))
+        .current_dir(modules().join(ADDONS))
         .args(["mod", "download", "-json"])
         .arg("github.com/cert-manager/cert-manager");
     let module: serde_json::Value = serde_json::from_str(&process::run(&mut command).await?)?;
@@ -236,6 +253,18 @@ async fn simple(
     ensure_built(&Recipe::simple(folder, packages, programs)).await
 }
 
+async fn addon(
+    package: &'static [&'static str; 1],
+    program: &'static [&'static str; 1],
+) -> Result<PathBuf> {
+    let recipe = Recipe {
+        name: program.concat(),
+        compiler_flags: UNOPTIMISED,
+        ..Recipe::simple(ADDONS, package, program)
+    };
+    ensure_built(&recipe).await
+}
+
 /// Builds a recipe unless its result lies in the cache; returns the folder of the programs.
 async fn ensure_built(recipe: &Recipe) -> Result<PathBuf> {
     let source = modules().join(&recipe.folder);
@@ -244,7 +273,7 @@ async fn ensure_built(recipe: &Recipe) -> Result<PathBuf> {
         .context("building a cluster's programs needs Go (https://go.dev/dl) on the path")?;
     let hash = fingerprint(recipe, &source, compiler.trim())?;
     let programs = place::folder(place::cache()?.join("program"))?;
-    let name = format!("{}-{hash}", recipe.folder);
+    let name = format!("{}-{hash}", recipe.name);
     let target = programs.join(&name);
     if target.is_dir() {
         return Ok(target);
@@ -254,7 +283,7 @@ async fn ensure_built(recipe: &Recipe) -> Result<PathBuf> {
     } else {
         "installing or building"
     };
-    let what = format!("{verb} {}", recipe.folder);
+    let what = format!("{verb} {}", recipe.name);
     progress::step(&what, async {
         // Another testbed may be at it.
         let lock = place::wait_for_lock(&programs, &recipe.folder).await?;
@@ -297,17 +326,22 @@ async fn compile(recipe: &Recipe, source: &Path, output: &Path) -> Result<()> {
     command
         .current_dir(source)
         .env("CGO_ENABLED", "0")
+        // The compiler collects its garbage a quarter as often.
+        .env("GOGC", "400")
         .args([
             "build",
             "-trimpath",
             "-buildvcs=false",
-            "-ldflags",
-            &recipe.flags,
-            "-o",
+            "-gcflags=all=-dwarf=false",
         ])
+        .args(recipe.compiler_flags)
+        .args(["-ldflags", &recipe.flags, "-o"])
         .arg(single.as_deref().unwrap_or(output))
         .args(recipe.packages);
+    // One at a time: two builds side by side would both compile the libraries that they share.
+    let lock = place::wait_for_lock(&place::cache()?, "go").await?;
     process::run(&mut command).await?;
+    drop(lock);
     for program in recipe.programs {
         ensure!(output.join(program).is_file(), "go build left no {program}");
     }
@@ -317,24 +351,33 @@ async fn compile(recipe: &Recipe, source: &Path, output: &Path) -> Result<()> {
 /// The hash of what a build depends on.
 fn fingerprint(recipe: &Recipe, source: &Path, compiler: &str) -> Result<String> {
     let mut digest = Sha256::new();
-    let mut files: Vec<PathBuf> = fs::read_dir(source)
-        .with_context(|| format!("reading {}", source.display()))?
-        .flatten()
-        .map(|entry| entry.path())
-        .collect();
-    files.sort();
-    for file in files {
+    for file in files_below(source)? {
         let content = fs::read(&file).with_context(|| format!("reading {}", file.display()))?;
         digest.update(file.file_name().unwrap_or_default().as_encoded_bytes());
         digest.update(content.len().to_le_bytes());
         digest.update(content);
     }
     digest.update(&recipe.flags);
-    for package in recipe.packages {
-        digest.update(package);
+    for word in recipe.packages.iter().chain(recipe.compiler_flags) {
+        digest.update(word);
     }
     digest.update(compiler);
     Ok(short(&digest.finalize()))
+}
+
+/// All files in a folder and in those within, in the order of their paths.
+fn files_below(folder: &Path) -> Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).with_context(|| format!("reading {}", folder.display()))? {
+        let path = entry?.path();
+        if path.is_dir() {
+            files.extend(files_below(&path)?);
+        } else {
+            files.push(path);
+        }
+    }
+    files.sort();
+    Ok(files)
 }
 
 /// The first twelve hexadecimal digits: enough to tell versions apart.
