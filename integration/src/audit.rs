@@ -1,4 +1,4 @@
-//! The API server's own record of who asked what, for tests that assert on requests. That of a data server is in [`acl_log`].
+//! The API server's own record of what the operator asked of it. That of a data server is in [`acl_log`].
 
 use std::{fmt, fs, path::Path};
 
@@ -7,19 +7,19 @@ use serde_json::Value;
 
 pub mod acl_log;
 
-/// What is recorded: every request, without bodies, once it is answered.
+/// What is recorded: the operator's requests, without bodies, once they are answered. The renewals of its lease are not.
 pub const POLICY: &str = "\
 apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
-rules: [{ level: Metadata }]
+rules:
+  - { level: None, resources: [{ group: coordination.k8s.io }] }
+  - { level: Metadata, users: ['system:serviceaccount:default:pipelineoperator'] }
 ";
 
 /// One request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// Who asked.
-    pub user: String,
     /// `get`, `list`, `watch`, `create`, `patch`, ….
     pub verb: String,
     /// `pods`, `leases`, ….
@@ -44,7 +44,6 @@ impl Request {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let object = &event["objectRef"];
         Self {
-            user: text(&event["user"]["username"]),
             verb: text(&event["verb"]),
             resource: text(&object["resource"]),
             namespace: text(&object["namespace"]),

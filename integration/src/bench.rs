@@ -12,10 +12,7 @@ mod secured;
 mod stock;
 mod table;
 
-use std::{
-    num::NonZeroUsize,
-    time::{Duration, Instant},
-};
+use std::{num::NonZeroUsize, time::Duration};
 
 use anyhow::Result;
 use clap::Args;
@@ -123,14 +120,12 @@ async fn creation(
     sample: &mut Sample,
 ) -> Result<()> {
     for round in 1..=rounds {
-        let scene = Scene::open(cluster.client().await?, "bench-create").await?;
-        let begun = Instant::now();
-        scene.pipeline("demo", spec.clone()).await?;
-        scene.ready("demo", PATIENCE).await?;
-        sample.add(begun.elapsed())?;
+        let scene = Scene::open(cluster, "bench-create").await?;
+        let took = scene.time_creation("demo", spec.clone(), PATIENCE).await?;
+        sample.add(took)?;
         progress::say(&format!(
             "creation {round} of {rounds}: {} ms",
-            begun.elapsed().as_millis()
+            took.as_millis()
         ));
         scene.removed().await?;
     }
@@ -241,9 +236,8 @@ async fn kills(cluster: &Cluster, plan: &Plan, found: &mut Findings) -> Result<(
         ..
     } = *plan;
     let [ours, stock] = NAMESPACES;
-    let client = cluster.client().await?;
-    let duke = Group::duke(Scene::open(client.clone(), ours).await?).await?;
-    let mut rival = Group::stock(Scene::open(client.clone(), stock).await?).await?;
+    let duke = Group::duke(Scene::open(cluster, ours).await?).await?;
+    let mut rival = Group::stock(Scene::open(cluster, stock).await?).await?;
     let master = duke.settled(PATIENCE).await?;
     found.agents = footprint::of_agents(cluster, &duke.scene, &master).await?;
     for round in 1..=rounds {
@@ -268,7 +262,7 @@ async fn kills(cluster: &Cluster, plan: &Plan, found: &mut Findings) -> Result<(
             }
             Err(error) => {
                 found.stock.stuck = found.stock.stuck.saturating_add(1);
-                rival = Group::stock(Scene::open(client.clone(), stock).await?).await?;
+                rival = Group::stock(Scene::open(cluster, stock).await?).await?;
                 format!("{error:#}")
             }
         };

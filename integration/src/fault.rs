@@ -4,7 +4,7 @@
 //! a word to Kubernetes, packets dropped on a node's cable. Nothing outside the cluster's own
 //! namespaces is touched.
 
-use std::{fmt::Write as _, fs, iter, time::Duration};
+use std::{fmt::Write as _, fs, iter, process::Stdio, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::Pod;
@@ -61,6 +61,22 @@ impl Container {
         });
         started.await.context("waiting for an agent's server")?;
         server.context("an agent has a server")
+    }
+
+    /// One of its programs, with its files and its network, but as root and outside its limits. That costs a few milliseconds of a
+    /// processor, where `kubectl exec` costs a fifth of a second.
+    #[must_use]
+    pub fn command(&self, words: &[&str]) -> Command {
+        let mut command = Command::new("nsenter");
+        command
+            .args(["--target", &self.first.pid.to_string()])
+            .args(["--mount", "--net", "--"])
+            .args(words)
+            .env_clear()
+            .env("PATH", "/usr/local/bin:/usr/bin:/bin")
+            .stdin(Stdio::null())
+            .kill_on_drop(true);
+        command
     }
 
     /// Kills all its processes at once, as the kernel does when a container has no memory left.
@@ -130,10 +146,13 @@ impl Cluster {
     /// When there is no such pod, or the container does not run.
     pub async fn container(&self, namespace: &str, pod: &str) -> Result<Container> {
         let pods: Api<Pod> = Api::namespaced(self.client().await?, namespace);
-        let found = pods
-            .get(pod)
-            .await
-            .with_context(|| format!("looking for pod {pod}"))?;
+        let found = pods.get(pod).await;
+        self.container_of(found.with_context(|| format!("looking for pod {pod}"))?)
+    }
+
+    /// The same of a pod that was just read.
+    pub(crate) fn container_of(&self, found: Pod) -> Result<Container> {
+        let pod = found.metadata.name.unwrap_or_default();
         let uid = found.metadata.uid.context("a pod has an identity")?;
         let spec = found.spec.context("a pod has a spec")?;
         let node = spec

@@ -1,7 +1,7 @@
 //! What a cluster test stands on: a namespace of its own in a running cluster, and the questions
 //! a test asks there.
 //!
-//! Talks to the API server and, through it, to containers (exec); faults are the testbed's.
+//! Talks to the API server and runs commands in containers; faults are the testbed's.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,11 +9,17 @@ use anyhow::{Context, Result, bail};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
     Client,
-    api::{Api, DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PropagationPolicy},
+    api::{
+        Api, ApiResource, DeleteParams, DynamicObject, ListParams, Patch, PatchParams,
+        PropagationPolicy,
+    },
     core::GroupVersionKind,
     discovery,
 };
+use pipeline_operator::api::Pipeline;
 use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
 
 mod command;
 mod manifest;
@@ -21,8 +27,8 @@ mod namespace;
 
 /// How often a condition is looked at while a test waits for it.
 const LOOK_PERIOD: Duration = Duration::from_millis(50);
-/// How often one is looked at whose time is not measured.
-const PATIENT_PERIOD: Duration = Duration::from_millis(500);
+/// How often one is looked at that takes seconds.
+const PATIENT_PERIOD: Duration = Duration::from_millis(250);
 /// The label that names the Pipeline an object belongs to.
 const PIPELINE_LABEL: &str = "kubernetes.lol/pipeline";
 
@@ -33,6 +39,7 @@ pub struct Scene {
     pub client: Client,
     /// The namespace; it enforces Pod Security `restricted`.
     pub namespace: String,
+    cluster: Cluster,
 }
 
 impl std::fmt::Debug for Scene {
@@ -136,7 +143,7 @@ where
     wait(what, within, LOOK_PERIOD, look).await
 }
 
-/// The same for what takes its time and is not measured: a look costs programs in containers their time, too.
+/// The same where a quarter of a second does not matter: looks take processors away from the cluster.
 ///
 /// # Errors
 /// As [`eventually`].
@@ -179,11 +186,10 @@ impl Scene {
     }
 
     /// The Pipelines of this namespace.
-    ///
-    /// # Errors
-    /// When the CRD is not installed.
-    pub async fn pipelines(&self) -> Result<Api<DynamicObject>> {
-        self.kind("kubernetes.lol", "v1", "Pipeline").await
+    #[must_use]
+    pub fn pipelines(&self) -> Api<DynamicObject> {
+        let kind = ApiResource::erase::<Pipeline>(&());
+        Api::namespaced_with(self.client.clone(), &self.namespace, &kind)
     }
 
     /// Makes or changes a Pipeline.
@@ -198,7 +204,6 @@ impl Scene {
         let mut parameters = PatchParams::apply("integration").force();
         parameters.field_validation = Some(kube::api::ValidationDirective::Strict);
         self.pipelines()
-            .await?
             .patch(name, &parameters, &Patch::Apply(&object))
             .await?;
         Ok(())
@@ -213,7 +218,7 @@ impl Scene {
             propagation_policy: Some(PropagationPolicy::Background),
             ..DeleteParams::default()
         };
-        self.pipelines().await?.delete(name, &parameters).await?;
+        self.pipelines().delete(name, &parameters).await?;
         Ok(())
     }
 
@@ -222,7 +227,7 @@ impl Scene {
     /// # Errors
     /// When there is no such Pipeline.
     pub async fn view(&self, name: &str) -> Result<View> {
-        let object = self.pipelines().await?.get(name).await?;
+        let object = self.pipelines().get(name).await?;
         let status = &object.data["status"];
         let text = |key: &str| status[key].as_str().unwrap_or_default().to_owned();
         let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -254,10 +259,27 @@ impl Scene {
     /// # Errors
     /// When it does not within `within`.
     pub async fn ready(&self, name: &str, within: Duration) -> Result<View> {
-        eventually(&format!("Pipeline {name} is Ready"), within, async || {
+        patiently(&format!("Pipeline {name} is Ready"), within, async || {
             self.is_ready(name).await
         })
         .await
+    }
+
+    /// Makes a Pipeline; returns how long it took to be Ready.
+    ///
+    /// # Errors
+    /// When it is refused, or not Ready within `within`.
+    pub async fn time_creation(
+        &self,
+        name: &str,
+        spec: Value,
+        within: Duration,
+    ) -> Result<Duration> {
+        let begun = tokio::time::Instant::now();
+        self.pipeline(name, spec).await?;
+        let what = format!("Pipeline {name} is Ready");
+        eventually(&what, within, async || self.is_ready(name).await).await?;
+        Ok(begun.elapsed())
     }
 
     async fn is_ready(&self, name: &str) -> Result<View> {
@@ -383,10 +405,7 @@ impl Scene {
     /// # Errors
     /// When it is not within `within`.
     pub async fn settled(&self, name: &str, replicas: usize, within: Duration) -> Result<PodView> {
-        patiently(&format!("Pipeline {name} is Ready"), within, async || {
-            self.is_ready(name).await
-        })
-        .await?;
+        self.ready(name, within).await?;
         patiently(&format!("group {name} is whole"), within, async || {
             // It may have been Ready by a status of before a blow.
             let master = self.whole(name, replicas).await?;

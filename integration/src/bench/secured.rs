@@ -56,7 +56,7 @@ impl Group {
     /// A group whose figures are told with this word.
     async fn new(cluster: &Cluster, word: &str, spec: Value) -> Result<Self> {
         let named = |what: &str| Sample::new(&format!("{what}, {word}"));
-        let scene = Scene::open(cluster.client().await?, &format!("bench-{word}")).await?;
+        let scene = Scene::open(cluster, &format!("bench-{word}")).await?;
         let secret = json!({
             "apiVersion": "v1",
             "kind": "Secret",
@@ -75,10 +75,10 @@ impl Group {
 
     /// Makes the Pipeline anew.
     async fn create(&mut self) -> Result<()> {
-        let begun = Instant::now();
-        self.scene.pipeline("demo", self.spec.clone()).await?;
-        self.scene.ready("demo", PATIENCE).await?;
-        self.created.add(begun.elapsed())
+        let creation = self
+            .scene
+            .time_creation("demo", self.spec.clone(), PATIENCE);
+        self.created.add(creation.await?)
     }
 
     /// Deletes it, and waits until its pods are gone.
@@ -126,7 +126,7 @@ impl Group {
         let other = pods.iter().find(|pod| pod.name != master);
         let other = &other.context("there are replicas")?.name;
         let order = json!({ "metadata": { "annotations": { (label::SWITCHOVER_TO): other } } });
-        let pipelines = self.scene.pipelines().await?;
+        let pipelines = self.scene.pipelines();
         pipelines
             .patch("demo", &PatchParams::default(), &Patch::Merge(&order))
             .await?;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, AttachParams};
-use tokio::io::AsyncReadExt;
+use tokio::{io::AsyncReadExt, time::timeout};
 
-use super::{Scene, eventually};
+use super::{Scene, patiently};
 
 const CLIENT_POD: &str = r#"
 apiVersion: v1
@@ -32,19 +32,15 @@ spec:
 
 /// How often a server is asked that said nothing.
 const ATTEMPTS: usize = 5;
+/// How long a command may take.
+const LONGEST: Duration = Duration::from_secs(30);
 
 impl Scene {
-    /// Runs a command in a container and returns what it printed.
+    /// Runs a command in a container as `kubectl exec` does, and returns what it printed.
     ///
     /// # Errors
     /// When it cannot be run, or prints to standard error and nothing else.
     pub async fn exec(&self, pod: &str, container: &str, command: &[&str]) -> Result<String> {
-        let (output, _) = self.run(pod, container, command).await?;
-        Ok(output.trim_end().to_owned())
-    }
-
-    /// The same with every byte of it, and how the command ended.
-    async fn run(&self, pod: &str, container: &str, command: &[&str]) -> Result<(String, String)> {
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
         let parameters = AttachParams::default()
             .container(container)
@@ -58,12 +54,10 @@ impl Scene {
         let mut errors = String::new();
         let mut stdout = attached.stdout().context("standard output is attached")?;
         let mut stderr = attached.stderr().context("standard error is attached")?;
-        let end = attached.take_status().context("the end is told of")?;
-        let (out, err, end) = tokio::time::timeout(Duration::from_secs(30), async {
+        let (out, err) = timeout(LONGEST, async {
             tokio::join!(
                 stdout.read_to_string(&mut output),
-                stderr.read_to_string(&mut errors),
-                end
+                stderr.read_to_string(&mut errors)
             )
         })
         .await
@@ -73,20 +67,25 @@ impl Scene {
         if output.is_empty() && !errors.is_empty() {
             bail!("{command:?} in {pod}: {}", errors.trim());
         }
-        let end = end.and_then(|status| status.message);
-        Ok((output, end.unwrap_or_default()))
+        Ok(output.trim_end().to_owned())
     }
 
-    /// What a server answers to `redis-cli`, which ends even an empty answer with a line. Whoever said less did not reach
-    /// it in time, as behind a Service whose proxies are still being told of it, and asks again.
-    async fn answer(&self, pod: &str, container: &str, command: &[&str]) -> Result<String> {
+    /// What a server answers to `redis-cli` in a pod's main container. That ends even an empty answer with a line: whoever said
+    /// less did not reach the server in time, as behind a Service whose proxies are still being told of it, and asks again.
+    async fn answer(&self, pod: &str, command: &[&str]) -> Result<String> {
+        let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
+        let container = self.cluster.container_of(pods.get(pod).await?)?;
         let mut ends = Vec::new();
         for _ in 0..ATTEMPTS {
-            let (output, end) = self.run(pod, container, command).await?;
+            let ended = timeout(LONGEST, container.command(command).output()).await;
+            let ended = ended.with_context(|| format!("{command:?} in {pod} did not end"))??;
+            let [output, errors] =
+                [&ended.stdout, &ended.stderr].map(|it| String::from_utf8_lossy(it));
             if !output.is_empty() {
                 return Ok(output.trim_end().to_owned());
             }
-            ends.push(end);
+            ensure!(errors.is_empty(), "{command:?} in {pod}: {}", errors.trim());
+            ends.push(ended.status.to_string());
         }
         bail!("{command:?} in {pod} had no answer: {ends:?}")
     }
@@ -98,7 +97,7 @@ impl Scene {
     pub async fn redis(&self, pod: &str, words: &[&str]) -> Result<String> {
         let mut command = vec!["redis-cli", "-e", "-p", "6379"];
         command.extend_from_slice(words);
-        self.answer(pod, "pipeline", &command).await
+        self.answer(pod, &command).await
     }
 
     /// Starts a pod with client programs in it, `client`, and waits until it runs.
@@ -117,12 +116,12 @@ impl Scene {
         let node = node
             .map(|node| format!("  nodeName: {node}\n"))
             .unwrap_or_default();
-        eventually("the client pod runs", Duration::from_mins(1), async || {
+        patiently("the client pod runs", Duration::from_mins(1), async || {
             // A new namespace may have no account for pods yet.
             if self.pod("client").await.is_err() {
                 self.apply(&format!("{CLIENT_POD}{node}")).await?;
             }
-            anyhow::ensure!(self.pod("client").await?.ready, "not ready");
+            ensure!(self.pod("client").await?.ready, "not ready");
             Ok(())
         })
         .await
@@ -136,7 +135,22 @@ impl Scene {
         let port = port.to_string();
         let mut command = vec!["timeout", "3", "redis-cli", "-e", "-h", host, "-p", &port];
         command.extend_from_slice(words);
-        self.answer("client", "client", &command).await
+        self.answer("client", &command).await
+    }
+
+    /// Waits until every server of `demo` has a key. A replica may get nothing for a second after its first copy.
+    ///
+    /// # Errors
+    /// When one does not have it within `patience`.
+    pub async fn replicated(&self, key: &str, patience: Duration) -> Result<()> {
+        patiently(&format!("every server has {key}"), patience, async || {
+            for pod in self.pods("demo", "pipeline").await? {
+                let count = self.redis(&pod.name, &["EXISTS", key]).await?;
+                ensure!(count == "1", "{} does not", pod.name);
+            }
+            Ok(())
+        })
+        .await
     }
 
     /// Writes a key at the master of `demo`, to whom its Service leads within `patience`: proxies write their rules
@@ -145,11 +159,11 @@ impl Scene {
     /// # Errors
     /// When no write was taken until then.
     pub async fn write(&self, key: &str, value: &str, patience: Duration) -> Result<()> {
-        eventually("the Service leads to the master", patience, async || {
+        patiently("the Service leads to the master", patience, async || {
             let answer = self
                 .ask("pipeline-demo", 6379, &["SET", key, value])
                 .await?;
-            anyhow::ensure!(answer == "OK", "{answer}");
+            ensure!(answer == "OK", "{answer}");
             Ok(())
         })
         .await

@@ -4,13 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use k8s_openapi::api::core::v1::{Namespace, Pod};
-use kube::{
-    Client,
-    api::{Api, DeleteParams, ListParams, Patch, PatchParams},
-};
+use kube::api::{Api, DeleteParams, ListParams, Patch, PatchParams};
 use serde_json::json;
 
-use super::{Scene, eventually};
+use super::{Scene, patiently};
+use crate::cluster::Cluster;
 
 /// How long a namespace may take to go.
 const GOING: Duration = Duration::from_mins(2);
@@ -20,12 +18,13 @@ impl Scene {
     ///
     /// # Errors
     /// When the API server refuses, or a former namespace of this name does not go away.
-    pub async fn open(client: Client, name: &str) -> Result<Self> {
-        let namespaces: Api<Namespace> = Api::all(client.clone());
+    pub async fn open(cluster: &Cluster, name: &str) -> Result<Self> {
         let scene = Self {
-            client,
+            client: cluster.client().await?,
             namespace: name.to_owned(),
+            cluster: cluster.clone(),
         };
+        let namespaces: Api<Namespace> = Api::all(scene.client.clone());
         scene.removed().await?;
         let labels = json!({ "pod-security.kubernetes.io/enforce": "restricted" });
         let namespace = json!({
@@ -57,9 +56,10 @@ impl Scene {
             Err(kube::Error::Api(refusal)) if refusal.is_not_found() => return Ok(()),
             other => other?,
         };
-        // There is no such kind while no operator is installed.
-        if let Ok(pipelines) = self.pipelines().await {
-            pipelines.delete_collection(&deletion, &all).await?;
+        match self.pipelines().delete_collection(&deletion, &all).await {
+            // There is no such kind while no operator is installed.
+            Err(kube::Error::Api(refusal)) if refusal.code == 404 => {}
+            other => drop(other?),
         }
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
         pods.delete_collection(&deletion.grace_period(1), &all)
@@ -74,7 +74,7 @@ impl Scene {
     pub async fn removed(&self) -> Result<()> {
         self.close().await?;
         let namespaces: Api<Namespace> = Api::all(self.client.clone());
-        eventually("the namespace goes away", GOING, async || match namespaces
+        patiently("the namespace goes away", GOING, async || match namespaces
             .get_opt(&self.namespace)
             .await?
         {
@@ -88,13 +88,14 @@ impl Scene {
     ///
     /// # Errors
     /// When a pod is still there after two minutes.
-    pub async fn alone(&self) -> Result<()> {
-        let namespaces: Api<Namespace> = Api::all(self.client.clone());
-        eventually("other scenes are empty", GOING, async || {
+    pub async fn all_gone(cluster: &Cluster) -> Result<()> {
+        let client = cluster.client().await?;
+        let namespaces: Api<Namespace> = Api::all(client.clone());
+        patiently("other scenes are empty", GOING, async || {
             for namespace in namespaces.list(&ListParams::default()).await? {
                 let about = namespace.metadata;
                 if let (Some(name), Some(_)) = (about.name, about.deletion_timestamp) {
-                    let pods: Api<Pod> = Api::namespaced(self.client.clone(), &name);
+                    let pods: Api<Pod> = Api::namespaced(client.clone(), &name);
                     let left = pods.list_metadata(&ListParams::default()).await?.items;
                     ensure!(left.is_empty(), "namespace {name} still has pods");
                 }

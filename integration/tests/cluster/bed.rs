@@ -3,6 +3,7 @@
 //! Brought up by the first test that asks, or before; left standing for the next run.
 
 use std::{
+    collections::BTreeSet,
     path::{Path, PathBuf},
     sync::{Arc, LazyLock, OnceLock},
     time::{Duration, Instant},
@@ -13,7 +14,7 @@ use integration::{
     audit,
     cluster::{Cluster, Settings, diary, operator},
     place, process, progress,
-    scene::{Scene, eventually},
+    scene::{Scene, patiently},
 };
 use k8s_openapi::api::{
     coordination::v1::Lease,
@@ -44,8 +45,6 @@ pub(crate) const IMAGES: [(&str, &str); 3] = [
 ];
 /// The cluster's name, unless `TESTBED_CLUSTER` gives another; `TESTBED_KUBERNETES` gives its version.
 const NAME: &str = "verify";
-/// As whom the operator talks to the API server.
-const OPERATOR_USER: &str = "system:serviceaccount:default:pipelineoperator";
 
 /// The shared cluster.
 #[derive(Debug)]
@@ -97,7 +96,7 @@ where
 }
 
 /// Whether the long form is asked for.
-fn is_long() -> bool {
+pub(crate) fn is_long() -> bool {
     std::env::var_os("STORIES_LONG").is_some()
 }
 
@@ -115,9 +114,7 @@ impl Bed {
     pub(crate) async fn alone() -> Result<Self> {
         let guard = Arc::clone(&PLACES).write_owned().await;
         let bed = Self::at(Place::Alone { _guard: guard }).await?;
-        let namespace = "default".to_owned();
-        let client = bed.client().await?;
-        Scene { client, namespace }.alone().await?;
+        Scene::all_gone(&bed.cluster).await?;
         Ok(bed)
     }
 
@@ -175,7 +172,7 @@ impl Bed {
 
     /// A namespace of the test's own.
     pub(crate) async fn scene(&self, name: &str) -> Result<Scene> {
-        Scene::open(self.client().await?, name).await
+        Scene::open(&self.cluster, name).await
     }
 
     async fn client(&self) -> Result<Client> {
@@ -208,7 +205,7 @@ impl Bed {
         let (name, namespace) = operator::DEPLOYMENT;
         let leases: Api<Lease> = Api::namespaced(client.clone(), namespace);
         let pods: Api<Pod> = Api::namespaced(client, namespace);
-        eventually(
+        patiently(
             "an operator that lives holds the lease",
             SETTLE,
             async || {
@@ -229,28 +226,22 @@ impl Bed {
         .await
     }
 
-    /// How often the lease was renewed, as its resourceVersion tells: every renewal is one write.
-    pub(crate) fn lease_renewals(&self) -> Result<usize> {
-        let log = self.cluster.log("audit");
-        Ok(audit::read_about("leases", &log)?
-            .iter()
-            .filter(|request| request.user == OPERATOR_USER && request.is_write())
-            .count())
+    /// Waits for about half a minute: long enough for whatever the operator does again and again.
+    pub(crate) async fn window(&self) -> Result<()> {
+        self.lease_is_renewed(15).await
     }
 
-    /// Waits for about half a minute, as the operator's own renewals of its lease tell: long enough for
-    /// whatever it does again and again.
-    pub(crate) async fn window(&self) -> Result<()> {
-        let before = self.lease_renewals()?;
-        eventually(
-            "fifteen renewals of the lease have passed",
-            SETTLE,
-            async || {
-                let passed = self.lease_renewals()?.saturating_sub(before);
-                ensure!(passed >= 15, "{passed}");
-                Ok(())
-            },
-        )
+    /// Waits until the operator has renewed its lease so many times, which it does every two seconds.
+    pub(crate) async fn lease_is_renewed(&self, times: usize) -> Result<()> {
+        let (name, namespace) = operator::DEPLOYMENT;
+        let leases: Api<Lease> = Api::namespaced(self.client().await?, namespace);
+        let mut versions = BTreeSet::new();
+        let what = format!("the lease is renewed {times} times");
+        patiently(&what, SETTLE, async || {
+            versions.insert(leases.get(name).await?.metadata.resource_version);
+            ensure!(versions.len() > times, "it had {} versions", versions.len());
+            Ok(())
+        })
         .await
     }
 
@@ -301,8 +292,7 @@ impl Bed {
     ) -> Result<usize> {
         let requests = audit::read_about(resource, &self.cluster.log("audit"))?;
         let about = |request: &&audit::Request| {
-            request.user == OPERATOR_USER
-                && request.namespace == scene.namespace
+            request.namespace == scene.namespace
                 && (request.name == name || request.name.is_empty())
         };
         Ok(requests.iter().filter(about).count())
@@ -317,7 +307,6 @@ impl Bed {
         let requests = audit::read(&self.cluster.log("audit"))?;
         Ok(requests
             .iter()
-            .filter(|request| request.user == OPERATOR_USER && request.resource != "leases")
             .filter(|request| wanted(request))
             .map(ToString::to_string)
             .collect())
@@ -326,7 +315,7 @@ impl Bed {
     /// Waits until nothing in the namespace has been written for a while.
     pub(crate) async fn quiet(&self, scene: &Scene) -> Result<()> {
         let mut last = (String::new(), Instant::now());
-        eventually("the namespace is quiet", SETTLE, async || {
+        patiently("the namespace is quiet", SETTLE, async || {
             let mut versions = String::new();
             for (group, version, kind) in [
                 ("", "v1", "Pod"),
@@ -409,7 +398,7 @@ impl Bed {
             let mut pod = pods.get("client").await?;
             pods.delete("client", &DeleteParams::default().grace_period(0))
                 .await?;
-            eventually("the client pod goes", SETTLE, async || {
+            patiently("the client pod goes", SETTLE, async || {
                 ensure!(pods.get_opt("client").await?.is_none(), "still there");
                 Ok(())
             })

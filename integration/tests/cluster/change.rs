@@ -1,7 +1,7 @@
 //! Changes to a living Pipeline: every field, and both directions of every number.
 
 use anyhow::{Context, Result, ensure};
-use integration::scene::{Scene, eventually};
+use integration::scene::{Scene, patiently};
 use serde_json::{Value, json};
 
 use crate::bed::{Bed, SETTLE};
@@ -49,6 +49,7 @@ async fn scaling_the_master_away_hands_over_first() -> Result<()> {
     scene.pipeline("demo", json!({})).await?;
     let first = scene.settled("demo", 3, SETTLE).await?;
     ensure!(scene.redis(&first.name, &["SET", "key", "value"]).await? == "OK");
+    scene.replicated("key", SETTLE).await?;
     // Move the master to the highest ordinal, which scaling in removes first.
     let mut master = first;
     for _ in 0..6 {
@@ -57,7 +58,7 @@ async fn scaling_the_master_away_hands_over_first() -> Result<()> {
         }
         bed.kill_server(&scene, &master.name).await?;
         let former = master.name.clone();
-        eventually("a failover", SETTLE, async || {
+        patiently("a failover", SETTLE, async || {
             let view = scene.view("demo").await?;
             ensure!(!view.master.is_empty() && view.master != former, "{view:?}");
             Ok(())
@@ -94,7 +95,7 @@ async fn dukes_scale_up_and_down() -> Result<()> {
             .pipeline("demo", json!({ "duke": { "replicas": count } }))
             .await?;
         scene.ready("demo", 2 * SETTLE).await?;
-        eventually(&format!("{count} Dukes agree"), SETTLE, async || {
+        patiently(&format!("{count} Dukes agree"), SETTLE, async || {
             ensure!(scene.view("demo").await?.dukes == format!("{count}/{count}"));
             let answer = scene
                 .ask("duke-demo", 26379, &["SENTINEL", "CKQUORUM", "mymaster"])
@@ -128,7 +129,7 @@ async fn custom_configuration_is_applied_live_where_the_server_allows() -> Resul
         }))
         .await?;
     scene.settled("demo", 3, SETTLE).await?;
-    eventually(
+    patiently(
         "every server and Duke has the new values",
         SETTLE,
         async || {
@@ -176,7 +177,7 @@ async fn custom_configuration_that_needs_a_restart_rolls_the_pods() -> Result<()
             json!({ "pipeline": { "customConfig": ["databases 4"] } }),
         )
         .await?;
-    eventually(
+    patiently(
         "every server was restarted with it",
         2 * SETTLE,
         async || {
@@ -227,7 +228,7 @@ async fn a_change_to_the_pods_rolls_them_with_the_data_kept() -> Result<()> {
             }),
         )
         .await?;
-    eventually("every pod is of the new revision", 2 * SETTLE, async || {
+    patiently("every pod is of the new revision", 2 * SETTLE, async || {
         for (component, old) in [("pipeline", &before), ("duke", &dukes)] {
             let now = scene.pods("demo", component).await?;
             ensure!(
@@ -265,7 +266,7 @@ async fn the_image_changes_by_a_roll() -> Result<()> {
     ensure!(scene.redis(&master.name, &["SET", "key", "value"]).await? == "OK");
     let image = json!({ "pipeline": { "image": "docker.io/library/redis:8.0" } });
     scene.pipeline("demo", image).await?;
-    eventually("every server is the newer one", 2 * SETTLE, async || {
+    patiently("every server is the newer one", 2 * SETTLE, async || {
         for pod in scene.pods("demo", "pipeline").await? {
             let info = scene.redis(&pod.name, &["INFO", "server"]).await?;
             ensure!(info.contains("redis_version:8."), "{} is older", pod.name);
@@ -301,7 +302,7 @@ async fn an_exporter_switched_off_again_leaves_no_trace() -> Result<()> {
             json!({ "pipeline": { "exporter": { "enabled": true } } }),
         )
         .await?;
-    eventually(
+    patiently(
         "the metrics are scraped through the Service",
         2 * SETTLE,
         async || {
@@ -322,7 +323,7 @@ async fn an_exporter_switched_off_again_leaves_no_trace() -> Result<()> {
             json!({ "pipeline": { "exporter": { "enabled": false } } }),
         )
         .await?;
-    eventually("no trace is left", 2 * SETTLE, async || {
+    patiently("no trace is left", 2 * SETTLE, async || {
         ensure!(
             service.get("pipeline-demo").await?.data["spec"]["ports"] == before,
             "a port is"

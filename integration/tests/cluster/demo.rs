@@ -3,7 +3,7 @@
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
-use integration::{place, scene::eventually};
+use integration::{place, scene::patiently};
 use pipeline_operator::api::image::{OPERATOR, REDIS};
 use tempfile::NamedTempFile;
 
@@ -17,7 +17,7 @@ async fn shown(bed: &Bed, options: &str) -> Result<String> {
         .shell(&format!("cargo demo {options} 2>&1 | ({timed})"))
         .await;
     bed.shell("kubectl delete pipeline example").await?;
-    eventually("its pods are gone", SETTLE, async || {
+    patiently("its pods are gone", SETTLE, async || {
         let left = bed
             .shell("kubectl get pods -l kubernetes.lol/pipeline=example -o name")
             .await?;

@@ -1,7 +1,7 @@
 //! What a new Pipeline consists of, and how its clients find the master.
 
 use anyhow::{Result, ensure};
-use integration::scene::eventually;
+use integration::scene::patiently;
 use serde_json::json;
 
 use crate::bed::{Bed, SETTLE, with_servers};
@@ -54,7 +54,7 @@ async fn an_empty_spec_becomes_a_group_that_clients_can_use() -> Result<()> {
             // Proxies write the rules of a new Service up to a second after its group is Ready.
             let words = ["SENTINEL", "get-master-addr-by-name", "mymaster"];
             let asked = async || scene.ask(host, 26379, &words).await;
-            let answer = eventually(&format!("{host} answers"), SETTLE, asked).await?;
+            let answer = patiently(&format!("{host} answers"), SETTLE, asked).await?;
             ensure!(
                 answer.lines().next() == Some(&master.ip),
                 "{host} says {answer:?}"
@@ -73,7 +73,7 @@ async fn an_empty_spec_becomes_a_group_that_clients_can_use() -> Result<()> {
                 == "OK"
         );
         for pod in scene.pods("demo", "pipeline").await? {
-            eventually("the write is replicated", SETTLE, async || {
+            patiently("the write is replicated", SETTLE, async || {
                 ensure!(
                     scene.redis(&pod.name, &["GET", "other"]).await? == "one",
                     "not at {}",
@@ -145,6 +145,7 @@ async fn pipelines_do_not_notice_each_other() -> Result<()> {
     ] {
         ensure!(scene.redis(&master.name, &["SET", "who", value]).await? == "OK");
     }
+    scene.replicated("who", SETTLE).await?;
     let epochs = async || -> Result<[i64; 2]> {
         Ok([
             scene.view("other").await?.epoch,
@@ -153,7 +154,7 @@ async fn pipelines_do_not_notice_each_other() -> Result<()> {
     };
     let before = epochs().await?;
     bed.kill_server(&scene, &first.name).await?;
-    eventually("the first group fails over", SETTLE, async || {
+    patiently("the first group fails over", SETTLE, async || {
         let view = scene.view("demo").await?;
         ensure!(
             !view.master.is_empty() && view.master != first.name,

@@ -58,6 +58,7 @@ async fn begin(bed: &Bed, name: &str, image: &str) -> Result<(Scene, String)> {
     scene.client_pod().await?;
     let master = scene.settled("demo", 3, SETTLE).await?;
     scene.write("before", "failover", SETTLE).await?;
+    scene.replicated("before", SETTLE).await?;
     Ok((scene, master.name))
 }
 
@@ -74,7 +75,7 @@ async fn told(scene: &Scene, kind: &str, evidence: Option<&str>) -> Result<()> {
         "the status tells how the change came about",
         SETTLE,
         async || {
-            let pipeline = scene.pipelines().await?.get("demo").await?;
+            let pipeline = scene.pipelines().get("demo").await?;
             let last = &pipeline.data["status"]["failovers"][0];
             let found = last["evidence"].as_str();
             let is_right = match evidence {

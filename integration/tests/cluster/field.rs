@@ -2,7 +2,7 @@
 //! taken out again leaves nothing behind.
 
 use anyhow::{Context, Result, ensure};
-use integration::scene::{Scene, eventually};
+use integration::scene::{Scene, patiently};
 use serde_json::{Value, json};
 
 use crate::bed::{Bed, SETTLE};
@@ -135,7 +135,7 @@ async fn every_other_field_takes_effect_and_leaves_again() -> Result<()> {
 
     for (wanted, spec, quorum) in [(true, spec(), "3"), (false, json!({}), "2")] {
         scene.pipeline("demo", spec).await?;
-        eventually("every pod shows it", 2 * SETTLE, async || {
+        patiently("every pod shows it", 2 * SETTLE, async || {
             look(&scene, "pipeline", DATA, wanted).await?;
             look(&scene, "duke", DUKE, wanted).await
         })
@@ -143,7 +143,7 @@ async fn every_other_field_takes_effect_and_leaves_again() -> Result<()> {
         let master = scene.settled("demo", 3, 2 * SETTLE).await?;
         let kept = scene.redis(&master.name, &["GET", "key"]).await?;
         ensure!(kept == "value", "a roll lost data");
-        eventually("the quorum is told", SETTLE, async || {
+        patiently("the quorum is told", SETTLE, async || {
             let question = ["SENTINEL", "MASTER", "mymaster"];
             let answer = scene.ask("duke-demo", 26379, &question).await?;
             let mut lines = answer.lines().skip_while(|line| *line != "quorum");

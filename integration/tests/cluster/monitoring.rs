@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use integration::{
     debian::package,
     place, process,
-    scene::{Scene, eventually},
+    scene::{Scene, patiently},
 };
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -129,7 +129,7 @@ pub(crate) async fn define_kinds(bed: &Bed) -> Result<()> {
         ))
         .await?;
     }
-    eventually("the kinds are known", SETTLE, async || {
+    patiently("the kinds are known", SETTLE, async || {
         let typed = "kubectl get prometheusrules && kubectl apply --server-side -f example/monitoring/operator.yaml";
         bed.shell(typed).await.map(drop)
     })
@@ -142,7 +142,7 @@ async fn raise_alerts(scene: &Scene, prometheus: &Prometheus<'_>) -> Result<()> 
         let labels =
             format!("alertname=\"{alert}\",alertstate=\"firing\",namespace=\"{NAMESPACE}\"");
         let raised = format!("ALERTS{{{labels}}}");
-        eventually(alert, SETTLE, async || prometheus.has_data(&raised).await).await
+        patiently(alert, SETTLE, async || prometheus.has_data(&raised).await).await
     };
     let early = prometheus
         .ask("ALERTS{alertname=\"PipelineLostData\"}")
@@ -156,7 +156,7 @@ async fn raise_alerts(scene: &Scene, prometheus: &Prometheus<'_>) -> Result<()> 
     let evidence = format!(
         "duke_evidence_total{{namespace=\"{NAMESPACE}\",kind=~\"connection_refused|exited\"}} > 0"
     );
-    eventually("Dukes tell what they went by", SETTLE, async || {
+    patiently("Dukes tell what they went by", SETTLE, async || {
         prometheus.has_data(&evidence).await
     })
     .await?;
@@ -241,7 +241,7 @@ async fn every_panel_of_the_dashboards_has_data_and_alerts_are_raised() -> Resul
     let of_group = format!("up{{namespace=\"{NAMESPACE}\"}}");
     let known = format!("pipeline_operator_pipeline_ready{{namespace=\"{NAMESPACE}\"}}");
     // What increases has to be seen before.
-    eventually("Prometheus knows the group", SETTLE, async || {
+    patiently("Prometheus knows the group", SETTLE, async || {
         prometheus.has_data(&of_group).await?;
         prometheus.has_data(&known).await
     })
@@ -251,14 +251,14 @@ async fn every_panel_of_the_dashboards_has_data_and_alerts_are_raised() -> Resul
     scene.redis(&master.name, &["SET", "key", "value"]).await?;
     let of_sentinels = format!("redis_sentinel_master_ok_slaves{{namespace=\"{NAMESPACE}\"}} == 2");
     for query in queries()?.into_iter().chain([of_sentinels]) {
-        eventually("a panel has data", SETTLE, async || {
+        patiently("a panel has data", SETTLE, async || {
             // Some panels tell of reads.
             scene.redis(&master.name, &["GET", "key"]).await?;
             prometheus.has_data(&query).await
         })
         .await?;
     }
-    eventually("every pod tells its metrics", SETTLE, async || {
+    patiently("every pod tells its metrics", SETTLE, async || {
         let silent = prometheus.ask(&format!("{of_group} == 0")).await?;
         ensure!(!silent.contains("=>"), "{silent}");
         Ok(())

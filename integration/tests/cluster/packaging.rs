@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use integration::{build::source::Source, place, scene::eventually};
+use integration::{build::source::Source, place, scene::patiently};
 use kube::api::ListParams;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -47,11 +47,7 @@ async fn try_example(bed: &Bed, name: &str) -> Result<usize> {
     scene
         .apply(&fs::read_to_string(folder().join(name))?)
         .await?;
-    let found = scene
-        .pipelines()
-        .await?
-        .list(&ListParams::default())
-        .await?;
+    let found = scene.pipelines().list(&ListParams::default()).await?;
     for pipeline in &found {
         let name = pipeline.metadata.name.as_deref().unwrap_or_default();
         scene.ready(name, 2 * SETTLE).await?;
@@ -147,7 +143,7 @@ async fn deletion_removes_everything_but_kept_volumes() -> Result<()> {
         scene.ready(name, SETTLE).await?;
         scene.delete_pipeline(name).await?;
     }
-    eventually("only the kept volumes are left", 2 * SETTLE, async || {
+    patiently("only the kept volumes are left", 2 * SETTLE, async || {
         let mut left = Vec::new();
         for (group, version, kind) in [
             ("", "v1", "ConfigMap"),

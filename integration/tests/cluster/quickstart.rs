@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
-use integration::{place, scene::eventually};
+use integration::{place, scene::patiently};
 use pipeline_operator::api::image::OPERATOR;
 
 use crate::bed::{Bed, SETTLE};
@@ -66,7 +66,7 @@ async fn follow(bed: &Bed, file: &str, registry: &str) -> Result<()> {
             continue;
         }
         let expected = output.join("\n");
-        eventually(&format!("{file}: {line}"), SETTLE, async || {
+        patiently(&format!("{file}: {line}"), SETTLE, async || {
             let printed = bed.shell(&line).await?;
             ensure!(words(&printed) == words(&expected), "it prints {printed}");
             Ok(())

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use integration::scene::{self, PodView, Scene, eventually};
+use integration::scene::{self, PodView, Scene, patiently};
 use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
@@ -35,7 +35,7 @@ async fn dukes_killed_at_once_come_back_and_know_the_master() -> Result<()> {
         for duke in &before {
             scene.delete_pod(&duke.name, true).await?;
         }
-        eventually("three other Dukes name the master", SETTLE, async || {
+        patiently("three other Dukes name the master", SETTLE, async || {
             let now = scene.pods("demo", "duke").await?;
             let fresh = now
                 .iter()
@@ -63,7 +63,7 @@ async fn dukes_killed_at_once_come_back_and_know_the_master() -> Result<()> {
         );
         // They are a working group, not only a remembering one.
         bed.kill_server(&scene, &master.name).await?;
-        eventually("the new Dukes fail over", SETTLE, async || {
+        patiently("the new Dukes fail over", SETTLE, async || {
             let view = scene.view("demo").await?;
             ensure!(
                 !view.master.is_empty() && view.master != master.name,
@@ -119,7 +119,7 @@ async fn data_pods_killed_at_once_come_back_with_the_newest_data() -> Result<()>
             for pod in &before {
                 scene.delete_pod(&pod.name, force).await?;
             }
-            eventually("all data pods are new", 2 * SETTLE, async || {
+            patiently("all data pods are new", 2 * SETTLE, async || {
                 let now = scene.pods("demo", "pipeline").await?;
                 let is_new = |pod: &PodView| before.iter().all(|old| old.uid != pod.uid);
                 ensure!(now.len() == 3, "{} are there", now.len());
@@ -185,7 +185,7 @@ async fn a_replica_that_follows_the_wrong_master_is_put_right() -> Result<()> {
             )
             .await?;
         ensure!(answer.starts_with("OK"), "REPLICAOF said {answer}");
-        let now = eventually("the stray is back", SETTLE, async || {
+        let now = patiently("the stray is back", SETTLE, async || {
             scene.whole("demo", 3).await
         })
         .await?;
@@ -216,7 +216,7 @@ async fn a_missing_object_is_made_again() -> Result<()> {
         let api = scene.kind(group, version, kind).await?;
         let uid = api.get(name).await?.metadata.uid;
         api.delete(name, &DeleteParams::default()).await?;
-        eventually(&format!("{kind} {name} is back"), SETTLE, async || {
+        patiently(&format!("{kind} {name} is back"), SETTLE, async || {
             let found = api.get(name).await?;
             ensure!(found.metadata.uid != uid && found.metadata.deletion_timestamp.is_none());
             Ok(())

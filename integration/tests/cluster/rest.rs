@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
-use integration::scene::{Scene, eventually};
+use integration::scene::Scene;
 use kube::api::ListParams;
 use serde_json::json;
 
@@ -77,17 +77,7 @@ async fn at_rest_the_operator_writes_and_lists_nothing() -> Result<()> {
     bed.quiet(&scene).await?;
     let before = (bed.operator_writes()?, bed.operator_lists()?);
     // Long enough for several rounds of every periodic task there is.
-    let leases = bed.lease_renewals()?;
-    eventually(
-        "twenty renewals of the lease have passed",
-        2 * SETTLE,
-        async || {
-            let passed = bed.lease_renewals()?.saturating_sub(leases);
-            ensure!(passed >= 20, "{passed}");
-            Ok(())
-        },
-    )
-    .await?;
+    bed.lease_is_renewed(20).await?;
     let after = (bed.operator_writes()?, bed.operator_lists()?);
     let new = (later(&before.0, &after.0), later(&before.1, &after.1));
     ensure!(new.0.is_empty() && new.1.is_empty(), "at rest: {new:?}");

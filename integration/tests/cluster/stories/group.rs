@@ -85,7 +85,7 @@ impl<'a> Group<'a> {
 
     /// Waits until it is as its spec wants it; returns the master's pod.
     pub(super) async fn settled(&self) -> Result<PodView> {
-        let found = self.scene.pipelines().await?.get("demo").await?;
+        let found = self.scene.pipelines().get("demo").await?;
         let wanted = found.data["spec"]["pipeline"]["replicas"].as_u64();
         let wanted = usize::try_from(wanted.unwrap_or(3))?;
         match self.scene.settled("demo", wanted, 2 * SETTLE).await {
@@ -250,7 +250,7 @@ impl<'a> Group<'a> {
 
     /// Everything the Pipeline's status says in sentences.
     pub(super) async fn said(&self) -> Result<String> {
-        let object = self.scene.pipelines().await?.get("demo").await?;
+        let object = self.scene.pipelines().get("demo").await?;
         let status = &object.data["status"];
         let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let conditions = status["conditions"].as_array().into_iter().flatten();
@@ -303,7 +303,7 @@ impl<'a> Group<'a> {
     /// Changes a part of its spec.
     pub(super) async fn patch(&self, spec: &Value) -> Result<()> {
         let patch = Patch::Merge(json!({ "spec": spec }));
-        let pipelines = self.scene.pipelines().await?;
+        let pipelines = self.scene.pipelines();
         pipelines
             .patch("demo", &PatchParams::default(), &patch)
             .await?;

@@ -76,7 +76,7 @@ pub(super) async fn renew(group: &Group<'_>, authority: &Authority) -> Result<Ce
 
 /// Whether the order is still on the Pipeline.
 pub(super) async fn is_under_way(group: &Group<'_>) -> Result<bool> {
-    let found = group.scene.pipelines().await?.get("demo").await?;
+    let found = group.scene.pipelines().get("demo").await?;
     let annotations = found.metadata.annotations.unwrap_or_default();
     Ok(annotations.contains_key("kubernetes.lol/rotate-passwords"))
 }

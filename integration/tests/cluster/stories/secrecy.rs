@@ -65,7 +65,7 @@ async fn of_metrics(group: &Group<'_>) -> Result<Vec<(String, String)>> {
     let operators = operators.split_whitespace().map(|ip| (ip.to_owned(), 8080));
     let agents = group.data().await?.into_iter().map(|pod| (pod.ip, 26381));
     let dukes = group.dukes().await?.into_iter().map(|pod| (pod.ip, 26382));
-    let spec = group.scene.pipelines().await?.get("demo").await?.data["spec"].take();
+    let spec = group.scene.pipelines().get("demo").await?.data["spec"].take();
     let exports = spec["pipeline"]["exporter"]["enabled"] == true;
     let exporters = group.data().await?.into_iter().filter(|_| exports);
     let exporters = exporters.map(|pod| (pod.ip, 9121));

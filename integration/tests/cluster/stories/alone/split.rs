@@ -53,7 +53,7 @@ async fn a_node_cut_off_with_the_majority_and_the_master_stays_the_only_group() 
 
 /// How often the group was seeded.
 async fn seeded(group: &Group<'_>) -> Result<i64> {
-    let object = group.scene.pipelines().await?.get("demo").await?;
+    let object = group.scene.pipelines().get("demo").await?;
     let generation = object.data["status"]["seedGeneration"].as_i64();
     generation.context("the status says how often the group was seeded")
 }

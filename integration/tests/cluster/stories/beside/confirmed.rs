@@ -69,7 +69,7 @@ async fn a_person_decides_when_too_few_are_left_that_confirmed_writes() -> Resul
     let accepted = json!({ "metadata": { "annotations": {
         (ACCEPT_DATA_LOSS): &survivor.name,
     } } });
-    let pipelines = group.scene.pipelines().await?;
+    let pipelines = group.scene.pipelines();
     let patch = Patch::Merge(&accepted);
     pipelines
         .patch("demo", &PatchParams::default(), &patch)
@@ -162,7 +162,7 @@ async fn replace_all(group: &Group<'_>, by_force: bool) -> Result<()> {
 
 /// How often the operator gave the group a beginning.
 async fn generation(group: &Group<'_>) -> Result<i64> {
-    let found = group.scene.pipelines().await?.get("demo").await?;
+    let found = group.scene.pipelines().get("demo").await?;
     found.data["status"]["seedGeneration"]
         .as_i64()
         .context("a generation")

@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
-use integration::{build, image, place, scene::eventually};
+use integration::{build, image, place, scene::patiently};
 use tempfile::TempDir;
 
 use crate::{
@@ -188,7 +188,7 @@ async fn a_group_of_another_operator_is_moved_as_the_guide_says() -> Result<()> 
     let bed = Bed::get().await?;
     let group = Group::of(&bed, bed.scene("migration").await?);
     group.scene.apply(KIND).await?;
-    eventually("the kind is known", SETTLE, async || {
+    patiently("the kind is known", SETTLE, async || {
         group.scene.apply(OLD).await
     })
     .await?;

@@ -30,7 +30,7 @@ async fn state(group: &Group<'_>, kind: &str, name: &str) -> Result<Value> {
 async fn adopted(group: &Group<'_>) -> Result<()> {
     let secrets = group.scene.kind("", "v1", "Secret").await?;
     patiently("the Secret has its owner", SETTLE, async || {
-        let pipeline = group.scene.pipelines().await?.get("demo").await?;
+        let pipeline = group.scene.pipelines().get("demo").await?;
         let owners = secrets.get(SECRET).await?.metadata.owner_references;
         let owned = owners
             .unwrap_or_default()

@@ -102,7 +102,7 @@ async fn the_only_server_that_comes_back_empty_is_not_called_ready() -> Result<(
     group.fill(SOME).await?;
     let _writer = group.writes_by_sentinel(100).await?;
     patiently("the operator has seen the data", SETTLE, async || {
-        let found = group.scene.pipelines().await?.get("demo").await?;
+        let found = group.scene.pipelines().get("demo").await?;
         ensure!(found.data["status"]["hadData"] == true);
         Ok(())
     })

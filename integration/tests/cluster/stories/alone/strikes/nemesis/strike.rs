@@ -123,7 +123,7 @@ impl<'a> Target<'a> {
     }
 
     async fn remake(&self) -> Result<()> {
-        let pipeline = self.group.scene.pipelines().await?.get("demo").await?;
+        let pipeline = self.group.scene.pipelines().get("demo").await?;
         self.group.delete().await?;
         self.group.change(&pipeline.data["spec"]).await
     }
