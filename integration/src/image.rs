@@ -19,7 +19,9 @@ pub(crate) mod oci;
 mod project;
 
 pub(crate) use project::layer;
-pub use project::{Build, ensure as ensure_project, ensure_former, ensure_optimised, programs};
+pub use project::{
+    Build, ensure as ensure_project, ensure_former, ensure_optimised, operator, programs,
+};
 
 use archive::{Config, Layer};
 

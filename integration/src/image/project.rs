@@ -1,6 +1,7 @@
-//! The project's own image: nothing but `/pipeline-operator`, `/duke` and `/duke-agent`, all static.
+//! The project's own image: `/pipeline-operator`, `/duke` and `/duke-agent`.
 //!
-//! Builds them with cargo in a target folder of their own, so that builds for development are not disturbed.
+//! Duke and its agent are measured, so they are optimised and static, and built in a target folder of their own. The operator
+//! waits for servers all its life: unless it is to be compared, it is the one that cargo has built for the tests anyway.
 
 use std::{
     fs,
@@ -10,7 +11,7 @@ use std::{
 use anyhow::{Context, Result};
 use pipeline_operator::api::image::OPERATOR;
 use serde::Deserialize;
-use tokio::process::Command;
+use tokio::{process::Command, sync::OnceCell};
 
 use super::{
     Archive,
@@ -23,7 +24,13 @@ use crate::{build::source::Source, place, process, progress};
 const TARGET: &str = "x86_64-unknown-linux-gnu";
 /// The build profile, named in the workspace's `Cargo.toml`.
 const PROFILE: &str = "testbed";
-const PROGRAMS: &[&str] = &["pipeline-operator", "duke", "duke-agent"];
+const OPERATOR_PROGRAM: &str = "pipeline-operator";
+const PROGRAMS: &[&str] = &[OPERATOR_PROGRAM, "duke", "duke-agent"];
+/// Those whose speed tests hold against bounds.
+const MEASURED: &[&str] = &["duke", "duke-agent"];
+
+/// Executable files, each with its path in the image.
+type Files = Vec<(String, Vec<u8>)>;
 
 /// How the operator is compiled.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -34,12 +41,23 @@ pub enum Build {
     Optimised,
 }
 
-/// Builds the programs as they are in the source tree now, and makes the image.
+/// Builds the programs as they are in the source tree now, and makes the image. It has the operator's shared libraries, too.
 ///
 /// # Errors
 /// When they do not compile.
 pub async fn ensure() -> Result<Archive> {
-    pack(OPERATOR, &programs().await?, PROGRAMS)
+    let operator = operator().await?.join(OPERATOR_PROGRAM);
+    let mut files = read(&programs().await?, MEASURED)?;
+    let stripped = tempfile::NamedTempFile::new()?;
+    let mut strip = Command::new("strip");
+    strip.arg("--strip-debug").arg(&operator);
+    process::run(strip.arg("-o").arg(stripped.path())).await?;
+    files.push((OPERATOR_PROGRAM.to_owned(), fs::read(&stripped)?));
+    let linked = process::run(Command::new("ldd").arg(&operator)).await?;
+    let paths = linked.split_whitespace();
+    let libraries: Vec<&str> = paths.filter_map(|it| it.strip_prefix('/')).collect();
+    files.extend(read(Path::new("/"), &libraries)?);
+    pack(OPERATOR, files)
 }
 
 /// The same with an [optimised](Build::Optimised) operator.
@@ -47,7 +65,8 @@ pub async fn ensure() -> Result<Archive> {
 /// # Errors
 /// When they do not compile.
 pub async fn ensure_optimised() -> Result<Archive> {
-    pack(OPERATOR, &compile_own(Build::Optimised).await?, PROGRAMS)
+    let folder = compile_own(PROGRAMS, Build::Optimised).await?;
+    pack(OPERATOR, read(&folder, PROGRAMS)?)
 }
 
 /// The same of a former commit: with those of the programs that it has, and by the name in its manifest unless `tag` is
@@ -71,7 +90,7 @@ pub async fn ensure_former(source: &Source, tag: Option<&str>, build: Build) -> 
     let image = tag
         .or(image)
         .context("the manifest of that commit names no image")?;
-    pack(image, &folder, &programs)
+    pack(image, read(&folder, &programs)?)
 }
 
 /// What cargo says of a workspace.
@@ -85,10 +104,9 @@ struct Package {
     name: String,
 }
 
-/// Makes the image `tag` of programs that lie in `folder`.
-fn pack(tag: &str, folder: &Path, programs: &[&str]) -> Result<Archive> {
-    let contents = read(folder, programs)?;
-    let parts: Vec<&[u8]> = contents.iter().map(Vec::as_slice).collect();
+/// Makes the image `tag`.
+fn pack(tag: &str, files: Files) -> Result<Archive> {
+    let parts: Vec<&[u8]> = files.iter().map(|(_, it)| it.as_slice()).collect();
     let archive = located(tag, &parts)?;
     if !archive.path.exists() {
         let config = Config {
@@ -96,42 +114,66 @@ fn pack(tag: &str, folder: &Path, programs: &[&str]) -> Result<Archive> {
             user: "65532:65532",
             ..Config::default()
         };
-        archive::write(&archive, files(programs, contents), &config)?;
+        archive::write(&archive, layer_of(files), &config)?;
     }
     Ok(archive)
 }
 
 /// The image's files, from the folder that the programs were built in.
 pub(crate) fn layer(folder: &Path) -> Result<Layer> {
-    Ok(files(PROGRAMS, read(folder, PROGRAMS)?))
+    read(folder, PROGRAMS).map(layer_of)
 }
 
-fn files(programs: &[&str], contents: Vec<Vec<u8>>) -> Layer {
+fn layer_of(files: Files) -> Layer {
     let mut layer = Layer::default();
-    for (name, content) in programs.iter().zip(contents) {
-        layer.file(name, 0o755, content);
+    for (path, content) in files {
+        layer.file(&path, 0o755, content);
     }
     layer
 }
 
-fn read(folder: &Path, programs: &[&str]) -> Result<Vec<Vec<u8>>> {
-    let files = programs.iter().map(|program| folder.join(program));
-    files
-        .map(|path| fs::read(&path).with_context(|| format!("reading {}", path.display())))
-        .collect()
+fn read(folder: &Path, names: &[&str]) -> Result<Files> {
+    let read = |name: &&str| {
+        let path = folder.join(name);
+        let content = fs::read(&path).with_context(|| format!("reading {}", path.display()))?;
+        Ok(((*name).to_owned(), content))
+    };
+    names.iter().map(read).collect()
 }
 
-/// Builds the programs; returns the folder they lie in.
+/// Builds Duke and its agent, once in a process: even a cargo that has nothing to do takes a second. Returns the folder they lie in.
 ///
 /// # Errors
 /// When they do not compile.
 pub async fn programs() -> Result<PathBuf> {
-    compile_own(Build::Quick).await
+    static BUILT: OnceCell<PathBuf> = OnceCell::const_new();
+    let built = BUILT.get_or_try_init(|| compile_own(MEASURED, Build::Quick));
+    built.await.cloned()
 }
 
-async fn compile_own(build: Build) -> Result<PathBuf> {
+/// The same for the operator and `kubectl-pipeline`.
+///
+/// # Errors
+/// When they do not compile.
+pub async fn operator() -> Result<PathBuf> {
+    static BUILT: OnceCell<PathBuf> = OnceCell::const_new();
+    let build = async || {
+        let mut command = Command::new("cargo");
+        process::by_hand(&mut command)
+            .current_dir(place::workspace())
+            // With the testbed's package, libraries have the features that they are built with already.
+            .args(["build", "--locked", "--package", "integration"])
+            .args(["--package", OPERATOR_PROGRAM, "--bin", OPERATOR_PROGRAM])
+            .args(["--bin", "kubectl-pipeline"]);
+        progress::step("building the operator", process::run(&mut command)).await?;
+        Ok(place::target()?.join("debug"))
+    };
+    BUILT.get_or_try_init(build).await.cloned()
+}
+
+async fn compile_own(programs: &[&str], build: Build) -> Result<PathBuf> {
     let target = place::folder(place::target()?.join("image"))?;
-    compile(place::workspace(), &target, PROGRAMS, build).await
+    compile(place::workspace(), &target, programs, build).await
 }
 
 /// Builds programs of the source tree in `folder`; returns the folder they lie in.
@@ -156,10 +198,7 @@ async fn compile(folder: &Path, target: &Path, programs: &[&str], build: Build) 
     for program in programs {
         command.args(["--package", program]);
     }
-    progress::step(
-        "building the operator, Duke and the agent",
-        process::run(&mut command),
-    )
-    .await?;
+    let what = format!("building {}", programs.join(", "));
+    progress::step(&what, process::run(&mut command)).await?;
     Ok(target.join(TARGET).join(PROFILE))
 }

@@ -106,7 +106,7 @@ impl<'a> Group<'a> {
 
     /// What `kubectl pipeline` prints when it is asked about this namespace.
     pub(super) async fn plugin(&self, words: &[&str]) -> Result<String> {
-        let programs = image::programs().await?;
+        let programs = image::operator().await?;
         let words = [&["-n", &self.scene.namespace], words].concat();
         self.bed.plugin(&programs, &words).await
     }

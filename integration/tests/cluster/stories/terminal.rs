@@ -28,7 +28,7 @@ impl Terminal {
         .await?;
         let mut window = tmux(&folder);
         window.args(["new-session", "-d", "-x", "120", "-y", "30"]);
-        window.arg(image::programs().await?.join("kubectl-pipeline"));
+        window.arg(image::operator().await?.join("kubectl-pipeline"));
         process::run(window.args(words).args(["-n", &group.scene.namespace])).await?;
         Ok(Self {
             _server: server,

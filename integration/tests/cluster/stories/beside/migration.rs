@@ -170,7 +170,7 @@ fn commands(page: &str) -> String {
 
 /// Types lines in the group's namespace, where `kubectl pipeline` is installed.
 async fn typed(group: &Group<'_>, lines: &str) -> Result<String> {
-    let programs = image::programs().await?;
+    let programs = image::operator().await?;
     let (helm, folder) = (build::ensure_helm().await?, TempDir::new()?);
     let script = format!(
         "set -e; export PATH={}:$(dirname {}):$PATH; cd {}; cp $KUBECONFIG config; export KUBECONFIG=$PWD/config\n\

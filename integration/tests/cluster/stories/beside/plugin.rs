@@ -226,7 +226,7 @@ async fn a_person_looks_at_a_group_moves_its_master_and_has_it_restarted() -> Re
 async fn whoever_watches_sees_the_master_move() -> Result<()> {
     let bed = Bed::get().await?;
     let group = Group::whole(&bed, "plugin-watch", &json!({})).await?;
-    let mut watch = Command::new(image::programs().await?.join("kubectl-pipeline"));
+    let mut watch = Command::new(image::operator().await?.join("kubectl-pipeline"));
     watch
         .args(["watch", "-n", &group.scene.namespace])
         .env("KUBECONFIG", bed.kubeconfig());
