@@ -165,7 +165,7 @@ impl Lane {
             let allowed = if is_long { limit } else { limit.min(left) };
             let started = Instant::now();
             let out_of_time = async {
-                if suite.turn == Turn::Aside {
+                if suite.turn.is_beside() {
                     self.has_machine.cancelled().await;
                 }
                 tokio::time::sleep(allowed).await;
@@ -208,9 +208,8 @@ impl Lane {
 pub async fn run(choice: &Choice) -> Result<bool> {
     let suites = choice.suites()?;
     let has_cluster = suites.iter().any(|suite| suite.needs_cluster());
-    let (aside, in_order): (Vec<&Suite>, Vec<&Suite>) = suites
-        .into_iter()
-        .partition(|suite| suite.turn == Turn::Aside);
+    let (aside, in_order): (Vec<&Suite>, Vec<&Suite>) =
+        suites.into_iter().partition(|suite| suite.turn.is_beside());
     let early = in_order
         .iter()
         .take_while(|suite| suite.turn == Turn::InOrder && !suite.needs_cluster());
@@ -329,7 +328,7 @@ async fn follow(
             complaints.read(suite, &line);
             match suite.turn {
                 Turn::InOrder | Turn::Long => progress::say(&line),
-                Turn::Aside => progress::say(&format!("{}: {line}", suite.name)),
+                Turn::Aside | Turn::Ahead => progress::say(&format!("{}: {line}", suite.name)),
             }
         }
         child.wait().await.context("waiting for a suite")

@@ -12,16 +12,8 @@ use crate::{
 const FOLDER: &str = "DUKE_STOCK";
 
 /// Cargo's arguments. Of the whole workspace, so that what the suite `test` has built serves here too: one
-/// package alone is built with fewer features, all anew. The engine's own tests start no stock program.
-const TESTS: &[&str] = &[
-    "test",
-    "--workspace",
-    "--exclude",
-    "duke-core",
-    "--locked",
-    "--test",
-    "open",
-];
+/// package alone is built with fewer features, all anew.
+const TESTS: &[&str] = &["test", "--workspace", "--locked", "--test", "open"];
 
 /// Runs the tests with each of these releases, all that answer as Duke does when none is named, and says whether all passed.
 ///

@@ -32,6 +32,15 @@ pub(super) enum Turn {
     /// comes up. Its minutes count from when it has the machine for itself. For what only computes: its outcome must not
     /// depend on the clock.
     Aside,
+    /// The same without giving way: for what those aside need before they can use the time that others leave.
+    Ahead,
+}
+
+impl Turn {
+    /// Whether it runs at the same time as those in order.
+    pub(super) const fn is_beside(self) -> bool {
+        matches!(self, Self::Aside | Self::Ahead)
+    }
 }
 
 impl Suite {
@@ -47,6 +56,14 @@ impl Suite {
     const fn aside(self) -> Self {
         Self {
             turn: Turn::Aside,
+            ..self
+        }
+    }
+
+    /// The same, at once.
+    const fn ahead(self) -> Self {
+        Self {
+            turn: Turn::Ahead,
             ..self
         }
     }
@@ -67,7 +84,7 @@ impl Suite {
     /// Its command line, word by word.
     pub(super) fn words(&self) -> impl Iterator<Item = &'static str> {
         let program = match self.turn {
-            Turn::InOrder | Turn::Long => "cargo",
+            Turn::InOrder | Turn::Long | Turn::Ahead => "cargo",
             Turn::Aside => "chrt --idle 0 cargo",
         };
         let parts = [program, self.runner, self.arguments].into_iter();
@@ -150,9 +167,15 @@ pub(super) const SUITES: &[Suite] = &[
         .with(&[("RUSTDOCFLAGS", "-D warnings")]),
     check("dependencies", 10, "testbed policy"),
     check("build", 35, "testbed build"),
-    // First, since it uses one core only: what is left when the others are done is to use all.
-    simulate("endure", 8, "endure --hours 24").aside(),
+    check(
+        "simulator-build",
+        10,
+        "build --release --package duke-sim --locked",
+    )
+    .ahead(),
     simulate("simulate", 15, "swarm --from 2000000 --seeds 10000").aside(),
+    // Not last, since it uses one core only: what is left when the others are done is to use all.
+    simulate("endure", 8, "endure --hours 24").aside(),
     simulate(
         "simulate-open",
         8,
