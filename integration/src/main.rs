@@ -297,7 +297,6 @@ async fn prepare(kubernetes: &str) -> Result<()> {
         // No cluster needs them, but tests that run with theirs do.
         build::ensure_helm().await?;
         build::ensure_operator_verify().await?;
-        build::ensure_cert_manager().await?;
         image::ensure(&programs).await
     };
     let (archives, own) = tokio::join!(programs, image::ensure_project());

@@ -16,6 +16,18 @@ impl Scene {
     /// # Errors
     /// When a document is not an object, or the API server refuses it.
     pub async fn apply(&self, yaml: &str) -> Result<()> {
+        self.send(yaml, false).await
+    }
+
+    /// Sees that the API server would take them, and makes none.
+    ///
+    /// # Errors
+    /// As [`apply`](Self::apply).
+    pub async fn validate(&self, yaml: &str) -> Result<()> {
+        self.send(yaml, true).await
+    }
+
+    async fn send(&self, yaml: &str, is_dry_run: bool) -> Result<()> {
         for object in documents(yaml)? {
             let api = self.api_of(&object).await?;
             let name = object
@@ -24,6 +36,7 @@ impl Scene {
                 .clone()
                 .context("the object has a name")?;
             let mut parameters = PatchParams::apply("integration").force();
+            parameters.dry_run = is_dry_run;
             parameters.field_validation = Some(kube::api::ValidationDirective::Strict);
             api.patch(&name, &parameters, &Patch::Apply(&object))
                 .await

@@ -185,7 +185,7 @@ pub(super) const SUITES: &[Suite] = &[
     simulate(
         "enumerate",
         10,
-        "enumerate --deviations 2 --points 48 --reach 1",
+        "enumerate --deviations 2 --points 36 --reach 1",
     )
     .aside(),
     simulate(

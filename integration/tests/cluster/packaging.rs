@@ -13,12 +13,28 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{
-    bed::{Bed, SETTLE, chart::CHART},
+    bed::{Bed, SETTLE, chart::CHART, is_long},
     monitoring,
 };
 
 /// How many examples run side by side.
 const TOGETHER: usize = 4;
+
+/// Examples that only the long form starts, since other tests start groups with what they show. The short one validates them.
+const SHOWN_ELSEWHERE: [&str; 12] = [
+    "confirmed.yaml",
+    "custom-config.yaml",
+    "exporter.yaml",
+    "large.yaml",
+    "network.yaml",
+    "password.yaml",
+    "pipeline.yaml",
+    "single.yaml",
+    "storage.yaml",
+    "tls.yaml",
+    "users.yaml",
+    "valkey.yaml",
+];
 
 /// The names of the files in `example/` that hold Pipelines.
 fn examples() -> Result<Vec<String>> {
@@ -57,15 +73,25 @@ async fn try_example(bed: &Bed, name: &str) -> Result<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_example_becomes_ready() -> Result<()> {
+async fn examples_become_ready() -> Result<()> {
     let bed = &Bed::get().await?;
     monitoring::define_kinds(bed).await?;
-    let tried = examples()?.into_iter().map(|name| async move {
-        let count = try_example(bed, &name).await;
-        let count = count.with_context(|| format!("example/{name}"))?;
-        ensure!(count > 0, "example/{name} holds no Pipeline");
-        Ok(())
-    });
+    let scene = bed.scene("examples").await?;
+    for name in SHOWN_ELSEWHERE {
+        let example = fs::read_to_string(folder().join(name))?;
+        scene.validate(&example).await.context(name)?;
+    }
+    scene.close().await?;
+    let is_started = |name: &String| is_long() || !SHOWN_ELSEWHERE.contains(&name.as_str());
+    let tried = examples()?
+        .into_iter()
+        .filter(is_started)
+        .map(|name| async move {
+            let count = try_example(bed, &name).await;
+            let count = count.with_context(|| format!("example/{name}"))?;
+            ensure!(count > 0, "example/{name} holds no Pipeline");
+            Ok(())
+        });
     let tried = stream::iter(tried).buffer_unordered(TOGETHER);
     tried.try_collect().await
 }

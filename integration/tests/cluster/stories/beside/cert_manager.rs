@@ -61,6 +61,7 @@ fn issued_by(name: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form: cert-manager takes minutes to build"]
 async fn cert_manager_issues_and_renews_a_groups_certificate() -> Result<()> {
     let bed = Bed::get().await?;
     let (program, definitions) = build::ensure_cert_manager().await?;
