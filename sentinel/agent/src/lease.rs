@@ -120,6 +120,7 @@ impl Lease {
                 never = self.keep_link() => never,
                 never = self.enforce(terms) => never,
             }
+            self.metrics.bound_writes(false);
             self.metrics.stop_writes(false);
             // A leader that is cut off with it may give it its role back, and no majority is there to ask.
             replicas.clone_from(&mandate.borrow().replicas);
@@ -191,6 +192,7 @@ impl Lease {
         let mandate = terms.clone();
         loop {
             let is_bounded = terms.borrow_and_update().replicas.is_some();
+            self.metrics.bound_writes(is_bounded);
             let ended = OnceLock::new();
             let lapse = async {
                 sleep(OVERDUE).await;

@@ -13,6 +13,7 @@ pub struct Metrics {
     registry: Registry,
     server_ready: Gauge,
     server_restarts: Counter,
+    writes_bounded: Gauge,
     writes_waiting: Gauge,
     writes_stopped: Counter,
     relays: Counter,
@@ -33,6 +34,7 @@ impl Metrics {
             registry: Registry::with_prefix("duke_agent"),
             server_ready: Gauge::default(),
             server_restarts: Counter::default(),
+            writes_bounded: Gauge::default(),
             writes_waiting: Gauge::default(),
             writes_stopped: Counter::default(),
             relays: Counter::default(),
@@ -53,6 +55,11 @@ impl Metrics {
             "server_restarts",
             "How often the agent started a server again that had ended; Kubernetes does not count these",
             self.server_restarts.clone(),
+        );
+        to.register(
+            "writes_bounded",
+            "Whether the server is a master whose clients' writes would wait if it were cut off now (1) or not (0)",
+            self.writes_bounded.clone(),
         );
         to.register(
             "writes_waiting",
@@ -81,6 +88,11 @@ impl Metrics {
     /// The server is started again.
     pub(crate) fn restart_server(&self) {
         self.server_restarts.inc();
+    }
+
+    /// The server takes writes by a lease from now on, or does no more.
+    pub(crate) fn bound_writes(&self, are_bounded: bool) {
+        self.writes_bounded.set(i64::from(are_bounded));
     }
 
     /// Clients' writes wait from now on, or do no more.

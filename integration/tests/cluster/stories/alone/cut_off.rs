@@ -1,11 +1,13 @@
 //! A node is cut off with the master and a client of it, while the others make another master.
 
 use anyhow::{Result, ensure};
+use integration::scene::patiently;
+use pipeline_operator::api::AGENT_PORT;
 use serde_json::json;
 
 use crate::{
     bed::Bed,
-    stories::{Group, figure},
+    stories::{Group, TOLD, figure},
 };
 
 /// How often the client writes in a second.
@@ -18,6 +20,16 @@ async fn a_master_that_is_cut_off_takes_writes_for_less_than_a_second() -> Resul
     let bed = Bed::alone().await?;
     let group = Group::whole(&bed, "cut-off", &json!({})).await?;
     let master = group.settled().await?;
+    // A new group may be Ready before that: docs/guarantees.md has this limit.
+    patiently("the master's agent has heard the Dukes", TOLD, async || {
+        let metrics = bed.fetch_from(&master.ip, AGENT_PORT, "/metrics").await?;
+        ensure!(
+            metrics.contains("\nduke_agent_writes_bounded 1\n"),
+            "{metrics}"
+        );
+        Ok(())
+    })
+    .await?;
     let client = group.writes_beside(&master, RATE).await?;
     bed.cut(&master.node).await?;
     let outcome = async {
