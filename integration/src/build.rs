@@ -351,7 +351,8 @@ async fn compile(recipe: &Recipe, source: &Path, output: &Path) -> Result<()> {
 /// The hash of what a build depends on.
 fn fingerprint(recipe: &Recipe, source: &Path, compiler: &str) -> Result<String> {
     let mut digest = Sha256::new();
-    for file in files_below(source)? {
+    for file in files(source)? {
+        let file = source.join(file);
         let content = fs::read(&file).with_context(|| format!("reading {}", file.display()))?;
         digest.update(file.file_name().unwrap_or_default().as_encoded_bytes());
         digest.update(content.len().to_le_bytes());
@@ -365,19 +366,23 @@ fn fingerprint(recipe: &Recipe, source: &Path, compiler: &str) -> Result<String>
     Ok(short(&digest.finalize()))
 }
 
-/// All files in a folder and in those within, in the order of their paths.
-fn files_below(folder: &Path) -> Result<Vec<PathBuf>> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(folder).with_context(|| format!("reading {}", folder.display()))? {
-        let path = entry?.path();
-        if path.is_dir() {
-            files.extend(files_below(&path)?);
-        } else {
-            files.push(path);
+/// All files below a folder, relative to it and in order.
+fn files(folder: &Path) -> Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    let mut open = vec![folder.to_owned()];
+    while let Some(next) = open.pop() {
+        let entries = fs::read_dir(&next).with_context(|| format!("reading {}", next.display()))?;
+        for entry in entries {
+            let path = entry?.path();
+            if path.is_dir() {
+                open.push(path);
+            } else {
+                found.push(path.strip_prefix(folder)?.to_owned());
+            }
         }
     }
-    files.sort();
-    Ok(files)
+    found.sort();
+    Ok(found)
 }
 
 /// The first twelve hexadecimal digits: enough to tell versions apart.

@@ -15,7 +15,7 @@ use tokio::process::Command;
 
 use crate::{
     build::{
-        self,
+        self, files,
         source::{Source, git},
     },
     image::{
@@ -177,25 +177,6 @@ fn new_folder(folder: &Path) -> Result<PathBuf> {
     let is_empty = fs::read_dir(&folder)?.next().is_none();
     ensure!(is_empty, "{} is not empty", folder.display());
     Ok(folder)
-}
-
-/// All files below a folder, relative to it and in order.
-fn files(folder: &Path) -> Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
-    let mut open = vec![folder.to_owned()];
-    while let Some(next) = open.pop() {
-        let entries = fs::read_dir(&next).with_context(|| format!("reading {}", next.display()))?;
-        for entry in entries {
-            let path = entry?.path();
-            if path.is_dir() {
-                open.push(path);
-            } else {
-                found.push(path.strip_prefix(folder)?.to_owned());
-            }
-        }
-    }
-    found.sort();
-    Ok(found)
 }
 
 fn write_checksums(output: &Path) -> Result<()> {
