@@ -63,8 +63,8 @@ impl Container {
         server.context("an agent has a server")
     }
 
-    /// One of its programs, with its files and its network, but as root and outside its limits. That costs a few milliseconds of a
-    /// processor, where `kubectl exec` costs a fifth of a second.
+    /// One of its programs, with its files and its network, but as root and outside its limits. It is cheaper than `kubectl exec`,
+    /// for which the API server, a kubelet and runc all work.
     #[must_use]
     pub fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new("nsenter");
