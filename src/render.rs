@@ -120,10 +120,7 @@ pub fn objects(
         tls: None,
         authority: None,
         certificate: None,
-        data_config: hash::stamp(server_config::config_map(
-            resolved,
-            &Files::of(&resolved.data, resolved.data.replicas),
-        )),
+        data_config: hash::stamp(server_config::config_map(resolved, &Files::of(resolved))),
         duke_config: hash::stamp(duke_config::config_map(resolved, Encryption::default())),
         data_service: hash::stamp(service::data(resolved)),
         replicas_service: hash::stamp(service::replicas(resolved)),

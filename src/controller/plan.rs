@@ -216,7 +216,7 @@ pub fn plan(
         data: scale::data_now(&now),
         dukes: membership::dukes_now(&now),
         has_blank_dukes: now.is_fresh() || now.cannot_be_seeded(),
-        durability: settings::durability(&now),
+        durability: now.durability(),
         budget_closed: disruption::may_be_evicted(&now).err(),
         files: config_file::decide(&now, &settings, rolled.next(&now)),
         tls: settings::encryption::decide(&now),

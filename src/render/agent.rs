@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Lifecycle, Probe, Volume,
 
 use super::{
     pod,
-    server_config::{CONFIG_FILE, DATA_FOLDER},
+    server_config::{CONFIG_FILE, CONFIG_FOLDER, DATA_FOLDER, FOLLOWERS},
     tls,
     user::{Identity, USERS_ACL},
 };
@@ -44,6 +44,7 @@ pub fn command(resolved: &resolved::Resolved) -> Vec<String> {
         ("--announce-ip", "$(POD_IP)".to_owned()),
         ("--data", DATA_FOLDER.to_owned()),
         ("--dukes", format!("{}:{DUKE_PORT}", resolved.names.duke())),
+        ("--followers", format!("{CONFIG_FOLDER}/{FOLLOWERS}")),
         ("--grace-period", data.grace_period.to_string()),
         ("--port", AGENT_PORT.to_string()),
         ("--pre-stop", PRE_STOP.to_owned()),

@@ -10,6 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use duke_core::settings::Durability;
 use k8s_openapi::api::core::v1::{ConfigMap, VolumeMount};
 
 use super::{hash, metadata, pod, tls};
@@ -25,6 +26,9 @@ use crate::api::{
 pub const PROVEN: &str = "redis.conf";
 /// The key of the text that one pod tries.
 pub const CANDIDATE: &str = "candidate.conf";
+/// The key that tells agents how many replicas have to follow a master which has not heard the Dukes yet. It is only there while
+/// what a master may lose is bounded.
+pub const FOLLOWERS: &str = "followers";
 /// Where the whole ConfigMap is mounted.
 pub const CONFIG_FOLDER: &str = "/etc/pipeline-config";
 /// Where a pod's own file is mounted.
@@ -60,6 +64,8 @@ pub struct Files {
     pub outdated: BTreeSet<String>,
     /// How many pods have a file.
     pub pods: u16,
+    /// Whether a master takes writes by a lease, which all the other pods renew until it has heard the Dukes.
+    pub is_bounded: bool,
 }
 
 /// A text that one pod tries.
@@ -76,12 +82,14 @@ pub struct Candidate {
 impl Files {
     /// The same text for all pods.
     #[must_use]
-    pub fn of(data: &Data, pods: u16) -> Self {
+    pub fn of(resolved: &Resolved) -> Self {
+        let data = &resolved.data;
         let live: Vec<String> = data.live().into_keys().collect();
         Self {
             proven: text(data),
             live: live.join(" "),
-            pods,
+            pods: data.replicas,
+            is_bounded: resolved.durability.when_cut_off() == Durability::Bounded,
             ..Self::default()
         }
     }
@@ -114,6 +122,7 @@ impl Files {
                 .map(str::to_owned)
                 .collect(),
             pods: u16::try_from(own.count()).unwrap_or(u16::MAX),
+            is_bounded: data.contains_key(FOLLOWERS),
         })
     }
 
@@ -134,6 +143,7 @@ impl Files {
             candidate,
             outdated,
             pods,
+            is_bounded,
         } = self;
         let own = (0..*pods).map(|ordinal| {
             let pod = names.pod(ordinal);
@@ -142,6 +152,12 @@ impl Files {
         });
         let mut data: BTreeMap<String, String> = own.collect();
         data.insert(PROVEN.to_owned(), proven.clone());
+        if *is_bounded {
+            data.insert(
+                FOLLOWERS.to_owned(),
+                format!("{}\n", pods.saturating_sub(1)),
+            );
+        }
         let mut annotations = BTreeMap::from([(label::LIVE_DIRECTIVES.to_owned(), live.clone())]);
         if let Some(Candidate { pod: _, uid, text }) = candidate {
             data.insert(CANDIDATE.to_owned(), text.clone());
@@ -274,6 +290,7 @@ mod tests {
                 text: "databases 5\n".to_owned(),
             }),
             outdated: ["u0", "u1"].map(str::to_owned).into(),
+            is_bounded: true,
             ..plain.clone()
         };
         for files in [plain, trying] {

@@ -8,6 +8,7 @@
 mod opinion;
 #[cfg(test)]
 mod tests;
+mod visitors;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -41,6 +42,8 @@ pub struct Dukes {
     pub(crate) service: String,
     /// Where they were when a majority agreed last.
     known: Arc<Mutex<BTreeSet<SocketAddr>>>,
+    /// The agent's server, whose clients they are.
+    pub(crate) server: Option<Arc<KeptLink>>,
     /// Where they know the agent's server.
     pub(crate) announced: SocketAddr,
     /// The folder with the agent's password.
@@ -69,7 +72,9 @@ impl Dukes {
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
         let (service, users) = (settings.dukes.clone(), settings.users.clone());
+        let server = KeptLink::new(settings.server.clone(), users.clone());
         Self {
+            server: Some(Arc::new(server)),
             tls: settings.tls.clone().map(Tls::new).map(Arc::new),
             ..Self::behind(service, settings.announced(), users)
         }
@@ -80,6 +85,7 @@ impl Dukes {
         Self {
             service,
             known: Arc::default(),
+            server: None,
             announced,
             users,
             kept: Arc::default(),
@@ -101,13 +107,13 @@ impl Dukes {
 
     /// Connects to whichever Duke answers.
     ///
-    /// The Service may be of no use: its name is not found while the cluster's names are not served, or leads to a Duke that is
-    /// gone. Those that are known are tried then.
+    /// The Service may be of no use: its name is not found while the cluster's names are not served, or it leads to a Duke that is
+    /// gone, or to none yet. They are tried directly then.
     pub(crate) async fn enter(&self) -> Result<Link, LinkError> {
         let by_service = self.enter_at(&self.service);
-        let known = async {
+        let directly = async {
             sleep(SERVICE_PATIENCE).await;
-            self.enter_known().await
+            self.enter_directly().await
         };
         let refused = tokio::select! {
             biased;
@@ -115,16 +121,33 @@ impl Dukes {
                 Ok(link) => return Ok(link),
                 Err(error) => error,
             },
-            Some(link) = known => return Ok(link),
+            Some(link) = directly => return Ok(link),
         };
-        self.enter_known().await.ok_or(refused)
+        self.enter_directly().await.ok_or(refused)
     }
 
-    /// Connects to whichever of the known Dukes answers first.
-    async fn enter_known(&self) -> Option<Link> {
+    /// Connects to one that is known, or that is a client of the server.
+    async fn enter_directly(&self) -> Option<Link> {
         let known = self.known().clone();
+        let visitor = async {
+            let port = self.service.rsplit_once(':')?.1.parse().ok()?;
+            let hosts = visitors::hosts(self.server.as_deref()?).await?;
+            let dukes = hosts.into_iter().map(|host| SocketAddr::new(host, port));
+            self.enter_any(dukes.filter(|duke| !known.contains(duke)))
+                .await
+        };
+        tokio::select! {
+            biased;
+            Some(link) = self.enter_any(known.iter().copied()) => Some(link),
+            Some(link) = visitor => Some(link),
+            else => None,
+        }
+    }
+
+    /// Connects to whichever of these answers first.
+    async fn enter_any(&self, addresses: impl Iterator<Item = SocketAddr>) -> Option<Link> {
         let mut attempts = JoinSet::new();
-        for duke in known {
+        for duke in addresses {
             let dukes = self.clone();
             attempts.spawn(async move { dukes.enter_at(&duke.to_string()).await });
         }

@@ -1,7 +1,7 @@
 //! How long a master takes writes that others may never see.
 //!
 //! A master that is cut off does not know that it was replaced: clients on its side go on writing there, and lose
-//! all of it when the network is back. Where a Pipeline bounds that (`spec.durability`, which the Dukes tell), the master
+//! all of it when the network is back. Where a Pipeline bounds that (`spec.durability`; see [`mandate`]), the master
 //! takes writes by a lease:
 //!
 //! - a majority of the Dukes renews it by naming this master;
@@ -19,12 +19,14 @@
 //! The last span is counted only while the agent runs and its server answers: a stall of either is no cut.
 
 mod followers;
+mod mandate;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -33,6 +35,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use tracing::{info, warn};
 
+use self::mandate::Mandate;
 use crate::dukes::{Dukes, Replicas};
 use crate::link::kept::{KeptLink, PATIENCE};
 use crate::link::{Link, LinkError};
@@ -76,17 +79,10 @@ const WAIT: &str =
 #[derive(Debug)]
 pub(crate) struct Lease {
     dukes: Dukes,
+    /// The file that says how many replicas have to follow until the Dukes are heard.
+    followers: Option<PathBuf>,
     link: KeptLink,
     metrics: Arc<Metrics>,
-}
-
-/// What the Dukes said of this master. Receivers are woken when that begins a new term of the lease.
-#[derive(Clone, Debug)]
-struct Mandate {
-    /// Which replicas there have to be, as a majority of the Dukes said last. Nothing where nothing is bounded.
-    replicas: Option<Replicas>,
-    /// Whether a majority named another master when last asked: then the replicas cannot renew the lease.
-    is_refuted: bool,
 }
 
 impl Lease {
@@ -94,6 +90,7 @@ impl Lease {
     pub(crate) fn new(settings: &Settings, dukes: Dukes, metrics: Arc<Metrics>) -> Self {
         Self {
             dukes,
+            followers: settings.followers.clone(),
             link: KeptLink::new(settings.server.clone(), settings.users.clone()),
             metrics,
         }
@@ -101,39 +98,39 @@ impl Lease {
 
     /// Renews it as long as the server is master, each time that it is.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
-        let mut replicas = None;
+        // The mandate outlasts changes of role. A new master has the same data nodes around it as the one before, and may be cut off
+        // before it hears of them; a deposed one may be given its role back by a leader that is cut off with it.
+        let mandate = watch::Sender::new(Mandate::default());
         loop {
             tokio::select! {
                 biased;
                 () = monitor.wait_until(Knowledge::is_master) => {}
-                never = self.look_around(&mut replicas) => never,
+                never = self.look_around(&mandate) => never,
             }
-            // It has the same data nodes around it as the master before, and may be cut off before it hears of them.
-            let (mandate, terms) = watch::channel(Mandate {
-                replicas: replicas.take(),
-                is_refuted: false,
+            mandate.send_modify(|mandate| {
+                if let Err(error) = mandate.presume(self.followers.as_deref()) {
+                    warn!(%error, "cannot read a number from the file of --followers");
+                }
             });
             tokio::select! {
                 biased;
                 () = monitor.wait_until(Knowledge::is_deposed) => {}
                 never = self.ask_dukes(&mandate) => never,
                 never = self.keep_link() => never,
-                never = self.enforce(terms) => never,
+                never = self.enforce(mandate.subscribe()) => never,
             }
             self.metrics.bound_writes(false);
             self.metrics.stop_writes(false);
-            // A leader that is cut off with it may give it its role back, and no majority is there to ask.
-            replicas.clone_from(&mandate.borrow().replicas);
         }
     }
 
     /// Learns now and then where the Dukes are, and which replicas it has to have as master: when the server becomes master
     /// their name may not be found. Dukes of a new group may not know either yet, and are soon asked again.
-    async fn look_around(&self, replicas: &mut Option<Replicas>) -> ! {
+    async fn look_around(&self, mandate: &watch::Sender<Mandate>) -> ! {
         let mut pause = PATIENCE;
         loop {
             if let Some(consent) = self.dukes.consult_known().await {
-                *replicas = consent.replicas;
+                mandate.send_if_modified(|mandate| mandate.renew(consent.replicas));
                 pause = REST;
             }
             // Not at once: the relay of a master that was just deposed asks on the same connections.
@@ -152,24 +149,19 @@ impl Lease {
         loop {
             sleep(pause).await;
             let consent = self.dukes.consult_known().await;
-            let named = consent.as_ref().map(|consent| consent.master);
-            let is_named = named == Some(self.dukes.announced);
-            let told = consent.and_then(|consent| consent.replicas);
-            mandate.send_if_modified(|mandate| {
-                mandate.is_refuted = named.is_some() && !is_named;
-                // They may still name the master before this one, among the same data nodes.
-                let is_news = is_named || (mandate.replicas.is_none() && told.is_some());
-                if is_news {
-                    mandate.replicas = told;
-                }
-                is_news
+            let is_named =
+                consent.as_ref().map(|consent| consent.master) == Some(self.dukes.announced);
+            mandate.send_if_modified(|mandate| match consent {
+                Some(consent) if is_named => mandate.renew(consent.replicas),
+                Some(consent) => mandate.refute(consent.replicas),
+                None => mandate.presume(self.followers.as_deref()).unwrap_or(false),
             });
             failures = if is_named {
                 0
             } else {
                 failures.saturating_add(1)
             };
-            pause = match (failures, &mandate.borrow().replicas) {
+            pause = match (failures, mandate.borrow().replicas()) {
                 (0, None) => LOOK,
                 (0, Some(_)) => RENEWAL,
                 // Whoever refuses at once may answer a moment later.
@@ -191,7 +183,7 @@ impl Lease {
     async fn enforce(&self, mut terms: watch::Receiver<Mandate>) -> ! {
         let mandate = terms.clone();
         loop {
-            let is_bounded = terms.borrow_and_update().replicas.is_some();
+            let is_bounded = terms.borrow_and_update().replicas().is_some();
             self.metrics.bound_writes(is_bounded);
             let ended = OnceLock::new();
             let lapse = async {
@@ -199,7 +191,7 @@ impl Lease {
                 tokio::select! {
                     biased;
                     () = self.wait_for_followers(&mandate, &ended) => {}
-                    never = self.expire(&ended) => never,
+                    never = self.expire(&mandate, &ended) => never,
                 }
             };
             tokio::select! {
@@ -222,12 +214,12 @@ impl Lease {
         ended: &OnceLock<Instant>,
     ) {
         loop {
-            let replicas = mandate.borrow().replicas.clone().unwrap_or_default();
+            let replicas = mandate.borrow().replicas().cloned().unwrap_or_default();
             let end = ended.get();
             let lately = end.map_or(SILENCE_MAX, |end| end.elapsed().min(SILENCE_MAX));
             let is_followed = self.is_followed_by(&replicas, lately).await;
             // The lease may have ended while they were called.
-            if is_followed && end == ended.get() && !mandate.borrow().is_refuted {
+            if is_followed && end == ended.get() && !mandate.borrow().is_refuted() {
                 return;
             }
             sleep(TICK).await;
@@ -247,7 +239,7 @@ impl Lease {
     }
 
     /// Lets an overdue lease run out, and has clients' writes wait from then on.
-    async fn expire(&self, ended: &OnceLock<Instant>) -> ! {
+    async fn expire(&self, mandate: &watch::Receiver<Mandate>, ended: &OnceLock<Instant>) -> ! {
         let mut ticks = interval_at(Instant::now() + TICK, TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for _ in 0..TICKS {
@@ -258,6 +250,13 @@ impl Lease {
             ticks.tick().await;
         }
         warn!("{WAIT}");
+        if !mandate.borrow().is_heard() {
+            let service = &self.dukes.service;
+            warn!(
+                service,
+                "has never heard a majority of the Dukes: see that this pod may connect to them"
+            );
+        }
         let (ended, mut was_refused) = (ended.get_or_init(Instant::now), false);
         loop {
             let hold = ended.elapsed().clamp(HOLD_MIN, HOLD_MAX);

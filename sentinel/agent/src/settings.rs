@@ -68,6 +68,9 @@ pub struct Settings {
     pub data: Option<PathBuf>,
     /// `HOST:PORT` of the Dukes. Each connection may reach another one.
     pub dukes: String,
+    /// A file with the number of replicas that have to follow a master which has not heard the Dukes yet. Where there is no such
+    /// file that master takes writes without a lease.
+    pub followers: Option<PathBuf>,
     /// How long the server and the agent have from being told to stop until they are killed.
     pub grace_period: Duration,
     /// The port of `/ready` and the other pages.
@@ -138,6 +141,7 @@ pub const USAGE: &str =
   --dukes HOST:PORT       where Dukes answer
   --users FOLDER          holds the password of the user `agent`, in a file of that name, and maybe the server's users.acl
   --data FOLDER           the server's data, beside which is noted where it comes from
+  --followers FILE        if it is there: how many replicas have to follow a master that has not heard the Dukes yet
   --grace-period SECONDS  from the order to stop until the end by force (default 30)
   --port PORT             where /ready is served (default 26381)
   --pre-stop SOCKET       where `pre-stop` finds the agent
@@ -184,7 +188,7 @@ fn parse_options(
     mut words: impl Iterator<Item = String>,
     command: Vec<OsString>,
 ) -> Result<Arguments, ArgumentError> {
-    let (mut announce_ip, mut data, mut dukes) = (None, None, None);
+    let (mut announce_ip, mut data, mut dukes, mut followers) = (None, None, None, None);
     let (mut pre_stop, mut shutdown, mut tls, mut users) = (None, None, None, None);
     let mut grace_period = Duration::from_secs(30);
     let (mut port, mut restarts, mut tls_port) = (26381, 5, None);
@@ -193,8 +197,9 @@ fn parse_options(
         match option.as_str() {
             "-h" | "--help" => return Ok(Arguments::Help),
             "-v" | "--version" => return Ok(Arguments::Version),
-            "--announce-ip" | "--data" | "--dukes" | "--grace-period" | "--port" | "--pre-stop"
-            | "--restarts" | "--server" | "--shutdown" | "--tls" | "--tls-port" | "--users" => {}
+            "--announce-ip" | "--data" | "--dukes" | "--followers" | "--grace-period"
+            | "--port" | "--pre-stop" | "--restarts" | "--server" | "--shutdown" | "--tls"
+            | "--tls-port" | "--users" => {}
             _ => return Err(ArgumentError::Unknown(option)),
         }
         let Some(value) = words.next() else {
@@ -213,6 +218,7 @@ fn parse_options(
                 }
                 dukes = Some(value);
             }
+            "--followers" => followers = Some(PathBuf::from(value)),
             "--grace-period" => {
                 grace_period = Duration::from_secs(read::<u32>(&option, &value, "seconds")?.into());
             }
@@ -231,6 +237,7 @@ fn parse_options(
         announce_ip: announce_ip.ok_or(ArgumentError::Missing("--announce-ip"))?,
         data,
         dukes: dukes.ok_or(ArgumentError::Missing("--dukes"))?,
+        followers,
         grace_period,
         port,
         pre_stop,
@@ -272,6 +279,7 @@ mod tests {
             command: vec!["server".into()],
             data: None,
             dukes: "duke-shop:26379".to_owned(),
+            followers: None,
             grace_period: Duration::from_secs(30),
             port: 26381,
             pre_stop: None,

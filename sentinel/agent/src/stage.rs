@@ -76,6 +76,8 @@ struct State {
     connected: usize,
     /// What INFO says.
     info: String,
+    /// What CLIENT LIST says.
+    clients: String,
     /// How often its clients' writes were held, and until when.
     holds: usize,
     held_until: Option<Instant>,
@@ -135,6 +137,7 @@ impl Server {
                 asked: 0,
                 connected: 0,
                 info: String::new(),
+                clients: String::new(),
                 holds: 0,
                 held_until: None,
                 listens_on: String::new(),
@@ -206,6 +209,10 @@ impl Server {
         self.state.lock().unwrap().info = info;
     }
 
+    pub(crate) fn list_clients(&self, clients: String) {
+        self.state.lock().unwrap().clients = clients;
+    }
+
     pub(crate) fn become_role(&self, role: Role) {
         self.state.lock().unwrap().role = role;
     }
@@ -260,6 +267,11 @@ fn answer(state: &mut State, words: &[String]) -> Frame {
         ["AUTH", ..] => Frame::error("WRONGPASS invalid username-password pair"),
         ["PING"] => Frame::simple("PONG"),
         ["INFO", "replication"] => Frame::bulk(state.info.clone()),
+        ["INFO", "clients"] => Frame::bulk(format!(
+            "connected_clients:{}",
+            state.clients.lines().count()
+        )),
+        ["CLIENT", "LIST", ..] => Frame::bulk(state.clients.clone()),
         ["CONFIG", "SET", "bind", _] if state.deaf_to_bind > 0 => {
             state.deaf_to_bind -= 1;
             state.listens_on.clear();

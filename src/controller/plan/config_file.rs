@@ -14,6 +14,8 @@
 
 use std::collections::BTreeSet;
 
+use duke_core::settings::Durability;
+
 use super::{settings::outcome::Settings, situation::Situation};
 use crate::{
     api::condition::Reason,
@@ -168,12 +170,14 @@ pub fn decide(now: &Situation<'_>, settings: &Settings, next: Option<&DataPod>) 
     let existing = highest.max().map_or(0, |ordinal| ordinal.saturating_add(1));
     // One that may not leave yet is made anew, and needs its file then.
     let pods = now.holders_end().max(existing);
+    let is_bounded = now.durability().when_cut_off() == Durability::Bounded;
     let wish = &now.wanted.file;
     let Some(present) = present(now) else {
         return Files {
             proven: wish.text.clone(),
             live: wish.live.clone(),
             pods,
+            is_bounded,
             ..Files::default()
         };
     };
@@ -188,7 +192,7 @@ pub fn decide(now: &Situation<'_>, settings: &Settings, next: Option<&DataPod>) 
     if let Some(line) = logging(now, settings, &files.proven) {
         files.proven.push_str(line);
     }
-    files.pods = pods;
+    (files.pods, files.is_bounded) = (pods, is_bounded);
     files.outdated = outdated(now, &present, &files);
     files
 }

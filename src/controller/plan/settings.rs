@@ -15,11 +15,7 @@ use super::{
     step::{Action, Step},
 };
 use crate::{
-    api::{
-        self,
-        directive::{default_value, is_same},
-        resolved::default_durability,
-    },
+    api::directive::{default_value, is_same},
     controller::memory::{Memory, Setting},
     redis_client::duke::DukeReport,
 };
@@ -84,21 +80,12 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
     }
     settings.differs |= !settings.unfinished.is_empty();
     let mut wanted = now.wanted.duke_settings.clone();
-    let when_cut_off = durability(now).when_cut_off().as_str();
+    let when_cut_off = now.durability().when_cut_off().as_str();
     wanted.insert(Durability::OPTION.to_owned(), when_cut_off.to_owned());
     let witnesses = confirmed::witnesses(now);
     wanted.extend(witnesses.map(|count| (WITNESSES.to_owned(), count.to_string())));
     settings.steps.extend(tell_dukes(now, &wanted));
     settings
-}
-
-/// The class that holds now. For the default, who is to be scaled away counts until it may leave: it may have more than those who stay.
-pub(super) fn durability(now: &Situation<'_>) -> api::Durability {
-    if now.wanted.has_default_durability {
-        default_durability(now.holders_end())
-    } else {
-        now.wanted.durability
-    }
 }
 
 fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Step> {

@@ -7,6 +7,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 
 use super::Requirements;
 use crate::{
+    api::{Durability, resolved::default_durability},
     controller::observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase},
     redis_client::{
         duke::DukeReport,
@@ -240,6 +241,17 @@ impl<'a> Situation<'a> {
     pub fn holders_end(&self) -> u16 {
         let live = self.live_data().unwrap_or_default();
         live.max(self.wanted.data)
+    }
+
+    /// The class that holds now. For the default, who is to be scaled away counts until it may leave: it may have more than those
+    /// who stay.
+    #[must_use]
+    pub fn durability(&self) -> Durability {
+        if self.wanted.has_default_durability {
+            default_durability(self.holders_end())
+        } else {
+            self.wanted.durability
+        }
     }
 
     /// Whether the agreed master's server says that it is master.

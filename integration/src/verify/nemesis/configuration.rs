@@ -17,7 +17,8 @@ use pipeline_operator::{
     controller::resolve::{DUKE_CONFIG, Defaults, SERVER_CONFIG, resolve},
     redis_client::Credentials,
     render::{
-        Known, Passwords, RANDOM_BYTES, agent, duke_config, server_config,
+        Known, Passwords, RANDOM_BYTES, agent, duke_config,
+        server_config::{self, CONFIG_FOLDER, FOLLOWERS},
         user::{self, Identity, REPLICATION_CONF, USERS_ACL},
     },
 };
@@ -106,6 +107,12 @@ impl Configuration {
         let mut files = self.secret(server_config::USERS_FOLDER, &[USERS_ACL, REPLICATION_CONF]);
         files.extend(self.secret(AGENT_FOLDER, &[Identity::Agent.key()]));
         files.insert(inside(SERVER_CONFIG), moved(&text));
+        let rendered =
+            server_config::config_map(&self.resolved, &server_config::Files::of(&self.resolved));
+        let followers = rendered.data.unwrap_or_default().remove(FOLLOWERS);
+        files.extend(
+            followers.map(|count| (inside(&format!("{CONFIG_FOLDER}/{FOLLOWERS}")), count)),
+        );
         Ok(files)
     }
 

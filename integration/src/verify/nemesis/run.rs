@@ -95,6 +95,8 @@ pub async fn run(case: Case) -> Result<()> {
     let writers = (0..clients).map(|number| start_writer(&group, &schedule, number));
     let writers = try_join_all(writers).await?;
     sleep(PEACE).await;
+    // The first master is made before there are Dukes or replicas to stand by it.
+    let first_holds = history.count_in_logs(HOLD)?;
     let nemesis = Nemesis {
         group: Arc::clone(&group),
         history: Arc::clone(&history),
@@ -129,7 +131,7 @@ pub async fn run(case: Case) -> Result<()> {
     };
     outcome.rest_ms = rest_ms;
     if schedule.scope.is_lasting()
-        && let holds @ 1.. = history.count_in_logs(HOLD)?
+        && let holds @ 1.. = history.count_in_logs(HOLD)? - first_holds
     {
         outcome.breaks(format!("writes were held {holds} times without need"));
     }

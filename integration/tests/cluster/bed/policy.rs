@@ -19,6 +19,7 @@ use kube::{
     api::ListParams,
     core::{Selector, SelectorExt as _},
 };
+use pipeline_operator::api::DUKE_PORT;
 
 use super::Bed;
 
@@ -40,6 +41,15 @@ impl Bed {
             outcome = work() => outcome,
             failure = self.enforce(scene) => failure,
         };
+        self.filter("").await?;
+        outcome
+    }
+
+    /// Does something while no Service leads any pod to a Duke, as if kube-proxy had not heard of them yet.
+    pub(crate) async fn hiding_dukes(&self, work: impl AsyncFnOnce() -> Result<()>) -> Result<()> {
+        self.filter(&format!("ct status dnat tcp dport {DUKE_PORT} drop\n"))
+            .await?;
+        let outcome = work().await;
         self.filter("").await?;
         outcome
     }

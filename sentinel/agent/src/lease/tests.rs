@@ -6,6 +6,8 @@ use super::*;
 use crate::settings::Server as Address;
 use crate::stage::{DEMOTED, Electorate, IN_SYNC, MASTER, Server as Stage};
 
+mod unheard;
+
 const LONG: Duration = Duration::from_mins(1);
 
 /// A master with two replicas, and three Dukes who name it.
@@ -23,6 +25,16 @@ impl Scene {
     }
 
     async fn with(dukes: Electorate, durability: &'static str) -> Self {
+        let scene = Self::begin(dukes);
+        scene.dukes.give_durability(durability);
+        scene.dukes.name(&[Some(scene.own.as_str()); 3]);
+        sleep(LONG).await;
+        assert_eq!(scene.server.holds(), 0, "all is well");
+        scene
+    }
+
+    /// At the moment at which the agent starts, with Dukes who name nobody.
+    fn begin(dukes: Electorate) -> Self {
         let server = Stage::start(MASTER);
         let replicas = [(); 2].map(|()| Stage::start(IN_SYNC));
         let line = |(number, replica): (usize, &Stage)| {
@@ -35,19 +47,14 @@ impl Scene {
         let lines: String = replicas.iter().enumerate().map(line).collect();
         server.say_in_info(format!("role:master\r\n{lines}"));
         let own = server.address().to_string();
-        dukes.give_durability(durability);
-        dukes.name(&[Some(own.as_str()); 3]);
         let agent = start(&server, &dukes);
-        let scene = Self {
+        Self {
             server,
             replicas,
             dukes,
             own,
             agent,
-        };
-        sleep(LONG).await;
-        assert_eq!(scene.server.holds(), 0, "all is well");
-        scene
+        }
     }
 
     /// Whether writes are held all the time from `after` on.
@@ -62,12 +69,24 @@ impl Scene {
     }
 }
 
+/// The file of `--followers`, which is not there at first.
+fn followers(server: &Stage) -> PathBuf {
+    server.users.join("followers")
+}
+
 /// Starts an agent's lease, as its process does.
 fn start(server: &Stage, dukes: &Electorate) -> AbortHandle {
+    start_with(server, dukes.seen_by(&server.address().to_string()))
+}
+
+fn start_with(server: &Stage, mut dukes: Dukes) -> AbortHandle {
     let monitor = Arc::new(Monitor::new(server.address(), server.users.clone()));
+    let link = || KeptLink::new(server.address(), server.users.clone());
+    dukes.server = Some(Arc::new(link()));
     let lease = Lease {
-        dukes: dukes.seen_by(&server.address().to_string()),
-        link: KeptLink::new(server.address(), server.users.clone()),
+        dukes,
+        followers: Some(followers(server)),
+        link: link(),
         metrics: Arc::default(),
     };
     let agent = async move {

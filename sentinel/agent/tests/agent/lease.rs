@@ -1,5 +1,6 @@
 //! A master that nobody stands by any more, and its clients.
 
+use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use duke_resp::Frame;
 
 use crate::duke::Duke;
 use crate::port::free_port;
-use crate::process::{PATIENCE, Pod, Process, answer, ask_within, wait_for};
+use crate::process::{PATIENCE, Pod, Process, answer, ask_within, folder, wait_for};
 
 /// A write on a connection of its own, and what is answered at once.
 fn write(server: &Process) -> (TcpStream, Option<Frame>) {
@@ -55,4 +56,18 @@ fn writes_wait_while_neither_dukes_nor_all_replicas_stand_by_a_master() {
     let late = answer(PATIENCE, &mut held.unwrap());
     assert_eq!(late, Some(Frame::ok()), "it was late, and not lost");
     wait_for("writes to be taken again", || write(&master).1.is_some());
+}
+
+#[test]
+fn writes_wait_for_the_replica_of_the_pods_file_while_no_duke_was_ever_heard() {
+    let mut pod = Pod::named("unheard");
+    fs::write(folder(pod.name).join("followers"), "1\n").unwrap();
+    pod.options = &["--followers", "followers"];
+    let master = pod.start();
+    master.waits_for_server();
+    wait_for("writes to wait", || write(&master).1.is_none());
+    wait_for("the reason", || master.log().contains("has never heard"));
+    let lines = format!("replicaof 127.0.0.1 {}\n", pod.port);
+    let _replica = Process::server("unheard-replica", free_port(), &lines);
+    wait_for("writes to be taken", || write(&master).1.is_some());
 }

@@ -303,7 +303,7 @@ pub(crate) fn children(pid: u32) -> Vec<u32> {
 
 /// Writes a server's configuration, by which it obeys an agent.
 fn configure(name: &str, port: u16, bind: &str, lines: &str) {
-    let rights = "+ping +info +role +client|pause +config|get +config|set +client|kill +acl|list";
+    let rights = "+ping +info +role +client|pause +config|get +config|set +client|kill +client|list +acl|list";
     let user = format!("user agent on >secret resetkeys resetchannels -@all {rights}");
     let conf =
         format!("port {port}\nbind {bind}\nsave \"\"\nrepl-diskless-sync-delay 0\n{user}\n{lines}");

@@ -8,10 +8,16 @@ use crate::{
         plan::{SOON, config_file, scale, settings::Settings, situation::Situation, step::Action},
     },
     redis_client::node::NodeReport,
+    render::server_config::Files,
 };
 
 fn data_now(scene: &Scene) -> u16 {
     scale::data_now(&Situation::of(&scene.wanted, &scene.seen))
+}
+
+fn files(scene: &Scene) -> Files {
+    let now = Situation::of(&scene.wanted, &scene.seen);
+    config_file::decide(&now, &Settings::default(), None)
 }
 
 fn lists(scene: &mut Scene) -> Vec<String> {
@@ -264,8 +270,11 @@ fn a_group_is_bounded_by_default_until_its_third_pod_has_left() {
     assert_eq!(told(&mut scene), 3, "who asks for it gets it at once");
     scene.wanted.has_default_durability = true;
     assert_eq!(told(&mut scene), 0);
+    let kept = files(&scene);
+    assert!(kept.is_bounded && kept.pods == 3, "agents know it, too");
     scene.live(2, "r1", 3);
     assert_eq!(told(&mut scene), 3);
+    assert!(!files(&scene).is_bounded);
 }
 
 /// All three ran out of memory while they loaded their volumes; one change raises the limit and asks for two.
@@ -311,11 +320,7 @@ fn a_pod_that_is_to_leave_is_not_mended_while_there_is_a_master() {
 fn a_pod_that_may_not_leave_yet_finds_its_file_when_it_is_made_anew() {
     let mut scene = down_and_scaled_in();
     scene.seen.data.pop();
-    let pods = |scene: &Scene| {
-        let now = Situation::of(&scene.wanted, &scene.seen);
-        config_file::decide(&now, &Settings::default(), None).pods
-    };
-    assert_eq!(pods(&scene), 3);
+    assert_eq!(files(&scene).pods, 3);
     scene.live(2, "r2", 3);
-    assert_eq!(pods(&scene), 2);
+    assert_eq!(files(&scene).pods, 2);
 }

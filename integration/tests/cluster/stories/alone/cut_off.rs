@@ -1,8 +1,6 @@
 //! A node is cut off with the master and a client of it, while the others make another master.
 
 use anyhow::{Result, ensure};
-use integration::scene::patiently;
-use pipeline_operator::api::AGENT_PORT;
 use serde_json::json;
 
 use crate::{
@@ -18,23 +16,42 @@ const SECONDS: f64 = 0.7;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_master_that_is_cut_off_takes_writes_for_less_than_a_second() -> Result<()> {
     let bed = Bed::alone().await?;
-    let group = Group::whole(&bed, "cut-off", &json!({})).await?;
-    let master = group.settled().await?;
-    // A new group may be Ready before that: docs/guarantees.md has this limit.
-    patiently("the master's agent has heard the Dukes", TOLD, async || {
-        let metrics = bed.fetch_from(&master.ip, AGENT_PORT, "/metrics").await?;
-        ensure!(
-            metrics.contains("\nduke_agent_writes_bounded 1\n"),
-            "{metrics}"
-        );
-        Ok(())
+    cut_off(&bed, Group::whole(&bed, "cut-off", &json!({})).await?).await
+}
+
+/// A new group is Ready before the Service of its Dukes leads to them. Here it never does.
+#[tokio::test(flavor = "multi_thread")]
+async fn so_does_a_master_that_is_cut_off_before_a_service_leads_to_its_dukes() -> Result<()> {
+    let bed = Bed::alone().await?;
+    bed.hiding_dukes(async || {
+        let group = Group::whole(&bed, "cut-off-early", &json!({})).await?;
+        let ping = "timeout 1 redis-cli -h duke-demo -p 26379 PING || echo hidden";
+        let said = group
+            .scene
+            .exec("pipeline-demo-0", "pipeline", &["sh", "-c", ping])
+            .await?;
+        ensure!(said == "hidden", "the Service leads to a Duke: {said}");
+        cut_off(&bed, group).await
     })
-    .await?;
+    .await
+}
+
+async fn cut_off(bed: &Bed, group: Group<'_>) -> Result<()> {
+    let master = group.settled().await?;
+    // The bound is for replicas that receive writes, which they do up to a second after their first copy.
+    group
+        .scene
+        .redis(&master.name, &["SET", "first", "1"])
+        .await?;
+    group.scene.replicated("first", TOLD).await?;
     let client = group.writes_beside(&master, RATE).await?;
     bed.cut(&master.node).await?;
     let outcome = async {
         group.has_another_master(&master.name).await?;
-        bed.window().await
+        bed.window().await?;
+        // It lacks a replica, so only the Dukes can give it a lease.
+        let successor = group.scene.view("demo").await?.master;
+        group.scene.redis(&successor, &["SET", "a", "1"]).await
     }
     .await;
     bed.heal(&master.node).await?;
