@@ -139,7 +139,8 @@ impl Dukes {
         tokio::select! {
             biased;
             Some(link) = self.enter_any(known.iter().copied()) => Some(link),
-            Some(link) = visitor => Some(link),
+            // The server may stand still, and list a Duke whose node is gone.
+            Ok(Some(link)) = timeout(2 * SERVICE_PATIENCE, visitor) => Some(link),
             else => None,
         }
     }

@@ -36,6 +36,8 @@ fn start(work: impl Future<Output = io::Result<ExitCode>>) -> anyhow::Result<Exi
     tracing_subscriber::fmt()
         .json()
         .flatten_event(true)
+        // To tell of a line that cannot be written would end the process, and the server with it.
+        .log_internal_errors(false)
         .with_max_level(LevelFilter::INFO)
         .init();
     // One thread: everything waits nearly all the time.

@@ -24,6 +24,7 @@ mod listener;
 mod tunnel;
 
 use std::future::pending;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -180,11 +181,15 @@ impl Relay {
 
     /// Listens in the server's place, for clients of `master` or of whoever is named by then.
     async fn take_address(&self, mut master: SocketAddr) -> Option<(Claim, Listener)> {
+        let (begun, mut pause) = (Instant::now(), ASK_SOON);
         let attempt = async |master| -> Result<_, LinkError> {
             let claim = self.address.claim(&self.supervisor).await?;
+            // The server has stood still, and another one may be master by now.
+            if begun.elapsed() > 2 * ADDRESS_PATIENCE {
+                return Err(io::Error::from(io::ErrorKind::TimedOut).into());
+            }
             Ok((claim, Listener::open(&self.address, master).await?))
         };
-        let (begun, mut pause) = (Instant::now(), ASK_SOON);
         while begun.elapsed() < ADDRESS_PATIENCE && master != self.address.announced {
             match attempt(master).await {
                 Ok(taken) => return Some(taken),

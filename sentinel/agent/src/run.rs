@@ -229,7 +229,9 @@ impl Agent {
     /// Sees that a living master is not moved to this server, which is about to stop: it would take writes, and stop with
     /// them. One that has lost its master may be needed all the same.
     async fn renounce(&self) {
-        if self.monitor.knowledge().role() != Some(Role::Replica(Replication::InSync)) {
+        let follows = self.monitor.knowledge().role() == Some(Role::Replica(Replication::InSync));
+        // One that has just made way will follow its successor in a moment.
+        if !(follows || self.relay.as_deref().is_some_and(Relay::is_lingering)) {
             return;
         }
         let order = ["CONFIG", "SET", "replica-priority", "0"];
@@ -243,10 +245,11 @@ impl Agent {
     /// Hands the role over if the server is master, and waits until its clients are passed on.
     async fn make_way(&self, handover: &mut Handover<'_>) -> Outcome {
         let outcome = handover.run().await;
-        let has_died = outcome == Outcome::Gone && self.monitor.knowledge().was_followed();
-        if outcome == Outcome::HandedOver || has_died {
-            let until = handover.deadline().min(Instant::now() + relay::TIME);
+        let until = handover.deadline().min(Instant::now() + relay::TIME);
+        if outcome == Outcome::HandedOver {
             self.wait_for_relay(until).await;
+        } else if outcome == Outcome::Gone && self.monitor.knowledge().was_followed() {
+            tokio::join!(self.report_exit(), self.wait_for_relay(until));
         }
         outcome
     }

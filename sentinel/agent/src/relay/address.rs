@@ -22,7 +22,7 @@ use crate::supervisor::Supervisor;
 const EVERYWHERE: &str = "* -::*";
 /// Who a client is that has named no user.
 const DEFAULT_USER: &str = "default";
-/// How long one order may take, from connecting on.
+/// How long a login may take, or sending clients away.
 const ORDER_PATIENCE: Duration = Duration::from_secs(1);
 /// How long the address is kept for a login at the server, when it is due to be given back.
 const LOGIN_PATIENCE: Duration = Duration::from_millis(20);
@@ -135,17 +135,16 @@ impl Address {
         }
     }
 
+    /// Once the order is sent its answer is waited for, however late: the server may have to be told more on this very connection.
     async fn listen_on(&self, addresses: &str, link: Option<Link>) -> Result<Link, LinkError> {
-        let ordered = timeout(ORDER_PATIENCE, async {
-            let mut link = match link {
-                Some(link) => link,
-                None => Link::enter(&self.server, &self.users).await?,
-            };
-            listen(&mut link, addresses).await?;
-            Ok(link)
-        });
-        let timed_out = |_| Err(io::Error::from(io::ErrorKind::TimedOut).into());
-        ordered.await.unwrap_or_else(timed_out)
+        let mut link = match link {
+            Some(link) => link,
+            None => timeout(ORDER_PATIENCE, Link::enter(&self.server, &self.users))
+                .await
+                .map_err(io::Error::from)??,
+        };
+        listen(&mut link, addresses).await?;
+        Ok(link)
     }
 }
 
@@ -214,17 +213,38 @@ mod tests {
     use super::*;
     use crate::stage::{DEMOTED, Server as Stage};
 
-    #[tokio::test(start_paused = true)]
-    async fn a_server_that_cannot_take_its_new_address_gets_its_old_one_again() {
-        let server = Stage::start(DEMOTED);
-        server.refuse_to_listen(3);
-        let address = Address {
+    fn address(server: &Stage) -> Address {
+        Address {
             announced: "10.0.0.7:6379".parse().unwrap(),
             ports: Vec::new(),
             loopback: Ipv4Addr::LOCALHOST.into(),
             server: server.address(),
             users: server.users.clone(),
+        }
+    }
+
+    /// A fork of much data takes seconds, and its child has the port.
+    #[tokio::test(start_paused = true)]
+    async fn a_server_that_fails_late_to_take_its_new_address_gets_its_old_one_again() {
+        let server = Stage::start(DEMOTED);
+        let address = address(&server);
+        let link = address.prepare_return().await;
+        server.refuse_to_listen(1);
+        server.hold(true);
+        let fork = async {
+            sleep(ORDER_PATIENCE * 3).await;
+            server.hold(false);
         };
+        let (told, ()) = tokio::join!(address.listen_on("127.0.0.1", link), fork);
+        assert!(matches!(told, Err(LinkError::Refused(_))), "{told:?}");
+        assert_eq!(server.listens_on(), EVERYWHERE);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_server_that_cannot_take_its_new_address_gets_its_old_one_again() {
+        let server = Stage::start(DEMOTED);
+        server.refuse_to_listen(3);
+        let address = address(&server);
         let refused = address.listen_on("127.0.0.1", None).await.unwrap_err();
         assert!(matches!(refused, LinkError::Refused(_)), "{refused}");
         assert_eq!(server.listens_on(), EVERYWHERE);

@@ -17,6 +17,7 @@ pub(crate) struct Duke {
     server: u16,
     successor: Arc<AtomicU16>,
     orders: Arc<AtomicUsize>,
+    refusals: Arc<AtomicUsize>,
     has_moved: Arc<AtomicBool>,
     asked: Arc<AtomicBool>,
     exited: Arc<Mutex<Vec<String>>>,
@@ -31,13 +32,14 @@ impl Duke {
             server,
             successor: Arc::new(successor.into()),
             orders: Arc::new(AtomicUsize::new(0)),
+            refusals: Arc::new(refusals.into()),
             has_moved: Arc::new(AtomicBool::new(false)),
             asked: Arc::new(AtomicBool::new(false)),
             exited: Arc::default(),
         };
         let (orders, has_moved) = (Arc::clone(&duke.orders), Arc::clone(&duke.has_moved));
         let (asked, exited) = (Arc::clone(&duke.asked), Arc::clone(&duke.exited));
-        let successor = Arc::clone(&duke.successor);
+        let (successor, refusals) = (Arc::clone(&duke.successor), Arc::clone(&duke.refusals));
         let successor = move || successor.load(Ordering::Relaxed);
         let answer = move |words: &[&str]| match words {
             ["DUKE", "GROUP"] => {
@@ -53,7 +55,7 @@ impl Duke {
             }
             ["SENTINEL", "REPLICAS", _] => Frame::Array(vec![Frame::Null; 2]),
             ["DUKE", "HANDOVER", _, port] if *port == server.to_string() => {
-                if orders.fetch_add(1, Ordering::Relaxed) < refusals {
+                if orders.fetch_add(1, Ordering::Relaxed) < refusals.load(Ordering::Relaxed) {
                     return Frame::error("INPROG another failover");
                 }
                 follow(server, successor());
@@ -78,6 +80,11 @@ impl Duke {
     /// How often it was told to hand the server over.
     pub(crate) fn orders(&self) -> usize {
         self.orders.load(Ordering::Relaxed)
+    }
+
+    /// Refuses all such orders from now on.
+    pub(crate) fn refuse_orders(&self) {
+        self.refusals.store(usize::MAX, Ordering::Relaxed);
     }
 
     /// Has the server follow its successor, as somebody orders it to.

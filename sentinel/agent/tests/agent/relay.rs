@@ -1,5 +1,6 @@
 //! Clients that come to a server's address when another one is master.
 
+use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
@@ -9,7 +10,7 @@ use duke_resp::Frame;
 use crate::duke::Duke;
 use crate::hello::hello;
 use crate::port::free_port;
-use crate::process::{PATIENCE, Pod, Process, answer, ask, send, wait_for};
+use crate::process::{PATIENCE, Pod, Process, answer, ask, folder, send, wait_for};
 
 /// A master with its agent, and the replica that is to take its place.
 struct Scene {
@@ -278,6 +279,22 @@ fn clients_of_a_master_that_died_just_before_its_pod_stops_are_passed_on() {
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
     scene.duke.fail_over();
     wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    wait_for("the agent to end", || scene.agent.exit_code().is_some());
+}
+
+#[test]
+fn a_master_that_dies_in_its_hand_over_is_reported_before_the_shutdown_script_ends() {
+    let script = "until [ -e go ]; do sleep 0.01; done";
+    fs::write(folder("dies").join("script"), script).unwrap();
+    let mut scene = scene("dies", &["--shutdown", "script"]);
+    let server = scene.agent.children()[0];
+    scene.duke.refuse_orders();
+    scene.agent.signal("TERM");
+    wait_for("the hand-over to begin", || scene.duke.orders() > 0);
+    send("KILL", server);
+    wait_for("the report", || !scene.duke.exited().is_empty());
+    assert!(!scene.agent.log().contains("shutdown script"));
+    fs::write(scene.agent.folder.join("go"), "").unwrap();
     wait_for("the agent to end", || scene.agent.exit_code().is_some());
 }
 

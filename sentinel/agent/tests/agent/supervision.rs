@@ -1,6 +1,8 @@
 //! The server as the agent's child: how it is started again, how it is stopped, and what a container's runtime sees.
 
 use std::fs;
+use std::net::TcpStream;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Child, Command};
 
@@ -9,7 +11,7 @@ use duke_resp::Frame;
 use crate::duke::Duke;
 use crate::fill;
 use crate::port::free_port;
-use crate::process::{Pod, Process, children, folder, send, wait_for};
+use crate::process::{Pod, Process, ask, children, folder, send, wait_for};
 
 /// The exit code of whoever was killed.
 const KILLED: i32 = 137;
@@ -273,6 +275,38 @@ fn a_replica_that_is_about_to_stop_is_nobodys_heir_unless_it_has_lost_its_master
         agent.signal("TERM");
         agent.ends_with(0);
     }
+}
+
+#[test]
+fn a_master_that_has_made_way_is_nobodys_heir_before_it_follows() {
+    let successor = Process::server("made-way-successor", free_port(), "requirepass other\n");
+    let (mut agent, _duke) = master("made-way", &successor, 0);
+    assert!(hook(&agent).wait().unwrap().success());
+    // At its own address the agent stands in for it.
+    let mut server = TcpStream::connect(("127.0.0.1", agent.server.port())).unwrap();
+    let setting = ["replica-priority", "0"].map(Frame::bulk).to_vec();
+    let told = ask(&mut server, &["CONFIG", "GET", "replica-priority"]);
+    assert_eq!(told, Some(Frame::Array(setting)));
+    agent.signal("TERM");
+    agent.ends_with(0);
+}
+
+/// As when whoever reads the container's log has died.
+#[test]
+fn a_log_that_cannot_be_written_stops_nothing() {
+    let log = folder("mute").join("log");
+    symlink("/dev/full", &log).unwrap();
+    let mut agent = Pod {
+        lines: SAVES,
+        ..Pod::named("mute")
+    }
+    .launch();
+    fs::remove_file(&log).unwrap();
+    fs::write(&log, "").unwrap();
+    agent.waits_for_server();
+    agent.signal("TERM");
+    agent.ends_with(0);
+    assert!(agent.folder.join("dump.rdb").exists());
 }
 
 /// An agent with this shutdown script, whose server saves its data; both have so many seconds to stop.
