@@ -39,7 +39,7 @@ use crate::{
 pub use agent::{Lineage, LineageEnd, PodPasswords};
 pub use claim::ClaimFacts;
 pub use kubelet::{Kubelet, ask as ask_kubelets};
-pub use pod::{MainContainer, Phase, PodFacts, has_ended};
+pub use pod::{Hindrance, MainContainer, Phase, PodFacts, has_ended};
 pub use switch::observe_urgently;
 
 pub mod warning;

@@ -148,6 +148,12 @@ impl DukeReport {
         u32::try_from(self.members.len()).unwrap_or(u32::MAX)
     }
 
+    /// Whether that Duke is on its list.
+    #[must_use]
+    pub fn lists(&self, duke: &Self) -> bool {
+        self.members.iter().any(|one| one.id == duke.id)
+    }
+
     /// Whether a failover is under way at this Duke.
     #[must_use]
     pub fn is_failing_over(&self) -> bool {

@@ -36,6 +36,15 @@ pub enum MainContainer {
     Running,
 }
 
+/// Why a pod is not ready although its main container was when last seen.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Hindrance {
+    /// Another container is not, as an exporter that ends whenever it starts.
+    Sidecar,
+    /// Its kubelet no longer reports. The node may be off, or everything else on it may run.
+    SilentKubelet,
+}
+
 /// The facts of one pod.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PodFacts {
@@ -59,8 +68,8 @@ pub struct PodFacts {
     pub phase: Phase,
     /// Whether all its probes pass.
     pub ready: bool,
-    /// A container that is not ready although the main one is, as an exporter that ends whenever it starts.
-    pub failing_sidecar: Option<String>,
+    /// Why it is not ready, if that is not for its main container.
+    pub hindrance: Option<Hindrance>,
     /// Whether it is being deleted.
     pub terminating: bool,
     /// When it is to be gone, if it is being deleted: its grace period ends then.
@@ -120,7 +129,7 @@ impl PodFacts {
                 Some(_) | None => Phase::Pending,
             },
             ready: condition("Ready").is_some_and(|condition| condition.status == "True"),
-            failing_sidecar: failing_sidecar(pod),
+            hindrance: hindrance(pod),
             terminating: meta.deletion_timestamp.is_some(),
             gone_by: meta.deletion_timestamp.as_ref().map(|time| time.0),
             revision: label("controller-revision-hash").unwrap_or_default(),
@@ -159,6 +168,12 @@ impl PodFacts {
     pub fn is_overdue(&self, now: Timestamp) -> bool {
         self.gone_by
             .is_some_and(|by| now.duration_since(by) > OVERDUE)
+    }
+
+    /// Whether Services pass it over because its kubelet no longer reports.
+    #[must_use]
+    pub fn is_unattended(&self) -> bool {
+        self.hindrance == Some(Hindrance::SilentKubelet)
     }
 
     /// Whether its processes may run: also those of a pod that is deleted, which its kubelet may not have heard of.
@@ -204,11 +219,13 @@ fn main_status(pod: &Pod) -> Option<&ContainerStatus> {
     all.find(|status| status.name == *component)
 }
 
-/// That the main container is ready is not enough to tell: it says so still when its node is lost.
-fn failing_sidecar(pod: &Pod) -> Option<String> {
+fn hindrance(pod: &Pod) -> Option<Hindrance> {
     main_status(pod).filter(|main| main.ready)?;
     let mut all = pod.status.as_ref()?.container_statuses.iter().flatten();
-    Some(all.find(|status| !status.ready)?.name.clone())
+    if all.any(|status| !status.ready) {
+        return Some(Hindrance::Sidecar);
+    }
+    trouble::has_silent_kubelet(pod).then_some(Hindrance::SilentKubelet)
 }
 
 fn main_spec(pod: &Pod) -> Option<&Container> {
@@ -315,13 +332,36 @@ mod tests {
     fn a_sidecar_is_blamed_only_beside_a_server_that_is_ready() {
         let one = |name: &str, ready: bool| json!({ "name": name, "image": "x", "imageID": "", "ready": ready, "restartCount": 0 });
         for (server, exporter, blamed) in [
-            (true, false, Some("exporter")),
+            (true, false, Some(Hindrance::Sidecar)),
             (true, true, None),
             (false, false, None),
         ] {
             let all = [one("exporter", exporter), one("pipeline", server)];
             let pod = facts(&json!({ "containerStatuses": all }), &json!([]));
-            assert_eq!(pod.failing_sidecar.as_deref(), blamed);
+            assert_eq!(pod.hindrance, blamed);
+        }
+    }
+
+    #[test]
+    fn a_kubelet_is_blamed_for_a_pod_that_somebody_else_found_unready() {
+        let server = json!({ "name": "pipeline", "image": "x", "imageID": "", "ready": true, "restartCount": 0 });
+        for (ready, reason, containers, is_blamed) in [
+            ("False", "", "True", true),
+            ("False", "ReadinessGatesNotReady", "True", false),
+            // A sidecar among the init containers.
+            ("False", "ContainersNotReady", "False", false),
+            ("True", "", "True", false),
+        ] {
+            let ready = json!({ "type": "Ready", "status": ready, "reason": reason });
+            let containers = json!({ "type": "ContainersReady", "status": containers });
+            let status =
+                json!({ "containerStatuses": [server], "conditions": [ready, containers] });
+            let pod = facts(&status, &json!([]));
+            assert_eq!(
+                (pod.is_unattended(), pod.trouble.is_some()),
+                (is_blamed, is_blamed),
+                "{ready}"
+            );
         }
     }
 

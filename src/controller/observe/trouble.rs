@@ -3,7 +3,7 @@
 //! Says the same for as long as the trouble is the same: no counters, no times, no pauses of the
 //! kubelet's, so that a status that quotes it does not change while nothing changes.
 
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
 
 /// How much is quoted of what a process said last.
 const WORDS_MAX: usize = 300;
@@ -27,11 +27,27 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
         let message = status.message.as_deref().unwrap_or_default();
         return Some(format!("{reason}: {message}"));
     }
+    if has_silent_kubelet(pod) {
+        return Some("the kubelet of its node does not report".to_owned());
+    }
     let init = status.init_container_statuses.iter().flatten();
     let containers = status.container_statuses.iter().flatten();
     init.chain(containers)
         .filter(|container| !container.ready)
         .find_map(of_container)
+}
+
+/// Whether the node controller has taken a pod's readiness away. It leaves that of the containers as it was.
+pub(super) fn has_silent_kubelet(pod: &Pod) -> bool {
+    let condition = |kind: &str| {
+        let mut all = pod.status.as_ref()?.conditions.iter().flatten();
+        all.find(|condition| condition.type_ == kind)
+    };
+    let is_taken = |ready: &PodCondition| {
+        ready.status != "True" && ready.reason.as_deref() != Some("ReadinessGatesNotReady")
+    };
+    condition("ContainersReady").is_some_and(|containers| containers.status == "True")
+        && condition("Ready").is_some_and(is_taken)
 }
 
 fn of_container(container: &ContainerStatus) -> Option<String> {

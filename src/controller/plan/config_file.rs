@@ -365,7 +365,8 @@ pub fn progress(now: &Situation<'_>, settings: &Settings) -> Option<(Reason, Str
             );
             return Some((Reason::DirectiveRefused, message));
         }
-        let trouble = pod.and_then(|pod| pod.facts.trouble.as_ref());
+        let attended = pod.filter(|pod| !pod.facts.is_unattended());
+        let trouble = attended.and_then(|pod| pod.facts.trouble.as_ref());
         return Some(match trouble {
             Some(trouble) => (
                 Reason::DirectiveRefused,

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     api::directive,
-    controller::observe::{DataPod, MainContainer},
+    controller::observe::{DataPod, Hindrance, MainContainer},
     redis_client::node::{LastSave, NodeReport, WriteLog},
 };
 
@@ -222,7 +222,7 @@ fn waits_for_its_sidecar(now: &Situation<'_>, pod: &DataPod) -> bool {
     let is_old = live
         .and_then(current_revision)
         .is_some_and(|revision| pod.facts.revision != revision);
-    is_old && pod.facts.failing_sidecar.is_some() && pod.facts.is_living()
+    is_old && pod.facts.hindrance == Some(Hindrance::Sidecar) && pod.facts.is_living()
 }
 
 /// Whether there is nothing in a pod that could be lost with it.

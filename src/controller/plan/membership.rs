@@ -90,7 +90,7 @@ impl Membership {
     /// Nor is there a next one while too few can be told to bring it into force. Whoever took it would vote with none of those
     /// who are out of the operator's reach, and another operator might tell these another one.
     fn next(&self, now: &Situation<'_>, newest: &DukeReport) -> Roster {
-        let next = successors(&self.members, &newest.members);
+        let next = self.next_members(now, newest);
         let changes = newest.members.iter().any(|one| !next.contains(one))
             || next.len() != newest.members.len();
         let held = roster(now, &newest.version, &newest.members);
@@ -103,6 +103,24 @@ impl Membership {
             ..newest.version.clone()
         };
         roster(now, &version, &next)
+    }
+
+    /// Who is on it. Deleted Dukes that run on, for want of a kubelet, keep the group from being seeded, and may be the only ones
+    /// who remember it: they stay until those who come in their place have learnt from them.
+    fn next_members(&self, now: &Situation<'_>, newest: &DukeReport) -> Vec<Member> {
+        let (listed, mut wanted) = (&newest.members, self.members.clone());
+        let lingering = lingering(now);
+        let lingers = !lingering.is_empty();
+        if !wanted.iter().any(|one| is_among(listed, one)) {
+            wanted.extend(lingering);
+        }
+        let next = successors(&wanted, listed);
+        let stays = |(_, report): &(_, &DukeReport)| next.iter().any(|one| one.id == report.id);
+        let remembering = now.remembering().filter(stays).count();
+        if lingers && remembering < tellers(next.len()).max(1) {
+            return listed.clone();
+        }
+        next
     }
 
     /// The same of the list of data nodes.
@@ -208,12 +226,31 @@ pub fn dukes_are_updated(now: &Situation<'_>, deployment: Option<&Deployment>) -
 #[must_use]
 pub fn dukes_now(now: &Situation<'_>) -> u32 {
     let wanted = now.wanted.dukes;
-    let Some(newest) = now.newest.filter(|newest| wanted < newest.size()) else {
+    let lingering = u32::try_from(lingering(now).len()).unwrap_or(u32::MAX);
+    let size = now
+        .newest
+        .map_or(0, DukeReport::size)
+        .saturating_sub(lingering);
+    if size <= wanted {
         return wanted;
+    }
+    let mut present = now
+        .answering()
+        .filter(|(pod, _)| !pod.facts.is_overdue(now.seen.time));
+    let settled = present.all(|(_, report)| is_up_to_date(now, report)) && now.has_majority();
+    size.saturating_sub(u32::from(settled))
+}
+
+/// The Dukes on the newest list that should be gone by now, and remember the group.
+fn lingering(now: &Situation<'_>) -> Vec<Member> {
+    let all = now
+        .remembering()
+        .filter(|(pod, report)| now.lingers(pod, report));
+    let member = |(pod, report): (&DukePod, &DukeReport)| {
+        let (id, address) = (report.id.clone(), pod.address()?);
+        Some(Member { id, address })
     };
-    let mut answering = now.answering();
-    let settled = answering.all(|(_, report)| is_up_to_date(now, report)) && now.has_majority();
-    newest.size().saturating_sub(u32::from(settled))
+    all.filter_map(member).collect()
 }
 
 /// Whether a Duke holds the newest list, and knows that it is in force.
@@ -272,9 +309,14 @@ fn successors(wanted: &[Member], listed: &[Member]) -> Vec<Member> {
     if staying == 0 {
         return listed.to_vec();
     }
-    let may_come = |count: &usize| (count / 2 + 1).min(count.saturating_sub(1)) <= staying;
+    let may_come = |count: &usize| tellers(*count) <= staying;
     let most = (staying..=wanted.len()).rfind(may_come).unwrap_or(staying);
     next.extend(new.into_iter().take(most.saturating_sub(staying)));
     next.sort();
     next
+}
+
+/// How many Dukes have to remember the group to tell the others, on a list of so many.
+fn tellers(listed: usize) -> usize {
+    (listed / 2 + 1).min(listed.saturating_sub(1))
 }

@@ -160,23 +160,26 @@ fn may_replace(
     }
 }
 
-/// Moves the master away from a pod that is being deleted or scaled away.
+/// Moves the master away from a pod that is being deleted or scaled away, or that its Service passes over.
 fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
     let master = now.master?;
     if !now.has_majority() || !now.master_answers() {
         return None;
     }
     if !master.facts.terminating {
+        // The Dukes reach it, and see no reason to replace it.
+        if master.facts.is_unattended() && heir(now).is_some_and(|heir| heir.facts.ready) {
+            let why =
+                "the kubelet of the master's node does not report, so that no Service leads there";
+            return Some(hand_over_calmly(now, master, memory, why));
+        }
         let why = "the master's pod is to be scaled away";
         let is_extra = master.ordinal >= now.wanted.data;
         return is_extra.then(|| hand_over_if_allowed(now, master, memory, why));
     }
     // This pod goes in any case: any replica that has everything will do.
     let why = "the master's pod is being deleted";
-    let has_successor = now
-        .others()
-        .any(|pod| pod.ordinal < now.wanted.data && now.is_in_sync(pod));
-    if !has_successor {
+    if heir(now).is_none() {
         return Some(Roll::Waiting(format!(
             "{why}, but no replica that stays is in sync"
         )));
@@ -186,20 +189,33 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
 
 fn hand_over_if_allowed(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
     match may_hand_over(now, master) {
-        Ok(()) => match hand_over::pause(now, master, memory) {
-            Some(pause) => Roll::Waiting(pause),
-            None => hand_over(now, master, memory, why),
-        },
+        Ok(()) => hand_over_calmly(now, master, memory, why),
         Err(refusal) => Roll::Waiting(format!("{why}, but {refusal}")),
     }
 }
 
+/// With growing pauses between attempts.
+fn hand_over_calmly(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
+    match hand_over::pause(now, master, memory) {
+        Some(pause) => Roll::Waiting(pause),
+        None => hand_over(now, master, memory, why),
+    }
+}
+
+/// A replica that stays and has all data; one that Services lead to, if there is any.
+fn heir<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
+    let staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
+    staying
+        .filter(|pod| now.is_in_sync(pod))
+        .min_by_key(|pod| !pod.facts.ready)
+}
+
 fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
-    // The Dukes do not know which of those on their lists are to leave.
+    // The Dukes do not know which of those on their lists are to leave, or have no kubelet.
     let may_pick_leaver =
         now.wanted.durability.is_confirmed() && scale::of_record(now) > now.wanted.data;
-    let mut staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
-    let heir = staying.find(|pod| may_pick_leaver && now.is_in_sync(pod));
+    let may_pick_unattended = now.seen.data.iter().any(|pod| pod.facts.is_unattended());
+    let heir = heir(now).filter(|_| may_pick_leaver || may_pick_unattended);
     match hand_over::hand_over(now, master, heir.and_then(DataPod::address), memory, why) {
         Ok(step) => Roll::Step(step),
         Err(why) => Roll::Waiting(why),

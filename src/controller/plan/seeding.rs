@@ -189,9 +189,9 @@ fn is_orphaned(now: &Situation<'_>) -> bool {
         let pod = now.seen.data_at(node.address.ip());
         pod.is_some_and(|pod| pod.answer.given().is_some())
     };
-    let anyone_lives = now.remembering().any(|(_, report)| {
+    let anyone_lives = now.answering().any(|(_, report)| {
         let mut unseen = report.nodes.iter().filter(|node| !answers(node));
-        unseen.any(KnownNode::has_lineage)
+        report.memory && unseen.any(KnownNode::has_lineage)
     });
     !now.seen.data.is_empty()
         && now.master.is_none()

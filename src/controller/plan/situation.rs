@@ -50,7 +50,7 @@ impl<'a> Situation<'a> {
     pub fn of(wanted: &'a Requirements, seen: &'a Observation) -> Self {
         let newest = newest(seen);
         let size = newest.map_or(wanted.dukes, electors);
-        let agreed = agreed(seen, size);
+        let agreed = agreed(seen, newest, size);
         let master = agreed.and_then(|agreed| pod_of(seen, agreed));
         Self {
             wanted,
@@ -76,18 +76,28 @@ impl<'a> Situation<'a> {
             .filter_map(|duke| Some((duke, duke.answer.given()?)))
     }
 
-    /// The Dukes that answered and remember the group.
+    /// The Dukes that answered and remember the group. One that was replaced may run on, and hears of no later master: it has no say.
     pub fn remembering(&self) -> impl Iterator<Item = (&'a DukePod, &'a DukeReport)> + use<'a> {
-        self.answering().filter(|(_, report)| report.memory)
+        let newest = self.newest;
+        let belongs = move |report: &DukeReport| {
+            newest.is_none_or(|newest| newest.lists(report) || newest.electors.contains(&report.id))
+        };
+        self.answering()
+            .filter(move |(_, report)| report.memory && belongs(report))
     }
 
     /// Whether a Duke is to be kept up to date. One that is deleted is, if it does not go and still belongs to the group: its kubelet
     /// may be dead, and it the only one that can replace a master.
     #[must_use]
     pub fn is_in_office(&self, pod: &DukePod, report: &DukeReport) -> bool {
-        let names_it = |newest: &DukeReport| newest.members.iter().any(|it| it.id == report.id);
-        let lingers = pod.facts.is_overdue(self.seen.time) && self.newest.is_some_and(names_it);
-        !pod.facts.terminating || lingers
+        !pod.facts.terminating || self.lingers(pod, report)
+    }
+
+    /// Whether a Duke should be gone by now, and is still on the newest list.
+    #[must_use]
+    pub fn lingers(&self, pod: &DukePod, report: &DukeReport) -> bool {
+        let is_listed = self.newest.is_some_and(|newest| newest.lists(report));
+        is_listed && pod.facts.is_overdue(self.seen.time)
     }
 
     /// Whether a majority of the Dukes answers and remembers: only they decide then.
@@ -385,9 +395,9 @@ fn pod_of(seen: &Observation, master: AgreedMaster) -> Option<&DataPod> {
 }
 
 /// The newest claim, unless it is older than what is on record and only a minority makes it: such
-/// a Duke has slept through a failover.
-fn agreed(seen: &Observation, size: u32) -> Option<AgreedMaster> {
-    let claims: Vec<AgreedMaster> = reports(seen)
+/// a Duke has slept through a failover. Dukes that are off the list hear of none, and are no majority however many they are.
+fn agreed(seen: &Observation, list: Option<&DukeReport>, size: u32) -> Option<AgreedMaster> {
+    let newest = reports(seen)
         .filter(|report| report.memory)
         .filter_map(|report| {
             let (generation, epoch) = (report.generation, report.config_epoch);
@@ -397,15 +407,13 @@ fn agreed(seen: &Observation, size: u32) -> Option<AgreedMaster> {
                 epoch,
             })
         })
-        .collect();
-    let newest = claims
-        .iter()
-        .max_by_key(|claim| (claim.generation, claim.epoch))
-        .copied()?;
+        .max_by_key(|claim| (claim.generation, claim.epoch))?;
     let recorded = (
         positive(seen.status.seed_generation),
         positive(seen.status.epoch),
     );
     let is_current = (newest.generation, newest.epoch) >= recorded;
-    (is_current || claims.len() >= majority(size)).then_some(newest)
+    let is_listed = |report: &&DukeReport| list.is_none_or(|list| list.lists(report));
+    let naming = reports(seen).filter(|report| report.memory && report.master.is_some());
+    (is_current || naming.filter(is_listed).count() >= majority(size)).then_some(newest)
 }

@@ -348,7 +348,7 @@ fn master_of_dukes(now: &Situation<'_>) -> Verdict {
         return no(Reason::NoMajority, lack_of_dukes(now));
     }
     // The Dukes say why a promotion has to wait.
-    let said = now.answering().map(|(_, report)| report.reason.as_str());
+    let said = now.remembering().map(|(_, report)| report.reason.as_str());
     let said = said.into_iter().find(|reason| !reason.is_empty());
     let with = |what: &str| match said {
         Some(why) => format!("{what}: {why}"),

@@ -51,6 +51,20 @@ impl Bed {
         outcome
     }
 
+    /// Does something while the kubelet of a node is dead, and all else there runs on.
+    pub(crate) async fn without_kubelet(
+        &self,
+        node: &str,
+        work: impl AsyncFnOnce() -> Result<()>,
+    ) -> Result<()> {
+        let kubelet = node.replace("node", "kubelet");
+        self.cluster.stop_daemon(&kubelet).await?;
+        let outcome = work().await;
+        self.cluster.start_daemon(&kubelet).await?;
+        self.cluster.ready().await?;
+        outcome
+    }
+
     /// Does something while there is no API server.
     pub(crate) async fn without_api(&self, work: impl AsyncFnOnce() -> Result<()>) -> Result<()> {
         self.cluster.stop_daemon("apiserver").await?;

@@ -72,7 +72,7 @@ pub fn read<'a>(now: &Situation<'a>) -> Order<'a> {
     }
     let pod = now.seen.data.iter().find(|pod| {
         let answers = pod.answer.given().is_some_and(|report| !report.loading);
-        pod.facts.name == name && pod.facts.is_living() && answers
+        pod.facts.name == name && pod.facts.may_serve(now.seen.time) && answers
     });
     let Some(pod) = pod else {
         return Order::Waiting(format!("{name} was chosen and does not answer yet"));

@@ -380,11 +380,12 @@ fn pending(now: &Situation<'_>) -> Vec<Pending> {
 fn pending_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Pending> {
     let name = &pod.facts.name;
     if let Some(report) = pod.answer.given() {
+        let is_stopping = pod.facts.terminating && !pod.facts.is_overdue(now.seen.time);
         let why = if report.loading {
             format!("{name} is still loading its data")
         } else if evidence::is_syncing(report) {
             format!("{name} is copying a master's data")
-        } else if pod.facts.terminating && claim_may_hold_data(now, pod.ordinal) {
+        } else if is_stopping && claim_may_hold_data(now, pod.ordinal) {
             format!("{name} is being deleted, and its successor has its volume")
         } else if matches!(pod.lineage, Answer::Missing(Error::Unreachable { .. })) {
             format!("the agent of {name} does not say yet how new its data is")

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use super::scene::{Scene, blank, data_pod, follower, master, node};
 use crate::controller::{
     memory::{AcceptedMove, Attempt, Setting},
-    observe::Phase,
+    observe::{Hindrance, Phase},
     plan::{
         disruption::may_be_evicted,
         roll::hand_over,
@@ -79,7 +79,7 @@ fn nobody_else_is_taken_down_while_one_is_down() {
 fn break_exporter(scene: &mut Scene, ordinal: u16, is_broken: bool) {
     let facts = &mut scene.pod(ordinal).facts;
     facts.ready = !is_broken;
-    facts.failing_sidecar = is_broken.then(|| "exporter".to_owned());
+    facts.hindrance = is_broken.then_some(Hindrance::Sidecar);
 }
 
 #[test]
@@ -255,6 +255,27 @@ fn a_terminating_master_hands_over_while_it_still_can() {
     let mut scene = Scene::settled(3, 3);
     scene.pod(0).facts.terminating = true;
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1"]);
+}
+
+/// Its kubelet dies, and everything else on its node runs on.
+fn lose_kubelet(scene: &mut Scene, ordinal: u16) {
+    let facts = &mut scene.pod(ordinal).facts;
+    (facts.ready, facts.hindrance) = (false, Some(Hindrance::SilentKubelet));
+}
+
+#[test]
+fn a_master_whose_kubelet_is_dead_hands_over_to_a_pod_that_services_lead_to() {
+    let mut scene = Scene::settled(3, 3);
+    lose_kubelet(&mut scene, 1);
+    assert_eq!(scene.steps(), [""; 0]);
+    lose_kubelet(&mut scene, 0);
+    assert_eq!(scene.steps(), ["FailOver by 10.0.1.1 to 10.0.0.3"]);
+    scene.pod(0).facts.terminating = true;
+    assert_eq!(scene.steps(), ["FailOver by 10.0.1.1 to 10.0.0.3"]);
+    scene.pod(0).facts.terminating = false;
+    let facts = &mut scene.pod(2).facts;
+    (facts.ready, facts.hindrance) = (false, Some(Hindrance::Sidecar));
+    assert_eq!(scene.steps(), [""; 0], "nobody is better off");
 }
 
 #[test]

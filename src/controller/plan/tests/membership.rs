@@ -3,9 +3,12 @@
 use jiff::SignedDuration;
 
 use super::scene::{Scene, blank, data_pod, duke, duke_pod, follower, member, node, version};
-use crate::controller::{
-    observe::Phase,
-    plan::{membership::dukes_now, situation::Situation},
+use crate::{
+    controller::{
+        observe::Phase,
+        plan::{membership::dukes_now, situation::Situation},
+    },
+    redis_client::duke::DukeReport,
 };
 
 fn told(scene: &mut Scene, step: &str) -> Vec<String> {
@@ -98,6 +101,60 @@ fn a_duke_that_should_long_be_gone_is_still_told_of_data_nodes() {
     assert_eq!(told(&mut scene, "TellNodes").len(), 1);
     "replaced".clone_into(&mut scene.report(0).members[0].id);
     assert_eq!(told(&mut scene, "TellNodes"), [""; 0]);
+}
+
+/// It was deleted long ago, and its kubelet is dead.
+fn linger(scene: &mut Scene, index: u32) {
+    let long_ago = scene.seen.time - SignedDuration::from_secs(60);
+    let facts = &mut scene.duke(index).facts;
+    (facts.terminating, facts.gone_by) = (true, Some(long_ago));
+}
+
+#[test]
+fn dukes_that_all_outlive_their_kubelets_stay_until_their_successors_have_learnt() {
+    let mut scene = Scene::settled(3, 3);
+    (0..3).for_each(|index| linger(&mut scene, index));
+    scene.seen.dukes.extend((3..6).map(duke_pod));
+    let first = "TellRoster 10.0.1.1 1.2: 3 of id0 id1 id2 id3 id4";
+    assert_eq!(told(&mut scene, "TellRoster")[0], first);
+    (0..5).for_each(|index| hold(&mut scene, index, 2, &[0, 1, 2, 3, 4], true));
+    assert_eq!(dukes_now(&Situation::of(&scene.wanted, &scene.seen)), 3);
+    for learner in [3, 4] {
+        assert_eq!(told(&mut scene, "TellRoster"), [""; 0]);
+        let id = scene.report(learner).id.clone();
+        *scene.report(learner) = DukeReport {
+            id,
+            ..scene.report(0).clone()
+        };
+    }
+    let learnt = scene.duke(4).answer.clone();
+    scene.mute_duke(4);
+    assert_eq!(told(&mut scene, "TellRoster"), [""; 0], "it may not have");
+    scene.duke(4).answer = learnt;
+    let second = "TellRoster 10.0.1.1 1.3: 2 of id3 id4 id5";
+    assert_eq!(told(&mut scene, "TellRoster")[0], second);
+}
+
+/// They hear of no later master, and find the last one they knew a replica.
+#[test]
+fn replaced_dukes_that_run_on_have_no_say() {
+    let mut scene = Scene::settled(3, 5);
+    scene.wanted.dukes = 3;
+    scene.live(3, "r1", 3);
+    (0..5).for_each(|index| hold(&mut scene, index, 2, &[2, 3, 4], true));
+    for index in [0, 1] {
+        linger(&mut scene, index);
+        let report = scene.report(index);
+        (report.master, report.config_epoch) = (Some(node(1)), 4);
+        report.flags = vec!["s_down".to_owned()];
+        "it does not belong to its group any more".clone_into(&mut report.reason);
+    }
+    let status = scene.plan().status;
+    assert_eq!(status.master.as_deref(), Some("pipeline-tea-0"));
+    assert_eq!(status.phase_reason, None);
+    (2..5).for_each(|index| scene.mute_duke(index));
+    let plan = scene.plan();
+    assert_eq!((plan.status.epoch, plan.steps), (Some(5), Vec::new()));
 }
 
 #[test]

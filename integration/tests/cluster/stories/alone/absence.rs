@@ -1,18 +1,26 @@
-//! Those who look after a group are away: all Dukes, the API server, or the operator.
+//! Those who look after a group are away: all Dukes, the API server, a kubelet, or the operator.
 
-use std::time::Duration;
+use std::{fs, time::Duration};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
+use integration::{
+    process,
+    scene::{PodView, eventually, patiently},
+};
 use serde_json::json;
 use tokio::time::sleep;
 
 use crate::{
-    bed::Bed,
-    stories::{Group, MASTERLESS, SOME, figure, nothing_lost},
+    bed::{Bed, SETTLE},
+    stories::{Group, MASTERLESS, SOME, figure, group::CLIENTS, nothing_lost},
 };
 
 /// What a busy machine may cost a client that nothing happens to, in milliseconds.
 const PAUSE: u64 = 1_000;
+/// How long a tick of the kernel's clock is, in which it tells of processes.
+const TICK_MS: u64 = 10;
+/// All that there are.
+const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_write_on_while_there_is_no_duke() -> Result<()> {
@@ -21,7 +29,6 @@ async fn clients_write_on_while_there_is_no_duke() -> Result<()> {
     let master = group.settled().await?;
     group.fill(SOME).await?;
     let writer = group.writes_by_service(200).await?;
-    let nodes = ["node-1", "node-2", "node-3"];
     let away = async || {
         for duke in group.dukes().await? {
             group.scene.delete_pod(&duke.name, true).await?;
@@ -32,7 +39,7 @@ async fn clients_write_on_while_there_is_no_duke() -> Result<()> {
         }
         Ok(())
     };
-    bed.cordoned(&nodes, away).await?;
+    bed.cordoned(&NODES, away).await?;
     group.has_master(MASTERLESS).await?;
     let present = group.has_kept(SOME).await?;
     ensure!(present.uid == master.uid, "{} is master", present.name);
@@ -43,6 +50,59 @@ async fn clients_write_on_while_there_is_no_duke() -> Result<()> {
     ensure!(report.gap_ms < PAUSE, "no write for {} ms", report.gap_ms);
     nothing_lost("a client of the Service", &report)?;
     group.end().await
+}
+
+/// Timed from when the processes of a majority of them were started.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
+async fn new_dukes_soon_name_the_master() -> Result<()> {
+    let bed = Bed::alone().await?;
+    let group = Group::whole(&bed, "new-dukes", &json!({})).await?;
+    let mut times = Vec::new();
+    for _ in 0..10 {
+        bed.cordoned(&NODES, async || {
+            for duke in group.dukes().await? {
+                let process = bed.server(&group.scene, &duke.name).await?;
+                group.scene.delete_pod(&duke.name, true).await?;
+                process.end().await?;
+            }
+            Ok(())
+        })
+        .await?;
+        eventually("the Dukes name a master", MASTERLESS, async || {
+            discover(&group).await
+        })
+        .await?;
+        let named = ticks_now()?;
+        group.settled().await?;
+        let mut starts = Vec::new();
+        for duke in group.dukes().await? {
+            starts.push(bed.server(&group.scene, &duke.name).await?.start);
+        }
+        starts.sort_unstable();
+        times.push(named.saturating_sub(starts[1]) * TICK_MS);
+    }
+    times.sort_unstable();
+    figure("new Dukes name the master after, ms", format!("{times:?}"));
+    group.end().await
+}
+
+/// Asks the Dukes' Service for the master once, and does not wait for a packet that was lost.
+async fn discover(group: &Group<'_>) -> Result<()> {
+    let dukes = format!("redis://{}", group.host("duke", 26379));
+    let mut command = group.bed.program_on(CLIENTS, "timeout")?;
+    command.args(["0.2", "redis-cli", "-u", &dukes]);
+    let said =
+        process::run(command.args(["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"])).await?;
+    ensure!(said.contains("6379"), "{said}");
+    Ok(())
+}
+
+/// Since the machine's start, as the starts of processes are told.
+fn ticks_now() -> Result<u64> {
+    let uptime = fs::read_to_string("/proc/uptime")?;
+    let (seconds, _) = uptime.split_once(' ').context("it has two numbers")?;
+    Ok(seconds.replace('.', "").parse()?)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -94,4 +154,70 @@ async fn clients_of_the_service_outlast_a_deleted_master_and_an_operator_that_is
         nothing_lost("a client of the Service", &report)?;
     }
     group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
+async fn a_master_whose_kubelet_is_dead_makes_way_for_one_that_its_service_leads_to() -> Result<()>
+{
+    let bed = Bed::alone().await?;
+    let group = Group::whole(&bed, "no-kubelet", &json!({})).await?;
+    let master = group.settled().await?;
+    let writer = group.writes_by_sentinel(200).await?;
+    bed.without_kubelet(&master.node, async || {
+        group.has_another_master(&master.name).await?;
+        is_served(&group).await?;
+        group
+            .says(&["the kubelet of its node does not report"], SETTLE)
+            .await
+    })
+    .await?;
+    group.settled().await?;
+    nothing_lost("a client of the Dukes", &writer.stop().await?)?;
+    group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
+async fn the_only_duke_is_succeeded_although_no_kubelet_stops_it() -> Result<()> {
+    let bed = Bed::alone().await?;
+    let group = Group::whole(&bed, "ghost", &json!({ "duke": { "replicas": 1 } })).await?;
+    let duke = group.dukes().await?.pop().context("there is a Duke")?;
+    bed.without_kubelet(&duke.node, async || {
+        // As Kubernetes does after five minutes.
+        bed.cordoned(&[&duke.node], async || {
+            group.scene.delete_pod(&duke.name, false).await?;
+            patiently("another Duke is ready", 2 * SETTLE, async || {
+                let is_successor = |other: &PodView| other.ready && other.uid != duke.uid;
+                ensure!(
+                    group.dukes().await?.iter().any(is_successor),
+                    "{}",
+                    group.said().await?
+                );
+                Ok(())
+            })
+            .await
+        })
+        .await?;
+        // The former one hears nothing of this.
+        let master = group.scene.view("demo").await?.master;
+        group.order_move().await?;
+        group.has_another_master(&master).await?;
+        bed.window().await?;
+        is_served(&group).await?;
+        let said = group.said().await?;
+        ensure!(!group.scene.view("demo").await?.master.is_empty(), "{said}");
+        Ok(())
+    })
+    .await?;
+    group.settled().await?;
+    group.end().await
+}
+
+/// Waits until the Service leads to a master that takes writes.
+async fn is_served(group: &Group<'_>) -> Result<()> {
+    patiently("a client of the Service writes", SETTLE, async || {
+        group.writes_by_service(100).await?.stop().await.map(drop)
+    })
+    .await
 }

@@ -105,7 +105,7 @@ fn facts(name: String, ip: IpAddr) -> PodFacts {
         zone: None,
         phase: Phase::Running,
         ready: true,
-        failing_sidecar: None,
+        hindrance: None,
         terminating: false,
         gone_by: None,
         revision: "r1".to_owned(),

@@ -54,6 +54,17 @@ fn a_human_chooses_what_cannot_be_compared() {
 }
 
 #[test]
+fn a_human_may_choose_a_deleted_pod_that_no_kubelet_stops() {
+    let mut scene = undecided();
+    order(&mut scene, "pipeline-tea-1");
+    scene.pod(1).facts.terminating = true;
+    assert_ne!(outcome(&mut scene), "pipeline-tea-1");
+    let long_ago = scene.seen.time - jiff::SignedDuration::from_secs(60);
+    scene.pod(1).facts.gone_by = Some(long_ago);
+    assert_eq!(outcome(&mut scene), "pipeline-tea-1");
+}
+
+#[test]
 fn a_human_may_choose_although_a_majority_of_dukes_remembers() {
     let mut scene = Scene::settled(3, 3);
     scene.mute_data(0);

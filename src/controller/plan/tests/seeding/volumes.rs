@@ -90,6 +90,10 @@ fn the_volume_of_a_pod_that_is_being_deleted_comes_back_with_its_successor() {
     scene.pod(0).facts.terminating = true;
     let waits = "waits: pipeline-tea-0 is being deleted, and its successor has its volume";
     assert_eq!(outcome(&mut scene), waits);
+    // Its kubelet is dead: there will be no successor.
+    let long_ago = scene.seen.time - jiff::SignedDuration::from_secs(60);
+    scene.pod(0).facts.gone_by = Some(long_ago);
+    assert_eq!(outcome(&mut scene), "pipeline-tea-0");
 }
 
 /// Between the end of a pod and its successor there is nobody to ask.
