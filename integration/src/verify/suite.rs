@@ -213,6 +213,13 @@ pub(super) const SUITES: &[Suite] = &[
     )
     .long()
     .with(&[("MISHAPS", "100000..120000")]),
+    tests(
+        "empty-restarts",
+        15,
+        "test --package duke --locked --test group back_empty",
+    )
+    .long()
+    .with(&[("EMPTY_RESTARTS", "100")]),
     tests("upstream", 8, "testbed upstream"),
     tests("upstream-often", 20, "testbed upstream --times 3").long(),
     tests(
@@ -239,7 +246,7 @@ pub(super) const SUITES: &[Suite] = &[
     tests(
         "nemesis-hour",
         70,
-        "testbed nemesis --runs 2 --scope steady --durability Bounded --minutes 60",
+        "testbed nemesis --runs 2 --scope steady --durability Bounded --minutes 60 --beside-stock",
     )
     .long(),
     tests(

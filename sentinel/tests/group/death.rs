@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
+use duke_resp::Frame;
 
 use crate::prober::Prober;
 use crate::world::{Duke, World, wait_for};
@@ -57,6 +58,29 @@ fn a_dead_master_is_replaced_long_before_silence_counts() {
     let told = |duke: &Duke| duke.status("made-because").unwrap_or_default();
     let told: String = world.dukes.iter().map(told).collect();
     assert!(told.contains("were refused by it"), "{told:?}");
+}
+
+/// As when whoever runs it starts it again at once, and it keeps nothing on disk. `EMPTY_RESTARTS` says how often.
+#[test]
+fn a_master_that_is_back_empty_within_milliseconds_takes_no_key_with_it() {
+    let often = std::env::var("EMPTY_RESTARTS").map_or(3, |often| often.parse().unwrap());
+    let mut world = World::seeded("back-empty");
+    let mut master = world.nodes[0].address();
+    for keys in 1..=often {
+        wait_for("both replicas to have another key", || {
+            let mut client = world.node(master).login()?;
+            client.ask(&["SET", &keys.to_string(), "1"])?;
+            ensure!(client.ask(&["WAIT", "2", "100"])? == Frame::Integer(2));
+            Ok(())
+        });
+        world.node(master).restart_empty();
+        master = world.next_master(master);
+        world.settled(master);
+        for node in &world.nodes {
+            let found = wait_for("its keys", || node.login()?.ask(&["DBSIZE"]));
+            assert_eq!(found, Frame::Integer(keys), "{}", node.ip);
+        }
+    }
 }
 
 /// Waits until the Dukes know both replicas in touch: only who was can tell them of the master's death.

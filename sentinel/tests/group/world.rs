@@ -248,6 +248,12 @@ impl Node {
         self.process = Self::spawn(&self.folder);
     }
 
+    /// The same without the snapshot that it was given as a replica.
+    pub(crate) fn restart_empty(&mut self) {
+        drop(fs::remove_file(self.folder.join("dump.rdb")));
+        self.restart();
+    }
+
     pub(crate) fn login(&self) -> Result<Wire> {
         Wire::login(self.address(), PATIENCE, "operator", OPERATOR_PASSWORD)
     }
