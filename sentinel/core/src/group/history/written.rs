@@ -85,7 +85,10 @@ impl Written {
     /// Whether it is known to lack no more than may be lost where that is bounded. What was written while the master did not
     /// tell of it may be of any age.
     pub(super) fn is_within_bound(&self, part: u64) -> bool {
-        let has_all = self.samples.back().is_some_and(|last| last.offset <= part);
+        let has_all = self
+            .samples
+            .back()
+            .is_some_and(|last| !is_written_between(part, last.offset));
         let is_matched = |sample: &Sample| sample.is_exact && sample.offset <= part;
         has_all
             || self
@@ -98,7 +101,7 @@ impl Written {
     fn skip_heartbeat(&mut self, offset: u64) -> u64 {
         let is_idle = self
             .streamed
-            .is_some_and(|before| matches!(offset.saturating_sub(before), 0 | HEARTBEAT_BYTES));
+            .is_some_and(|before| !is_written_between(before, offset));
         self.streamed = self.streamed.max(Some(offset));
         let last = self.samples.iter().map(|sample| sample.offset).max();
         last.filter(|_| is_idle)
@@ -125,6 +128,11 @@ impl Written {
         let last = self.samples.back().map_or(sample.at, |last| last.at);
         last.saturating_sub(sample.at)
     }
+}
+
+/// Whether a write may lie between two offsets of one stream.
+fn is_written_between(earlier: u64, later: u64) -> bool {
+    !matches!(later.saturating_sub(earlier), 0 | HEARTBEAT_BYTES)
 }
 
 #[cfg(test)]
@@ -172,6 +180,16 @@ mod tests {
             assert_eq!(written.is_outdated(100), lags);
             assert_eq!(written.is_within_bound(100), !lags);
         }
+    }
+
+    /// The Dukes lose the master first, then its replicas do, one after the other.
+    #[test]
+    fn who_lacks_only_a_heartbeat_that_another_replica_got_has_all_writes() {
+        let mut written = Written::default();
+        written.note(at(0), 100);
+        written.note_at_least(at(2_000), 500 + HEARTBEAT_BYTES);
+        written.note_at_least(at(2_000), 500);
+        assert!(written.is_within_bound(500) && !written.is_within_bound(499));
     }
 
     #[test]
