@@ -325,7 +325,14 @@ impl Oracle {
         {
             self.check_choice(duke, now, &next, target, nodes, history);
             self.check_need(duke, &next, target);
-            self.check_emptier(duke, &next, target, nodes, history);
+            // A master that has made way in vain gets its role back, however little it has.
+            let is_undone = self.watches[duke].ordered
+                && told.is_some()
+                && next.master == Some(target)
+                && !next.master_down;
+            if !is_undone {
+                self.check_emptier(duke, &next, target, nodes, history);
+            }
             self.check_bound(duke, &next, target, nodes, history);
         }
     }
