@@ -143,6 +143,16 @@ fn group(groups: &Groups, key: &NamespacedName) -> Arc<Group> {
     Arc::clone(groups.entry(key.clone()).or_default())
 }
 
+/// Whether half of the groups that could be asked were in reach; nothing if there are none.
+fn reaches(groups: &Groups) -> Option<bool> {
+    let groups = groups.lock().unwrap_or_else(PoisonError::into_inner);
+    let asked = groups
+        .values()
+        .filter_map(|group| group.memory().is_in_reach);
+    let (reached, missed): (Vec<bool>, Vec<bool>) = asked.partition(|is_reached| *is_reached);
+    (reached.len() + missed.len() > 0).then_some(reached.len() >= missed.len())
+}
+
 /// What all passes share.
 struct Context {
     client: Client,
@@ -237,6 +247,12 @@ impl Controller {
             woken: UnboundedReceiverStream::new(woken),
             _watches: watches,
         }
+    }
+
+    /// What tells, while the controller works, whether it [reaches](observe::Observation::is_in_reach) its groups.
+    pub fn reach(&self) -> impl Fn() -> Option<bool> + use<> {
+        let groups = Arc::clone(&self.context.groups);
+        move || reaches(&groups)
     }
 
     /// Works until `stop` is cancelled; running passes are finished then, and no others begun. Work that is dropped may be begun again.

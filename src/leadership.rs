@@ -15,6 +15,7 @@ use tokio::time::Instant;
 pub use self::driver::{Leader, LeaseLost};
 
 mod driver;
+pub mod isolation;
 
 /// The times of the lease.
 ///

@@ -2,7 +2,7 @@
 //!
 //! A replica that could not renew the Lease in time drops what it was doing: a write could reach the API
 //! server after another replica has begun. If none has, it goes on with what it knows; otherwise it
-//! forgets everything and stands again.
+//! forgets everything and stands again. One that reaches no pods gives the Lease back: another node may be better off.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,7 +16,7 @@ use crate::{
     cli::Run,
     controller::{Controller, Setup, resolve::Defaults},
     kubernetes_client,
-    leadership::{Leader, LeaseLost},
+    leadership::{Leader, LeaseLost, isolation::Isolation},
     metrics::Metrics,
     serve::{self, Readiness},
     shutdown,
@@ -24,6 +24,19 @@ use crate::{
 
 /// How long passes that are under way may take to end after a signal.
 const FAREWELL_LIMIT: Duration = Duration::from_secs(5);
+
+/// How long a standby is given to take that Lease.
+const HEAD_START: Duration = Duration::from_secs(3);
+
+/// Why work has ended.
+enum Ended {
+    /// The operator is to stop.
+    Stopped,
+    /// It reaches no pods.
+    Isolated,
+    /// Another replica may lead by now.
+    Lost(LeaseLost),
+}
 
 /// Runs until a signal.
 ///
@@ -85,42 +98,65 @@ fn allow_all_files() {
 
 /// Waits for the lead and works while it lasts, again and again until `stop` is cancelled.
 async fn lead(leader: &mut Leader, setup: &Setup, readiness: &Readiness, stop: &CancellationToken) {
+    let mut isolation = Isolation::default();
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
             () = leader.stand(|| readiness.set_ready()) => {}
         }
         let mut controller = Controller::new(setup.clone());
-        while let Some(lost) = work(leader, &mut controller, &setup.metrics, stop).await {
-            error!(error = %lost, "lost the lead, dropped all work");
+        loop {
+            match work(
+                leader,
+                &mut controller,
+                &setup.metrics,
+                &mut isolation,
+                stop,
+            )
+            .await
+            {
+                Ended::Stopped => return leader.give_back().await,
+                Ended::Isolated => {
+                    warn!("reaches the pods of too few nodes, and lets another replica try");
+                    leader.give_back().await;
+                    stop.run_until_cancelled(tokio::time::sleep(HEAD_START))
+                        .await;
+                    break;
+                }
+                Ended::Lost(lost) => error!(error = %lost, "lost the lead, dropped all work"),
+            }
             tokio::select! {
                 () = stop.cancelled() => return,
                 is_ours = leader.regain() => if !is_ours { break },
             }
             info!("regained the lead, which nobody else had taken");
         }
-        if stop.is_cancelled() {
-            return leader.give_back().await;
-        }
     }
 }
 
-/// Works until `stop` is cancelled or the lead is lost; says how it was.
+/// Works until `stop` is cancelled, the lead is lost, or pods have been out of reach for too long.
 async fn work(
     leader: &mut Leader,
     controller: &mut Controller,
     metrics: &Metrics,
+    isolation: &mut Isolation,
     stop: &CancellationToken,
-) -> Option<LeaseLost> {
+) -> Ended {
     metrics.lead(true);
+    let (ending, reach) = (stop.child_token(), controller.reach());
     let lost = tokio::select! {
         lost = leader.hold() => Some(lost),
-        () = controller.work(stop.clone()) => None,
+        () = controller.work(ending.clone()) => None,
         () = async {
-            stop.cancelled().await;
+            stop.run_until_cancelled(isolation.wait(reach)).await;
+            ending.cancel();
             tokio::time::sleep(FAREWELL_LIMIT).await;
         } => None,
     };
     metrics.lead(false);
-    lost
+    match lost {
+        Some(lost) => Ended::Lost(lost),
+        None if stop.is_cancelled() => Ended::Stopped,
+        None => Ended::Isolated,
+    }
 }

@@ -169,10 +169,14 @@ impl Executor<'_> {
         execution
     }
 
-    /// Whether a step would keep clients from a new master: a webhook may hold each write of an object for seconds.
+    /// Whether a step is left because there is a new master. A webhook may hold each write of an object for seconds, which would
+    /// keep clients from it; and a pod that was to go may be that master.
     fn is_overtaken(&self, step: &Step) -> bool {
         let switched = self.switched.lock().unwrap_or_else(PoisonError::into_inner);
-        switched.is_some() && step.action.object().is_some() && !step.action.leads_clients()
+        let action = &step.action;
+        let delays = action.object().is_some() && !action.leads_clients();
+        let harms = matches!(action, Action::DeletePod { .. } | Action::RecordSeed { .. });
+        switched.is_some() && (delays || harms)
     }
 
     /// Takes steps of different servers at once, those of one server in order.

@@ -213,6 +213,8 @@ pub struct Memory {
     pub leaderless_since: Option<Instant>,
     /// Since when a majority of Dukes holds the master for lost and makes nobody master in its place.
     pub unfit_since: Option<Instant>,
+    /// Whether the operator [reached](Observation::is_in_reach) the group when it last looked.
+    pub is_in_reach: Option<bool>,
     /// Who has left and is of record still, where writes are confirmed.
     pub departure: Option<Departure>,
     /// What was tried against one node's holding a majority of the Dukes.

@@ -48,6 +48,7 @@ mod agent;
 mod claim;
 mod kubelet;
 mod pod;
+mod reach;
 mod switch;
 mod trouble;
 

@@ -140,7 +140,7 @@ impl Pass<'_> {
             let mut memory = self.group.memory();
             plan::announce(wanted, &seen, renderer, &mut memory)
         };
-        self.announce(&plan).await
+        self.announce(&self.sparing_orphans(plan)).await
     }
 
     /// Writes the slices and then the labels, and beside them the status: each is right by itself. Slices lead clients to the new
@@ -213,6 +213,7 @@ impl Pass<'_> {
         {
             let mut memory = self.group.memory();
             memory.reticent = seen.reticent();
+            memory.is_in_reach = seen.is_in_reach();
             memory.mark_older_claims(&mut seen, &Names::new(&self.key.1));
         }
         if seen.anyone_answers() {
@@ -277,7 +278,7 @@ impl Pass<'_> {
         self.listen(&seen, questions.credentials.as_ref());
         let plan = {
             let mut memory = self.group.memory();
-            plan::halt(wanted, &seen, renderer, why, &mut memory)
+            self.sparing_orphans(plan::halt(wanted, &seen, renderer, why, &mut memory))
         };
         let requeue = plan.requeue;
         self.carry_out(&plan, questions.credentials.as_ref())
@@ -331,6 +332,14 @@ impl Pass<'_> {
         complete(plan, errors)
     }
 
+    /// A Pipeline that was deleted takes nothing back: what `--cascade=orphan` has left would go with it after all.
+    fn sparing_orphans(&self, mut plan: Plan) -> Plan {
+        if self.pipeline.metadata.deletion_timestamp.is_some() {
+            plan.steps.retain(|step| !step.action.adopts());
+        }
+        plan
+    }
+
     /// Asks the API server. What `--cascade=orphan` has left may be seen before the Pipeline's deletion is: taken back by that
     /// Pipeline it would be deleted after all.
     async fn is_still_there(&self) -> Result<bool, Error> {
@@ -348,7 +357,8 @@ impl Pass<'_> {
             }
         })?;
         let is_same = |meta: &ObjectMeta| meta.uid == self.pipeline.metadata.uid;
-        Ok(found.is_some_and(|it| is_same(&it.metadata) && goes_on(&it.metadata)))
+        Ok(found
+            .is_some_and(|it| is_same(&it.metadata) && it.metadata.deletion_timestamp.is_none()))
     }
 
     /// Answers a human's order when the status says what came of it, and takes it away. Whoever waits for that finds the

@@ -187,8 +187,7 @@ impl Plan {
     /// Whether it takes back an object that has lost its owner.
     #[must_use]
     pub fn adopts(&self) -> bool {
-        let mut actions = self.steps.iter().map(|step| &step.action);
-        actions.any(|action| matches!(action, step::Action::Adopt { .. }))
+        self.steps.iter().any(|step| step.action.adopts())
     }
 }
 

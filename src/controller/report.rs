@@ -3,9 +3,12 @@
 //! The status is written only when it differs from what is there, and over the version it was
 //! computed from: of two operators, the one that looked at something older is refused.
 
+use std::time::Duration;
+
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{Event, Recorder};
-use tracing::{debug, info, warn};
+use tokio::time::timeout;
+use tracing::{Instrument as _, debug, info, warn};
 
 use super::{
     apply::{Error, Executor},
@@ -15,6 +18,9 @@ use super::{
 use crate::api::PipelineStatus;
 
 pub mod event;
+
+/// How long a pass waits for an event to be taken.
+const EVENT_PATIENCE: Duration = Duration::from_millis(200);
 
 /// Where events go.
 pub struct EventSink<'a> {
@@ -94,30 +100,37 @@ pub async fn publish_changes(
         );
     }
     for event in event::of_change(before, after) {
-        publish(sink, &event).await;
+        publish(sink, event).await;
     }
 }
 
 /// Says which of the steps that were taken a human would want to know of.
 pub async fn publish_steps(sink: &EventSink<'_>, steps: &[&Step]) {
     for event in steps.iter().filter_map(|step| event::of_step(step)) {
-        publish(sink, &event).await;
+        publish(sink, event).await;
     }
 }
 
 /// Says how a human's order was answered.
 pub async fn publish_answer(sink: &EventSink<'_>, answer: &OrderAnswer) {
-    publish(sink, &event::of_answer(answer)).await;
+    send(sink.recorder, &event::of_answer(answer), &sink.subject).await;
 }
 
 /// Says that a Pipeline is left alone, since this operator cannot read it.
 pub async fn publish_unreadable(sink: &EventSink<'_>, error: &impl std::fmt::Display) {
-    publish(sink, &event::of_unreadable(&error.to_string())).await;
+    publish(sink, event::of_unreadable(&error.to_string())).await;
+}
+
+/// An event that takes long is left to arrive by itself: the pass may have a new master to follow.
+async fn publish(sink: &EventSink<'_>, event: Event) {
+    let (recorder, subject) = (sink.recorder.clone(), sink.subject.clone());
+    let sending = async move { send(&recorder, &event, &subject).await };
+    drop(timeout(EVENT_PATIENCE, tokio::spawn(sending.in_current_span())).await);
 }
 
 /// An event that could not be published is lost; the status says the same.
-async fn publish(sink: &EventSink<'_>, event: &Event) {
-    if let Err(error) = sink.recorder.publish(event, &sink.subject).await {
+async fn send(recorder: &Recorder, event: &Event, subject: &ObjectReference) {
+    if let Err(error) = recorder.publish(event, subject).await {
         warn!(reason = event.reason, %error, "failed to publish an event");
     }
 }

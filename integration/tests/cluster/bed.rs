@@ -21,7 +21,7 @@ use k8s_openapi::api::{
     core::v1::{Pod, Service},
 };
 use kube::{
-    Api, Client,
+    Api, Client, ResourceExt as _,
     api::{DeleteParams, ListParams},
 };
 use tokio::{
@@ -201,6 +201,11 @@ impl Bed {
 
     /// Waits until one of the operator's pods holds the lease.
     pub(crate) async fn operator_leads(&self) -> Result<()> {
+        self.leading_operator().await.map(drop)
+    }
+
+    /// The same; returns that pod.
+    pub(crate) async fn leading_operator(&self) -> Result<Pod> {
         let client = self.client().await?;
         let (name, namespace) = operator::DEPLOYMENT;
         let leases: Api<Lease> = Api::namespaced(client.clone(), namespace);
@@ -214,13 +219,9 @@ impl Bed {
                 let selector =
                     ListParams::default().labels("app.kubernetes.io/name=pipelineoperator");
                 let living = pods.list(&selector).await?;
-                let held = living
-                    .items
-                    .iter()
-                    .filter_map(|pod| pod.metadata.name.as_deref())
-                    .any(|pod| holder.starts_with(pod));
-                ensure!(held, "the lease is held by {holder:?}");
-                Ok(())
+                let holds = |pod: &Pod| holder.starts_with(&pod.name_any());
+                let leader = living.into_iter().find(holds);
+                leader.with_context(|| format!("the lease is held by {holder:?}"))
             },
         )
         .await

@@ -19,7 +19,7 @@ pub enum Phase {
     Over,
     /// It waits for a node, an image, a volume.
     Pending,
-    /// Its containers were started.
+    /// Its main container was started.
     Running,
     /// Its node does not tell.
     Unknown,
@@ -68,6 +68,8 @@ pub struct PodFacts {
     pub phase: Phase,
     /// Whether all its probes pass.
     pub ready: bool,
+    /// When that last changed.
+    pub readiness_since: Option<Timestamp>,
     /// Why it is not ready, if that is not for its main container.
     pub hindrance: Option<Hindrance>,
     /// Whether it is being deleted.
@@ -113,6 +115,7 @@ impl PodFacts {
                 .and_then(|all| all.iter().find(|condition| condition.type_ == kind))
         };
         let requested = pod.annotations().get(label::FILES_REQUESTED);
+        let main = main_container(main_status(pod));
         Some(Self {
             name: meta.name.clone()?,
             uid: meta.uid.clone()?,
@@ -124,11 +127,15 @@ impl PodFacts {
             zone: label(label::ZONE),
             phase: match status.and_then(|status| status.phase.as_deref()) {
                 Some("Running") => Phase::Running,
+                // A pod is pending while any container waits, as an exporter does for its image.
+                Some("Pending") if main == MainContainer::Running => Phase::Running,
                 Some("Succeeded" | "Failed") => Phase::Over,
                 Some("Unknown") => Phase::Unknown,
                 Some(_) | None => Phase::Pending,
             },
             ready: condition("Ready").is_some_and(|condition| condition.status == "True"),
+            readiness_since: condition("Ready")
+                .and_then(|ready| Some(ready.last_transition_time.as_ref()?.0)),
             hindrance: hindrance(pod),
             terminating: meta.deletion_timestamp.is_some(),
             gone_by: meta.deletion_timestamp.as_ref().map(|time| time.0),
@@ -136,7 +143,7 @@ impl PodFacts {
             role: label(label::ROLE),
             trouble: trouble::of(pod),
             image: main_spec(pod).and_then(|main| main.image.clone()),
-            main: main_container(main_status(pod)),
+            main,
             claim: claim(pod),
             files_requested: requested.and_then(|time| time.parse().ok()),
             is_probed_by_tls: is_probed_by_tls(pod),
@@ -170,10 +177,11 @@ impl PodFacts {
             .is_some_and(|by| now.duration_since(by) > OVERDUE)
     }
 
-    /// Whether Services pass it over because its kubelet no longer reports.
+    /// Whether it has been ready, or unready, for so long.
     #[must_use]
-    pub fn is_unattended(&self) -> bool {
-        self.hindrance == Some(Hindrance::SilentKubelet)
+    pub fn has_been_so_for(&self, time: SignedDuration, now: Timestamp) -> bool {
+        self.readiness_since
+            .is_none_or(|since| now.duration_since(since) >= time)
     }
 
     /// Whether its processes may run: also those of a pod that is deleted, which its kubelet may not have heard of.
@@ -221,8 +229,15 @@ fn main_status(pod: &Pod) -> Option<&ContainerStatus> {
 
 fn hindrance(pod: &Pod) -> Option<Hindrance> {
     main_status(pod).filter(|main| main.ready)?;
-    let mut all = pod.status.as_ref()?.container_statuses.iter().flatten();
-    if all.any(|status| !status.ready) {
+    let status = pod.status.as_ref()?;
+    // An init container that has done its work counts as ready.
+    let all = [&status.init_container_statuses, &status.container_statuses];
+    if all
+        .into_iter()
+        .flatten()
+        .flatten()
+        .any(|status| !status.ready)
+    {
         return Some(Hindrance::Sidecar);
     }
     trouble::has_silent_kubelet(pod).then_some(Hindrance::SilentKubelet)
@@ -358,10 +373,23 @@ mod tests {
                 json!({ "containerStatuses": [server], "conditions": [ready, containers] });
             let pod = facts(&status, &json!([]));
             assert_eq!(
-                (pod.is_unattended(), pod.trouble.is_some()),
+                (pod.hindrance.is_some(), pod.trouble.is_some()),
                 (is_blamed, is_blamed),
                 "{ready}"
             );
+        }
+    }
+
+    #[test]
+    fn a_server_that_runs_is_reckoned_with_while_another_container_waits() {
+        let waits = json!({ "waiting": { "reason": "ImagePullBackOff" } });
+        for (state, phase) in [
+            (json!({ "running": {} }), Phase::Running),
+            (waits, Phase::Pending),
+        ] {
+            let mut status = container("pipeline", 0, &state, &json!({}));
+            status["phase"] = json!("Pending");
+            assert_eq!(facts(&status, &json!([])).phase, phase);
         }
     }
 

@@ -365,8 +365,9 @@ pub fn progress(now: &Situation<'_>, settings: &Settings) -> Option<(Reason, Str
             );
             return Some((Reason::DirectiveRefused, message));
         }
-        let attended = pod.filter(|pod| !pod.facts.is_unattended());
-        let trouble = attended.and_then(|pod| pod.facts.trouble.as_ref());
+        // Otherwise its server has started.
+        let unstarted = pod.filter(|pod| pod.facts.hindrance.is_none());
+        let trouble = unstarted.and_then(|pod| pod.facts.trouble.as_ref());
         return Some(match trouble {
             Some(trouble) => (
                 Reason::DirectiveRefused,

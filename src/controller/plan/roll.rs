@@ -7,6 +7,7 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
+use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::StatefulSet;
 
 use super::{
@@ -21,6 +22,11 @@ use crate::controller::{
 };
 
 pub mod hand_over;
+
+/// How long a master may be out of its Service before it is moved for that. A kubelet starts a sidecar again sooner, the first time.
+const UNREADY: SignedDuration = SignedDuration::from_secs(5);
+/// How long its heir has to have been ready: a sidecar that ends again and again runs now and then.
+const STEADY: SignedDuration = SignedDuration::from_secs(30);
 
 /// What is to be done about pods that have to go.
 #[derive(Clone, Debug, PartialEq)]
@@ -167,10 +173,8 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
         return None;
     }
     if !master.facts.terminating {
-        // The Dukes reach it, and see no reason to replace it.
-        if master.facts.is_unattended() && heir(now).is_some_and(|heir| heir.facts.ready) {
-            let why =
-                "the kubelet of the master's node does not report, so that no Service leads there";
+        if is_better_off_elsewhere(now, master) {
+            let why = "the master's pod is not ready, so that its Service does not lead there";
             return Some(hand_over_calmly(now, master, memory, why));
         }
         let why = "the master's pod is to be scaled away";
@@ -185,6 +189,16 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
         )));
     }
     Some(hand_over(now, master, memory, why))
+}
+
+/// Whether a master has lost its readiness through no fault of its server, so that the Dukes see no reason to replace it, while a
+/// replica keeps its own.
+fn is_better_off_elsewhere(now: &Situation<'_>, master: &DataPod) -> bool {
+    let is_steady =
+        |heir: &DataPod| heir.facts.ready && heir.facts.has_been_so_for(STEADY, now.seen.time);
+    master.facts.hindrance.is_some()
+        && master.facts.has_been_so_for(UNREADY, now.seen.time)
+        && heir(now).is_some_and(is_steady)
 }
 
 fn hand_over_if_allowed(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
@@ -202,20 +216,24 @@ fn hand_over_calmly(now: &Situation<'_>, master: &DataPod, memory: &Memory, why:
     }
 }
 
-/// A replica that stays and has all data; one that Services lead to, if there is any.
+/// A replica that stays and has all data; the one that has been ready longest, if any is.
 fn heir<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
     let staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
     staying
         .filter(|pod| now.is_in_sync(pod))
-        .min_by_key(|pod| !pod.facts.ready)
+        .min_by_key(|pod| (!pod.facts.ready, pod.facts.readiness_since))
 }
 
 fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
-    // The Dukes do not know which of those on their lists are to leave, or have no kubelet.
+    // The Dukes do not know which of those on their lists are to leave, or out of their Services.
     let may_pick_leaver =
         now.wanted.durability.is_confirmed() && scale::of_record(now) > now.wanted.data;
-    let may_pick_unattended = now.seen.data.iter().any(|pod| pod.facts.is_unattended());
-    let heir = heir(now).filter(|_| may_pick_leaver || may_pick_unattended);
+    let may_pick_hindered = now
+        .seen
+        .data
+        .iter()
+        .any(|pod| pod.facts.hindrance.is_some());
+    let heir = heir(now).filter(|_| may_pick_leaver || may_pick_hindered);
     match hand_over::hand_over(now, master, heir.and_then(DataPod::address), memory, why) {
         Ok(step) => Roll::Step(step),
         Err(why) => Roll::Waiting(why),

@@ -237,6 +237,12 @@ impl Action {
         }
     }
 
+    /// Whether it takes back an object that has lost its owner.
+    #[must_use]
+    pub fn adopts(&self) -> bool {
+        matches!(self, Self::Adopt { .. })
+    }
+
     /// Whether clients do not find the master as long as this is refused.
     #[must_use]
     pub fn leads_clients(&self) -> bool {

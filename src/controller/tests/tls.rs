@@ -111,3 +111,19 @@ async fn cert_manager_is_asked_for_as_long_as_the_spec_names_an_issuer() {
     settle(&operator(&api), &api).await;
     assert_eq!(api.objects().get(CERTIFICATE), None::<&Value>);
 }
+
+#[tokio::test]
+async fn a_certificate_that_was_orphaned_is_not_taken_back_while_a_finalizer_keeps_its_pipeline() {
+    let api = cluster(&json!({ "tls": {} }));
+    settle(&operator(&api), &api).await;
+    api.edit(MOUNTED, |it| it["metadata"]["ownerReferences"] = json!([]));
+    api.edit(PIPELINE, |object| {
+        object["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+        object["metadata"]["finalizers"] = json!(["example.com/backup"]);
+    });
+    settle(&operator(&api), &api).await;
+    assert_eq!(
+        api.objects()[MOUNTED]["metadata"]["ownerReferences"],
+        json!([])
+    );
+}

@@ -2,6 +2,8 @@
 
 use std::{pin::pin, time::Duration};
 
+use hyper::{Request, Response};
+use kube::client::Body;
 use tokio::time::timeout;
 
 use super::*;
@@ -63,4 +65,38 @@ async fn a_switch_waits_for_no_object_that_is_still_to_be_written() {
     passing.await.unwrap();
     assert!(api.objects().values().any(claims));
     assert!(api.objects().len() > OBJECTS);
+}
+
+/// It may be the new master.
+#[tokio::test]
+async fn no_pod_is_taken_after_a_switch_that_the_plan_did_not_know_of() {
+    let api = cluster(&json!({}));
+    let action = Action::DeletePod {
+        name: "pipeline-oolong-1".to_owned(),
+        uid: "one".to_owned(),
+        removal: Removal::Eviction,
+    };
+    let steps = [Step::new(action, "it is of an old revision")];
+    let context = operator(&api);
+    let executor = executor(&context);
+    *executor.switched.lock().unwrap() = Some(Instant::now());
+    let execution = executor
+        .execute(&steps, &mut Memory::default(), Instant::now())
+        .await;
+    assert!(execution.is_overtaken);
+    assert_eq!(api.requests(), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pass_does_not_wait_for_events_that_hang() {
+    let api = cluster(&json!({}));
+    let (silence, _requests) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
+    let reporter = Reporter::from("test");
+    let context = Context {
+        recorder: Recorder::new(Client::new(silence, "tea"), reporter),
+        ..operator(&api)
+    };
+    timeout(Duration::from_secs(5), settle(&context, &api))
+        .await
+        .unwrap();
 }

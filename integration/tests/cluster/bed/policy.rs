@@ -19,7 +19,6 @@ use kube::{
     api::ListParams,
     core::{Selector, SelectorExt as _},
 };
-use pipeline_operator::api::DUKE_PORT;
 
 use super::Bed;
 
@@ -45,10 +44,13 @@ impl Bed {
         outcome
     }
 
-    /// Does something while no Service leads any pod to a Duke, as if kube-proxy had not heard of them yet.
-    pub(crate) async fn hiding_dukes(&self, work: impl AsyncFnOnce() -> Result<()>) -> Result<()> {
-        self.filter(&format!("ct status dnat tcp dport {DUKE_PORT} drop\n"))
-            .await?;
+    /// Does something while nodes do not pass on what this rule of nftables matches.
+    pub(crate) async fn dropping(
+        &self,
+        rule: &str,
+        work: impl AsyncFnOnce() -> Result<()>,
+    ) -> Result<()> {
+        self.filter(&format!("{rule} drop\n")).await?;
         let outcome = work().await;
         self.filter("").await?;
         outcome

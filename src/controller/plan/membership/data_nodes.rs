@@ -51,14 +51,18 @@ fn stands_for_volume(now: &Situation<'_>, address: SocketAddr) -> bool {
     }
 }
 
-/// Whether a node has left its volume to a pod that does not run yet.
+/// Whether a node has left its volume to a pod that does not run yet. That may be its own, whose node was started anew.
 fn is_volume_to_come(now: &Situation<'_>, node: &DataNode) -> bool {
     let ordinal = now.wanted.names.ordinal(&node.pod);
     let Some(ordinal) = ordinal.filter(|it| *it < scale::of_record(now)) else {
         return false;
     };
     let claim = now.seen.claims.get(&ordinal).filter(|claim| !claim.leaving);
-    claim.is_some_and(|claim| node.claim.as_ref() == Some(&claim.uid))
+    let is_claimed = claim.is_some_and(|claim| node.claim.as_ref() == Some(&claim.uid));
+    let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
+    let own = pods.find(|pod| pod.uid == node.uid && pod.claim.is_none());
+    let is_kept = own.is_some_and(|pod| !pod.is_over() && !pod.terminating);
+    (is_claimed || is_kept)
         && !serving(now).any(|pod| pod.ordinal == ordinal && pod.address().is_some())
 }
 

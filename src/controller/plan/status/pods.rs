@@ -113,11 +113,14 @@ fn full_disk(now: &Situation<'_>) -> Option<String> {
     ))
 }
 
-/// A pod that should be gone, because its node does not answer: Kubernetes makes no other one in its place. A sentence.
+/// A pod that should be gone: Kubernetes makes no other one in its place. A sentence.
 fn overdue(now: &Situation<'_>, facts: &PodFacts) -> Option<String> {
     let late = now.seen.time.duration_since(facts.gone_by?);
     let (name, node) = (&facts.name, facts.node.as_ref()?);
     (late > OVERDUE).then(|| {
+        if facts.is_over() {
+            return format!("{name} has ended and is not removed; see whether a finalizer keeps it");
+        }
         format!(
             "{name} should be gone, and its node {node} does not say so; if that is off for good, have the pod made \
              elsewhere: kubectl taint node {node} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"

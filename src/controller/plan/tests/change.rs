@@ -77,8 +77,9 @@ fn nobody_else_is_taken_down_while_one_is_down() {
 
 /// Lets a pod's exporter end again and again, or run.
 fn break_exporter(scene: &mut Scene, ordinal: u16, is_broken: bool) {
+    let now = scene.seen.time;
     let facts = &mut scene.pod(ordinal).facts;
-    facts.ready = !is_broken;
+    (facts.ready, facts.readiness_since) = (!is_broken, Some(now));
     facts.hindrance = is_broken.then_some(Hindrance::Sidecar);
 }
 
@@ -110,7 +111,11 @@ fn broken_exporters_do_not_hold_up_the_roll_that_mends_them() {
             renew(&mut scene, ordinal);
             break_exporter(&mut scene, ordinal, false);
         }
-        assert_eq!(scene.steps(), ["FailOver by 10.0.1.1"], "{broken:?}");
+        let steps = scene.steps();
+        assert!(
+            matches!(&*steps, [step] if step.starts_with("FailOver")),
+            "{broken:?}: {steps:?}"
+        );
     }
 }
 
@@ -276,6 +281,21 @@ fn a_master_whose_kubelet_is_dead_hands_over_to_a_pod_that_services_lead_to() {
     let facts = &mut scene.pod(2).facts;
     (facts.ready, facts.hindrance) = (false, Some(Hindrance::Sidecar));
     assert_eq!(scene.steps(), [""; 0], "nobody is better off");
+}
+
+#[test]
+fn a_master_whose_sidecar_stays_away_hands_over_to_a_pod_whose_own_stays() {
+    let mut scene = Scene::settled(3, 3);
+    let now = Some(scene.seen.time);
+    scene.pod(1).facts.readiness_since = now;
+    scene.pod(2).facts.readiness_since = now;
+    break_exporter(&mut scene, 0, true);
+    scene.seen.time += Duration::from_secs(10);
+    assert_eq!(scene.steps(), [""; 0], "the others have just come back");
+    scene.seen.time += Duration::from_mins(1);
+    assert_eq!(scene.steps(), ["FailOver by 10.0.1.1 to 10.0.0.2"]);
+    break_exporter(&mut scene, 0, true);
+    assert_eq!(scene.steps(), [""; 0], "it may be back in a moment");
 }
 
 #[test]

@@ -115,3 +115,25 @@ fn a_group_that_is_not_spread_is_ready_all_the_same() {
         Some(true)
     );
 }
+
+#[test]
+fn the_operator_takes_itself_for_cut_off_when_most_nodes_with_ready_pods_are_silent() {
+    let mut scene = placed(["a", "b", "c"], ["a", "b", "c"]);
+    scene.mute_data(2);
+    scene.mute_duke(2);
+    scene.mute_data(1);
+    assert_eq!(
+        scene.seen.is_in_reach(),
+        Some(true),
+        "one node and one server are lost"
+    );
+    scene.mute_duke(1);
+    assert_eq!(scene.seen.is_in_reach(), Some(false));
+    scene.pod(1).facts.ready = false;
+    scene.duke(1).facts.ready = false;
+    assert_eq!(
+        scene.seen.is_in_reach(),
+        Some(true),
+        "Kubernetes misses it, too"
+    );
+}

@@ -10,7 +10,7 @@ use crate::{
     controller::{
         client_access::Decision,
         memory::{Attempt, Setting},
-        observe::Answer,
+        observe::{Answer, Phase as PodPhase},
         plan::{LATER, SOON, status::phase::is_at_rest},
     },
     redis_client::{
@@ -420,4 +420,20 @@ fn what_is_still_to_be_done_is_told_with_what_it_waits_for() {
         "{:?}",
         status.waiting_for
     );
+}
+
+#[test]
+fn a_node_is_blamed_for_a_pod_that_stays_only_if_that_has_not_ended() {
+    for (phase, advice) in [
+        (PodPhase::Running, "kubectl taint"),
+        (PodPhase::Over, "finalizer"),
+    ] {
+        let mut scene = Scene::settled(3, 3);
+        let long_ago = scene.seen.time - jiff::SignedDuration::from_mins(2);
+        let facts = &mut scene.pod(2).facts;
+        (facts.terminating, facts.gone_by, facts.phase) = (true, Some(long_ago), phase);
+        facts.node = Some("a".to_owned());
+        let (_, said, _) = scene.said(ConditionType::Updated);
+        assert!(said.contains(advice), "{said}");
+    }
 }

@@ -214,6 +214,33 @@ async fn the_only_duke_is_succeeded_although_no_kubelet_stops_it() -> Result<()>
     group.end().await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "told in the long form"]
+async fn an_operator_that_reaches_the_api_server_but_no_pod_lets_its_standby_lead() -> Result<()> {
+    let bed = Bed::alone().await?;
+    let group = Group::whole(&bed, "blind", &json!({})).await?;
+    let master = group.settled().await?;
+    let leader = bed.leading_operator().await?;
+    let ip = leader
+        .status
+        .as_ref()
+        .and_then(|status| status.pod_ip.as_ref());
+    let ip = ip.context("it has an address")?;
+    let rule = format!("ip daddr {ip} tcp sport {{ 6379, 26379, 26381 }}");
+    bed.dropping(&rule, async || {
+        bed.kill_server(&group.scene, &master.name).await?;
+        patiently("another operator leads", 2 * SETTLE, async || {
+            ensure!(bed.leading_operator().await?.metadata.uid != leader.metadata.uid);
+            Ok(())
+        })
+        .await?;
+        group.has_another_master(&master.name).await?;
+        is_served(&group).await
+    })
+    .await?;
+    group.end().await
+}
+
 /// Waits until the Service leads to a master that takes writes.
 async fn is_served(group: &Group<'_>) -> Result<()> {
     patiently("a client of the Service writes", SETTLE, async || {

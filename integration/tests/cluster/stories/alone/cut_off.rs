@@ -23,7 +23,7 @@ async fn a_master_that_is_cut_off_takes_writes_for_less_than_a_second() -> Resul
 #[tokio::test(flavor = "multi_thread")]
 async fn so_does_a_master_that_is_cut_off_before_a_service_leads_to_its_dukes() -> Result<()> {
     let bed = Bed::alone().await?;
-    bed.hiding_dukes(async || {
+    bed.dropping("ct status dnat tcp dport 26379", async || {
         let group = Group::whole(&bed, "cut-off-early", &json!({})).await?;
         let ping = "timeout 1 redis-cli -h duke-demo -p 26379 PING || echo hidden";
         let said = group

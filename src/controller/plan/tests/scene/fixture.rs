@@ -105,6 +105,7 @@ fn facts(name: String, ip: IpAddr) -> PodFacts {
         zone: None,
         phase: Phase::Running,
         ready: true,
+        readiness_since: None,
         hindrance: None,
         terminating: false,
         gone_by: None,

@@ -46,6 +46,17 @@ fn nobody_waits_for_data_that_went_with_its_pod() {
     assert_listed(&scene, &[2]);
 }
 
+/// Their directories have outlasted a restart of their node, whose network is not up yet.
+#[test]
+fn pods_without_volumes_are_waited_for_while_they_have_no_address() {
+    let mut scene = waiting(false);
+    for ordinal in [0, 1] {
+        scene.pod(ordinal).facts.ip = None;
+        scene.pod(ordinal).answer = Answer::NotAsked;
+    }
+    assert_listed(&scene, &[0, 1, 2]);
+}
+
 #[test]
 fn an_address_stays_until_its_volume_is_at_another_one_or_deleted() {
     let mut scene = waiting(true);
