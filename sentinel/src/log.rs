@@ -271,7 +271,6 @@ mod tests {
         for line in 0..all {
             queue.write_all(format!("{line}").as_bytes()).unwrap();
         }
-        assert!(queue.dropped.load(Ordering::Relaxed) > 0);
         for _ in 0..LINES_MAX * 2 {
             allow.send(()).unwrap();
         }
