@@ -2,7 +2,7 @@
 //!
 //! A replica that could not renew the Lease in time drops what it was doing: a write could reach the API
 //! server after another replica has begun. If none has, it goes on with what it knows; otherwise it
-//! forgets everything and stands again. One that reaches no pods gives the Lease back: another node may be better off.
+//! forgets everything and stands again. One that reaches too few pods gives the Lease back: another node may be better off.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,17 +22,17 @@ use crate::{
     shutdown,
 };
 
-/// How long passes that are under way may take to end after a signal.
+/// How long passes that are under way may take to end, after a signal or before the lead is given up.
 const FAREWELL_LIMIT: Duration = Duration::from_secs(5);
 
-/// How long a standby is given to take that Lease.
+/// How long a standby is given to take a Lease that was given back.
 const HEAD_START: Duration = Duration::from_secs(3);
 
 /// Why work has ended.
 enum Ended {
     /// The operator is to stop.
     Stopped,
-    /// It reaches no pods.
+    /// It reaches too few pods.
     Isolated,
     /// Another replica may lead by now.
     Lost(LeaseLost),
@@ -155,8 +155,9 @@ async fn work(
     };
     metrics.lead(false);
     match lost {
-        Some(lost) => Ended::Lost(lost),
-        None if stop.is_cancelled() => Ended::Stopped,
-        None => Ended::Isolated,
+        // A controller that was told to end cannot go on.
+        Some(lost) if !ending.is_cancelled() => Ended::Lost(lost),
+        _ if stop.is_cancelled() => Ended::Stopped,
+        _ => Ended::Isolated,
     }
 }

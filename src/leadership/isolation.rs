@@ -1,4 +1,4 @@
-//! When a leader that reaches no pods lets another replica try.
+//! When a leader that reaches too few pods lets another replica try.
 
 use std::time::Duration;
 

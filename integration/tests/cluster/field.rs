@@ -50,11 +50,11 @@ fn spec() -> Value {
 /// Where a field shows in a pod, as a JSON pointer below the pod's spec, and what is there.
 type Trace = (&'static str, &'static str);
 
-/// On every data pod; the installer's container is the first, the server's the second, whose command begins with twenty words
+/// On every data pod; the installer's container is the first, the server's the second, whose command begins with 22 words
 /// of the agent's.
 const DATA: &[Trace] = &[
     ("/containers/1/imagePullPolicy", r#""Never""#),
-    ("/containers/1/command/23", r#""verbose""#),
+    ("/containers/1/command/25", r#""verbose""#),
     ("/containers/2/imagePullPolicy", r#""Never""#),
     ("/containers/2/resources/requests/cpu", r#""13m""#),
     ("/containers/2/livenessProbe", "null"),

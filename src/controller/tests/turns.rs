@@ -67,23 +67,29 @@ async fn a_switch_waits_for_no_object_that_is_still_to_be_written() {
     assert!(api.objects().len() > OBJECTS);
 }
 
-/// It may be the new master.
+/// The pod may be the new master.
 #[tokio::test]
-async fn no_pod_is_taken_after_a_switch_that_the_plan_did_not_know_of() {
+async fn no_pod_is_taken_and_no_seeding_begun_after_a_switch_that_the_plan_did_not_know_of() {
     let api = cluster(&json!({}));
-    let action = Action::DeletePod {
+    let deletion = Action::DeletePod {
         name: "pipeline-oolong-1".to_owned(),
         uid: "one".to_owned(),
         removal: Removal::Eviction,
     };
-    let steps = [Step::new(action, "it is of an old revision")];
+    let seeding = Action::RecordSeed {
+        status: Box::default(),
+        resource_version: "1".to_owned(),
+    };
     let context = operator(&api);
     let executor = executor(&context);
     *executor.switched.lock().unwrap() = Some(Instant::now());
-    let execution = executor
-        .execute(&steps, &mut Memory::default(), Instant::now())
-        .await;
-    assert!(execution.is_overtaken);
+    for action in [deletion, seeding] {
+        let steps = [Step::new(action, "it was planned")];
+        let execution = executor
+            .execute(&steps, &mut Memory::default(), Instant::now())
+            .await;
+        assert!(execution.is_overtaken);
+    }
     assert_eq!(api.requests(), [""; 0]);
 }
 

@@ -111,10 +111,16 @@ fn broken_exporters_do_not_hold_up_the_roll_that_mends_them() {
             renew(&mut scene, ordinal);
             break_exporter(&mut scene, ordinal, false);
         }
-        let steps = scene.steps();
-        assert!(
-            matches!(&*steps, [step] if step.starts_with("FailOver")),
-            "{broken:?}: {steps:?}"
+        // The heir is named as long as any pod is out of its Service.
+        let to = if broken.contains(&0) {
+            " to 10.0.0.2"
+        } else {
+            ""
+        };
+        assert_eq!(
+            scene.steps(),
+            [format!("FailOver by 10.0.1.1{to}")],
+            "{broken:?}"
         );
     }
 }
