@@ -109,11 +109,7 @@ impl PodFacts {
                 .and_then(|labels| labels.get(key))
                 .cloned()
         };
-        let condition = |kind: &str| {
-            status
-                .and_then(|status| status.conditions.as_ref())
-                .and_then(|all| all.iter().find(|condition| condition.type_ == kind))
-        };
+        let readiness = trouble::condition(pod, "Ready");
         let requested = pod.annotations().get(label::FILES_REQUESTED);
         let main = main_container(main_status(pod));
         Some(Self {
@@ -133,8 +129,8 @@ impl PodFacts {
                 Some("Unknown") => Phase::Unknown,
                 Some(_) | None => Phase::Pending,
             },
-            ready: condition("Ready").is_some_and(|condition| condition.status == "True"),
-            readiness_since: condition("Ready")
+            ready: readiness.is_some_and(|condition| condition.status == "True"),
+            readiness_since: readiness
                 .and_then(|ready| Some(ready.last_transition_time.as_ref()?.0)),
             hindrance: hindrance(pod),
             terminating: meta.deletion_timestamp.is_some(),

@@ -37,17 +37,19 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
         .find_map(of_container)
 }
 
+/// A pod's condition of this type.
+pub(super) fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition> {
+    let mut all = pod.status.as_ref()?.conditions.iter().flatten();
+    all.find(|condition| condition.type_ == kind)
+}
+
 /// Whether the node controller has taken a pod's readiness away. It leaves that of the containers as it was.
 pub(super) fn has_silent_kubelet(pod: &Pod) -> bool {
-    let condition = |kind: &str| {
-        let mut all = pod.status.as_ref()?.conditions.iter().flatten();
-        all.find(|condition| condition.type_ == kind)
-    };
     let is_taken = |ready: &PodCondition| {
         ready.status != "True" && ready.reason.as_deref() != Some("ReadinessGatesNotReady")
     };
-    condition("ContainersReady").is_some_and(|containers| containers.status == "True")
-        && condition("Ready").is_some_and(is_taken)
+    condition(pod, "ContainersReady").is_some_and(|containers| containers.status == "True")
+        && condition(pod, "Ready").is_some_and(is_taken)
 }
 
 fn of_container(container: &ContainerStatus) -> Option<String> {
