@@ -68,7 +68,7 @@ impl Node {
 impl Nodes {
     /// The `master` has listed its replicas, which give their `tls_port` for their own if they use TLS.
     ///
-    /// One at an address that is no node's, as behind a proxy, may be any node that is not known to have left.
+    /// One at an address that is no node's, as behind a proxy, may be any node, also one that had left.
     pub(super) fn record_hearsay(&mut self, master: &Info, tls_port: Option<u16>) {
         let is_at = |it: &Follower, node: SocketAddr| {
             (it.port == node.port() || Some(it.port) == tls_port)
@@ -88,7 +88,9 @@ impl Nodes {
             if let Some(offset) = own.map(|it| it.offset).max() {
                 hearsay.acknowledged = offset.map(place).or_else(|| hearsay.acknowledged.take());
                 hearsay.ceiling = Ceiling::Everything;
-            } else if hearsay.ceiling == Ceiling::Everything && !has_strangers {
+            } else if has_strangers {
+                hearsay.ceiling = Ceiling::Everything;
+            } else if hearsay.ceiling == Ceiling::Everything {
                 hearsay.ceiling = Ceiling::UpTo(place(master.offset));
             }
         }
