@@ -169,6 +169,7 @@ impl Open {
             is_spared: master.tenure.is_spared(now, server.id, info, own.down),
             kept: None,
             position: None,
+            departure: None,
             lag: Lag::default(),
             reserve: None,
             data: worth(info.offset),

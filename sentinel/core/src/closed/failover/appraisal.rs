@@ -99,6 +99,7 @@ impl Closed {
             is_spared: self.is_spared(node),
             kept: self.kept(node, master, whole),
             position,
+            departure: self.history.departure(info),
             lag: self.lag(node, part, master),
             reserve: None,
             data,

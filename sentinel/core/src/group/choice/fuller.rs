@@ -44,7 +44,8 @@ impl NodeView<'_> {
         let position = reserve
             .presumed
             .max(reserve.ceiling.filter(|_| self.lag == Lag::Far));
-        self.lag >= reserve.awaited_from && position.is_some_and(|it| self.is_behind(it))
+        let lacks = |it| self.is_behind(it) || self.departure.is_some_and(|own| own < it);
+        self.lag >= reserve.awaited_from && position.is_some_and(lacks)
     }
 
     /// Whether `other` has all of this replica's data, and more. Two that name one history show that whatever this Duke remembers.

@@ -35,6 +35,7 @@ fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
         is_spared: false,
         kept: None,
         position: None,
+        departure: None,
         lag: Lag::default(),
         reserve: None,
         data: data(info.offset),

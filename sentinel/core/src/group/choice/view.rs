@@ -49,6 +49,8 @@ pub(crate) struct NodeView<'a> {
     pub(crate) kept: Option<Kept>,
     /// Where its data ends, whatever that is worth. Nothing if it is of no known history of the group.
     pub(crate) position: Option<Position>,
+    /// Where it left the group's history for one of its own. What it has of that makes up for nothing that it lacks.
+    pub(crate) departure: Option<Position>,
     pub(crate) lag: Lag,
     pub(crate) reserve: Option<Reserve>,
     pub(crate) data: Data,

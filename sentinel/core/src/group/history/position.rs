@@ -16,6 +16,13 @@ impl History {
             .or_else(|| self.position_in(before, info.place()?.min(*left)))
     }
 
+    /// Where a node left the group's history, if it names one that is known not to be the present master's.
+    pub(crate) fn departure(&self, info: &Info) -> Option<Position> {
+        let is_apart = self.present().is_some() && !self.may_be_renamed(info);
+        self.shared_position(info)
+            .filter(|_| is_apart && self.position(info).is_none())
+    }
+
     /// Where data ends that goes so far in the history of this name.
     pub(crate) fn position_in(&self, name: &str, offset: u64) -> Option<Position> {
         let newest = self.newest().filter(|it| it.is_known())?;
