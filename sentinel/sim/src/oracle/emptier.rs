@@ -3,7 +3,8 @@
 //! Poor is a node whose process never had a whole copy of the group's data and never was its master, and a master that
 //! is back without a single write. A leader may promote one only if every other node answered it in the same
 //! election, and none of them holds an acknowledged write that it lacks. Who has read from its disk all that another one
-//! told of, which is not poor, is as good as that one; and so is who has read a history that went on from that one's.
+//! told of, which is not poor, is as good as that one; and so is who has read a history that went on from that one's, or
+//! more of the master's than a stray one has.
 //!
 //! An open group knows no history, and promises less: until failover-timeout an elected leader does not put a server that
 //! told it of no key, and has nothing of the master's history, in the place of a master that told it of some.
@@ -48,11 +49,16 @@ impl Oracle {
             }
         };
         let lacks = |witness: &Witness| history.lacks(own.place, witness.place).is_some();
+        let shared = |place| history.held(place, own.place.branch);
+        let masters = Self::host(nodes, master).and_then(|it| shared(it.place));
+        let is_stray = |it: &Witness| {
+            shared(it.place).is_some_and(|end| end < own.place.offset && Some(end) < masters)
+        };
         let is_matched = |server: &Server| {
             said(server).is_some_and(|it| {
                 let held = history.held(own.place, it.place.branch);
                 let went_on = held.is_some() && own.place.branch != it.place.branch;
-                (went_on || history.includes(own.place, it.place))
+                (went_on || is_stray(&it) || history.includes(own.place, it.place))
                     && holds(&own)
                     && !it.loading
                     && !is_poor(server, &it)

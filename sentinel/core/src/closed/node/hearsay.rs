@@ -68,14 +68,15 @@ impl Node {
 impl Nodes {
     /// The `master` has listed its replicas, which give their `tls_port` for their own if they use TLS.
     ///
-    /// One at an address that is no node's, as behind a proxy, may be any node, also one that had left.
+    /// One at an address that is no node's, as behind a proxy, may be any node, also one that had left. One without a port is
+    /// no server: `redis-cli --rdb` is listed so.
     pub(super) fn record_hearsay(&mut self, master: &Info, tls_port: Option<u16>) {
         let is_at = |it: &Follower, node: SocketAddr| {
             (it.port == node.port() || Some(it.port) == tls_port)
                 && it.host.parse() == Ok(node.ip())
         };
         let place = |offset| Place(master.lineage.now.clone(), offset);
-        let is_stranger = |it: &Follower| !self.keys().any(|node| is_at(it, *node));
+        let is_stranger = |it: &Follower| it.port != 0 && !self.keys().any(|node| is_at(it, *node));
         let has_strangers = master.replicas.iter().any(is_stranger);
         let replicas = self
             .values_mut()

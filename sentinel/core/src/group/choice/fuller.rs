@@ -40,11 +40,16 @@ impl NodeView<'_> {
         }
     }
 
+    /// Whether it left the group's history before this position, and more than a moment before that history's end.
+    fn has_left_before(&self, other: Position) -> bool {
+        self.lag > Lag::Slight && self.departure.is_some_and(|own| own < other)
+    }
+
     fn waits_for(&self, reserve: Reserve) -> bool {
         let position = reserve
             .presumed
             .max(reserve.ceiling.filter(|_| self.lag == Lag::Far));
-        let lacks = |it| self.is_behind(it) || self.departure.is_some_and(|own| own < it);
+        let lacks = |it| self.is_behind(it) || self.has_left_before(it);
         self.lag >= reserve.awaited_from && position.is_some_and(lacks)
     }
 
@@ -61,16 +66,20 @@ impl NodeView<'_> {
 }
 
 impl<N: Copy + Ord> GroupView<'_, N> {
-    /// The node with most data of those that have more than the chosen replica, in a closed group without a master. It needs no
+    /// The node with most data of those that have more than the chosen one, in a closed group without a master. It needs no
     /// claim of its own: it may have read a snapshot, or have made way for a master that is lost.
     pub(crate) fn fullest(&self, chosen: N) -> Option<N> {
         let compares = matches!(self.order, Order::History(_))
             && self.is_vacant()
             && !self.broken.is(Mutant::PromoteLowest);
         let own = self.nodes.get(&chosen);
-        let own = own.filter(|it| compares && it.is_replica())?;
+        let own = own.filter(|_| compares)?;
+        let has_more = |other: &NodeView<'_>| {
+            (own.is_replica() && own.is_outdone_by(other))
+                || other.position.is_some_and(|it| own.has_left_before(it))
+        };
         let nodes = self.nodes.iter();
-        let fuller = nodes.filter(|(_, it)| it.could_lead() && own.is_outdone_by(it));
+        let fuller = nodes.filter(|(_, it)| it.could_lead() && has_more(it));
         let fullest =
             fuller.max_by_key(|(_, it)| (it.position, it.info.offset, Reverse(it.info.priority)));
         fullest.map(|(node, _)| *node)
