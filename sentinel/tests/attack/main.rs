@@ -15,6 +15,7 @@ mod resources;
 mod servers;
 mod victim;
 #[path = "../group/wire.rs"]
+#[expect(dead_code, reason = "shared with the tests of closed groups")]
 mod wire;
 
 use std::io::{ErrorKind, Read as _, Write as _};

@@ -66,10 +66,8 @@ fn a_master_that_made_way_returns_if_its_successor_dies_before_anybody_has_follo
             Ok(())
         });
     }
-    world.dukes[0]
-        .ask(&["SENTINEL", "FAILOVER", "mymaster"])
-        .unwrap();
-    assert_eq!(world.next_master(first), second);
+    let order = |duke: &Duke| duke.ask(&["SENTINEL", "FAILOVER", "mymaster"]).map(drop);
+    assert_eq!(world.move_master(0, first, order), second);
     for duke in &world.dukes {
         wait_for("the Duke to know", || {
             ensure!(duke.master()? == Some(second));
@@ -272,10 +270,11 @@ fn a_bounded_group_waits_for_its_master_and_then_for_a_replica_that_went_on_unse
     assert!(info(&world.nodes[1], "db0").unwrap().starts_with("keys=2,"));
 }
 
+/// Dukes find that out from two answers of the master, up to four seconds later.
 fn wait_until_far_behind(replica: &Node) {
     wait_for("a replica to be far behind", || {
         let seconds = info(replica, "master_link_down_since_seconds")?;
-        ensure!(seconds.parse::<u64>()? >= LONG_AGO / 2, "{seconds} s");
+        ensure!(seconds.parse::<u64>()? >= LONG_AGO, "{seconds} s");
         Ok(())
     });
 }
@@ -331,11 +330,7 @@ fn goes_on(name: &str, disk: Disk, while_it_is_down: impl FnOnce(&mut [Duke])) {
     ask(&world.nodes[0], &["CLIENT", "KILL", "TYPE", "replica"]);
     ask(&world.nodes[0], &["SET", "new", "x"]);
     for replica in &world.nodes[1..] {
-        wait_for("a replica to have lost touch long ago", || {
-            let seconds = info(replica, "master_link_down_since_seconds")?;
-            ensure!(seconds.parse::<u64>()? >= LONG_AGO, "{seconds} s");
-            Ok(())
-        });
+        wait_until_far_behind(replica);
     }
     if matches!(disk, Disk::Snapshot) {
         ask(&world.nodes[0], &["SAVE"]);

@@ -14,8 +14,6 @@ use crate::world::{Duke, World, wait_for};
 
 /// How often the master is moved.
 const MOVES: usize = 9;
-/// How long an order may take before it is given again.
-const AGAIN: Duration = Duration::from_secs(6);
 /// Somebody whose writes are held waits, and does not turn away.
 const PATIENCE: Duration = Duration::from_secs(2);
 
@@ -91,19 +89,8 @@ fn discover(duke: SocketAddr, account: &mut Account) -> Result<Wire> {
 fn move_about(world: &World, mut order: impl FnMut(&Duke, SocketAddr) -> Result<()>) -> SocketAddr {
     let mut master = world.nodes[0].address();
     for number in 0..MOVES {
-        let duke = &world.dukes[number % world.dukes.len()];
-        let mut ordered = None;
-        master = wait_for("another master", || {
-            // First of all: an order whose answer was lost may have been carried out.
-            let named = duke.master()?.context("no master is named")?;
-            // Who asks asks again: an order may be called off.
-            let begun = ordered.is_some_and(|at: Instant| at.elapsed() < AGAIN);
-            if named == master && !begun {
-                order(duke, master)?;
-                ordered = Some(Instant::now());
-            }
-            ensure!(named != master, "{named}");
-            Ok(named)
+        master = world.move_master(number % world.dukes.len(), master, |duke| {
+            order(duke, master)
         });
         world.settled(master);
     }
@@ -208,7 +195,5 @@ fn without_the_right_to_hold_writes_the_master_is_moved_all_the_same() {
         .context("it takes writes")
         .unwrap();
     let plain = ["SENTINEL", "FAILOVER", "mymaster"];
-    wait_for("the plain order to be taken", || world.dukes[0].ask(&plain));
-    let new = world.next_master(old);
-    world.settled(new);
+    world.settled(world.move_master(0, old, |duke| duke.ask(&plain).map(drop)));
 }

@@ -270,7 +270,7 @@ fn a_client_that_never_reads_is_no_burden() {
     let world = World::start("deaf");
     let duke = &world.dukes[0];
     duke.id();
-    let mut deaf = duke.anonymous().unwrap();
+    let mut deaf = duke.anonymous().unwrap().impatient();
     let request =
         b"PING 0123456789012345678901234567890123456789012345678901234567890\r\n".repeat(500);
     // Once nothing more fits on the way, sending times out: Duke stopped reading.

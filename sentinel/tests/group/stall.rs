@@ -19,7 +19,7 @@ const SLOW_SCRIPT: &str = "\
 /// Has the first server, which is master, run the script, and sees that the Dukes waited for it by this veto.
 pub(crate) fn outlasts_a_slow_script(world: &World, seconds: &str, veto: &str) {
     let master = world.nodes[0].address();
-    let mut wire = world.nodes[0].login().unwrap();
+    let mut wire = world.nodes[0].login().unwrap().impatient();
     let answer = wire.ask(&["EVAL", SLOW_SCRIPT, "0", seconds]);
     assert!(answer.is_err(), "it is slow");
     wait_for("the master to answer again", || {
@@ -54,6 +54,7 @@ fn a_master_that_fills_up_with_clients_while_it_stands_still_stays_master() {
     wire.ask(&["CONFIG", "SET", "maxclients", "20"]).unwrap();
     // Connections are given up only when they have stood for two seconds.
     let before = wait_for("the Dukes' connections to be old", || old_links(&mut wire));
+    let mut wire = wire.impatient();
     assert!(wire.ask(&["EVAL", SLOW_SCRIPT, "0", "2"]).is_err());
     let connect = |_| TcpStream::connect(master.address()).unwrap();
     let crowd: Vec<TcpStream> = (0..40).map(connect).collect();

@@ -31,6 +31,14 @@ impl Wire {
         })
     }
 
+    /// The same with half a second of patience, for what is not to come.
+    pub(crate) fn impatient(self) -> Self {
+        let patience = Some(Duration::from_millis(500));
+        self.stream.set_read_timeout(patience).unwrap();
+        self.stream.set_write_timeout(patience).unwrap();
+        self
+    }
+
     /// Connects and authenticates.
     pub(crate) fn login(
         address: SocketAddr,

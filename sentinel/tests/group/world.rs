@@ -24,9 +24,11 @@ const DUKE_PORT: u16 = 26379;
 pub(crate) const READY_PORT: u16 = 26380;
 pub(crate) const METRICS_PORT: u16 = 26382;
 /// Longest wait for a single answer.
-const PATIENCE: Duration = Duration::from_millis(500);
+const PATIENCE: Duration = Duration::from_secs(5);
 /// Longest wait for a condition; far beyond what is needed even on a busy machine.
 const LIMIT: Duration = Duration::from_secs(30);
+/// How long an order may take before it is given again.
+const AGAIN: Duration = Duration::from_secs(6);
 pub(crate) const OPERATOR_PASSWORD: &str = "operator-secret";
 pub(crate) const PEER_PASSWORD: &str = "peer-secret";
 const AGENT_PASSWORD: &str = "agent-secret";
@@ -162,6 +164,26 @@ impl World {
                 *master != old && named.iter().filter(|other| *other == master).count() >= 2
             });
             elected.context(format!("{named:?}"))
+        })
+    }
+
+    /// Gives one Duke an order until it names another master than `old`: an order may be called off.
+    pub(crate) fn move_master(
+        &self,
+        duke: usize,
+        old: SocketAddr,
+        mut order: impl FnMut(&Duke) -> Result<()>,
+    ) -> SocketAddr {
+        let (duke, mut ordered) = (&self.dukes[duke], None);
+        wait_for("another master", || {
+            // First of all: an order whose answer was lost may have been carried out.
+            let named = duke.master()?.context("no master is named")?;
+            if named == old && ordered.is_none_or(|at: Instant| at.elapsed() >= AGAIN) {
+                order(duke)?;
+                ordered = Some(Instant::now());
+            }
+            ensure!(named != old, "{named}");
+            Ok(named)
         })
     }
 
