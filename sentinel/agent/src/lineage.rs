@@ -60,7 +60,13 @@ impl Lineage {
     }
 
     /// Writes it into a folder, as a file that is whole whenever it is there.
+    ///
+    /// A master's log goes first. With `appendfsync everysec` it may lack, for a second after its promotion, what other disks had
+    /// confirmed; and the operator takes it for complete by this note.
     fn write(&self, folder: &Path) -> io::Result<()> {
+        if self.is_master && self.keeps_log {
+            log::sync(folder)?;
+        }
         let path = folder.join(NOTE);
         let draft = path.with_extension("draft");
         let mut file = File::create(&draft)?;
@@ -184,6 +190,8 @@ impl Lineage {
         let mut reached = known.map(|known| known.reached.clone()).unwrap_or_default();
         // It was given nothing but what came after that.
         let goes_on = before.is_some() && before == streams.first();
+        // What it got before its promotion may not have reached the log's files yet.
+        let was_master = known.is_some_and(|it| it.is_master) && streams.first() == Some(stream);
         let had_log = known.is_some_and(|known| known.keeps_log);
         let keeps_log = match log {
             Log::None => false,
@@ -210,7 +218,7 @@ impl Lineage {
         reached.extend(positions.map(|it| (it.stream, it.offset)));
         reached.retain(|name, _| seen.counts_writes && streams.contains(name));
         Some(Self {
-            is_master: seen.is_master,
+            is_master: seen.is_master && (was_master || !seen.postpones_log),
             keeps_log,
             streams,
             reached,
@@ -246,6 +254,8 @@ struct Look {
     /// Whether its offset moves with every write: that of a master which keeps no backlog does not.
     counts_writes: bool,
     log: Log,
+    /// Whether it keeps writes from its log while an `fsync` is under way, as with `appendfsync everysec` for up to two seconds.
+    postpones_log: bool,
 }
 
 impl Look {
@@ -279,6 +289,9 @@ impl Look {
                 (true, false) => Log::Whole,
                 (true, true) => Log::BeingWritten,
             },
+            postpones_log: ["aof_pending_bio_fsync", "aof_buffer_length"]
+                .iter()
+                .all(|name| field(name).is_some_and(|count| count != "0")),
         })
     }
 }

@@ -318,5 +318,5 @@ fn successors(wanted: &[Member], listed: &[Member]) -> Vec<Member> {
 
 /// How many Dukes have to remember the group to tell the others, on a list of so many.
 fn tellers(listed: usize) -> usize {
-    (listed / 2 + 1).min(listed.saturating_sub(1))
+    majority(u32::try_from(listed).unwrap_or(u32::MAX)).min(listed.saturating_sub(1))
 }

@@ -1,6 +1,6 @@
-//! When the files of a server's log of all writes were written to.
+//! The files of a server's log of all writes: when they were written to, and that the disk has them.
 
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -38,6 +38,17 @@ pub(crate) fn last_logged(folder: &Path) -> io::Result<Option<SystemTime>> {
         begun.map_or(time, |second| UNIX_EPOCH + Duration::from_secs(second))
     };
     Ok(parts(folder)?.into_iter().map(reach).max())
+}
+
+/// Waits until the disk has all that was written to it so far. A part that goes meanwhile was replaced by one that is there.
+pub(super) fn sync(folder: &Path) -> io::Result<()> {
+    for (part, _) in parts(folder)? {
+        match File::open(part) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            part => part?.sync_data()?,
+        }
+    }
+    Ok(())
 }
 
 /// The files of the log that are not empty, and when each was written last.

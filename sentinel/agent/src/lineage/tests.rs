@@ -25,6 +25,21 @@ fn after(known: &str, info: &str) -> String {
 }
 
 #[test]
+fn a_new_master_is_not_noted_as_that_while_it_keeps_writes_from_its_log() {
+    for (known, syncs, buffered, expected) in [
+        ("replica log a", 1, 60, "replica log b a"),
+        ("master log a", 1, 60, "replica log b a"),
+        ("replica log b a", 1, 0, "master log b a"),
+        ("replica log b a", 0, 60, "master log b a"),
+        ("master log b a", 1, 60, "master log b a"),
+    ] {
+        let log = format!("aof_pending_bio_fsync:{syncs}\r\naof_buffer_length:{buffered}\r\n");
+        let info = format!("{}aof_enabled:1\r\n{log}", info("master", "b", "a"));
+        assert_eq!(after(known, &info), expected, "{known}: {log}");
+    }
+}
+
+#[test]
 fn a_stream_is_noted_when_the_disk_has_what_the_server_has() {
     let writes = "aof_enabled:1\r\naof_rewrite_in_progress:1\r\n";
     let replica = |rest: &str| format!("{}{rest}", info("slave", "b", "0"));

@@ -8,6 +8,7 @@
 //! | a data node of record may live out of sight ([`super::absence`]) | wait |
 //! | somebody is master already | it stays, unless another has newer data |
 //! | but the status knows of a later one ([`Candidate::is_deposed`]) | it stays only after the waits below, and if it has the most |
+//! | or writes are confirmed, and too few follow it for that | the same |
 //! | too few pods are left to be sure of confirmed writes ([`super::confirmed`]), but a log of all of them | its pod |
 //! | a replica was in sync until the master was lost, nobody has more | it; others of its kind that do not answer are given [`PATIENCE`] |
 //! | a pod that may hold data is loading it, or can still come | wait |
@@ -19,7 +20,7 @@
 //! What was waited for longer than [`PATIENCE`] is put before a human, too, with the choices: the
 //! group goes on by itself as soon as what it waits for is there.
 
-use std::{cmp::Ordering, cmp::Reverse, net::IpAddr, time::Duration};
+use std::{cmp::Reverse, net::IpAddr, time::Duration};
 
 use super::{
     super::situation::Situation,
@@ -31,11 +32,10 @@ use crate::{
         memory::Memory,
         observe::{Answer, DataPod, MainContainer},
     },
-    redis_client::{
-        Error,
-        node::{NodeReport, Role},
-    },
+    redis_client::{Error, node::Role},
 };
+
+mod serving;
 
 /// How long something that may come by itself is waited for before a human is asked, or before a
 /// replica that was in sync is taken although another one does not answer.
@@ -75,7 +75,7 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
         .iter()
         .any(|candidate| candidate.report.role == Role::Master)
     {
-        return serving(now, memory, &candidates);
+        return serving::choose(now, memory, &candidates);
     }
     let best = best(now, &candidates);
     let doubt = confirmed::doubt(now, &candidates, best.unwrap_or_default());
@@ -203,103 +203,6 @@ fn living_master(now: &Situation<'_>) -> Option<String> {
             )
         })
     })
-}
-
-/// Of those that are master already the one that stays.
-fn serving<'a>(now: &Situation<'a>, memory: &Memory, candidates: &[Candidate<'a>]) -> Choice<'a> {
-    let masters: Vec<&Candidate<'a>> = candidates
-        .iter()
-        .filter(|candidate| candidate.report.role == Role::Master)
-        .collect();
-    let followers = |pod: &DataPod| {
-        let follows =
-            |report: &NodeReport| pod.facts.ip.is_some_and(|ip| report.is_in_sync_with(ip));
-        let reports = now.seen.data.iter().filter_map(|pod| pod.answer.given());
-        reports.filter(|report| follows(report)).count()
-    };
-    let most = masters
-        .iter()
-        .map(|master| followers(master.pod))
-        .max()
-        .unwrap_or(0);
-    let followed: Vec<&&Candidate<'a>> = masters
-        .iter()
-        .filter(|master| followers(master.pod) == most)
-        .collect();
-    let recorded = |candidate: &Candidate<'_>| is_last_master(now, candidate.pod);
-    let chosen = match followed.as_slice() {
-        [only] => Some(**only),
-        several => several
-            .iter()
-            .find(|one| {
-                several
-                    .iter()
-                    .all(|other| one.compare(other).is_some_and(Ordering::is_ge))
-            })
-            .or_else(|| several.iter().find(|one| recorded(one)))
-            .map(|one| **one),
-    };
-    let Some(chosen) = chosen else {
-        let why = "several servers are master, and nothing tells whose data is the newest";
-        return Choice::Undecided(with_choices(why, candidates));
-    };
-    // A follower that was asked a moment later names the same stream, and more of it.
-    let newer = candidates
-        .iter()
-        .filter(|other| other.report.role != Role::Master)
-        .filter(|other| other.report.history.id != chosen.report.history.id)
-        .find(|other| other.compare(chosen) == Some(Ordering::Greater));
-    if let Some(newer) = newer.filter(|_| !is_being_seeded(now, chosen)) {
-        let (name, master) = (&newer.pod.facts.name, &chosen.pod.facts.name);
-        let why = format!("{master} is master, but {name} has newer data");
-        return Choice::Undecided(with_choices(&why, candidates));
-    }
-    if chosen.is_deposed(now) {
-        return deposed(now, memory, candidates, chosen);
-    }
-    Choice::Take {
-        pod: chosen.pod,
-        why: "it is master already".to_owned(),
-        lost: None,
-    }
-}
-
-/// A master that was replaced and has not heard of it lacks what its successor took: it stays only if nothing of that is left.
-fn deposed<'a>(
-    now: &Situation<'a>,
-    memory: &Memory,
-    candidates: &[Candidate<'a>],
-    chosen: &Candidate<'a>,
-) -> Choice<'a> {
-    let doubt = confirmed::doubt(now, candidates, Some(chosen));
-    if let Some(waiting) = wait_for_more(now, memory, candidates, doubt) {
-        return waiting;
-    }
-    let name = &chosen.pod.facts.name;
-    let mut others = candidates
-        .iter()
-        .filter(|other| other.report.history.id != chosen.report.history.id);
-    if let Some(other) = others.find(|other| !chosen.covers(other, candidates)) {
-        let other = &other.pod.facts.name;
-        let why = format!("{name} is master, but was replaced, and {other} may have newer data");
-        return Choice::Undecided(with_choices(&why, candidates));
-    }
-    let status = &now.seen.status;
-    let last = status.last_master.as_ref();
-    let last = last.filter(|_| status.had_data == Some(true));
-    Choice::Take {
-        pod: chosen.pod,
-        why: "it is master still, and nothing newer is left".to_owned(),
-        lost: last.map(|last| {
-            let last = &last.pod;
-            format!("what {last} took as master is gone; {name} was master before it, and goes on without that")
-        }),
-    }
-}
-
-/// A master that an interrupted seeding made was chosen by the evidence of then.
-fn is_being_seeded(now: &Situation<'_>, chosen: &Candidate<'_>) -> bool {
-    super::is_marked(now) && is_last_master(now, chosen.pod)
 }
 
 fn is_last_master(now: &Situation<'_>, pod: &DataPod) -> bool {

@@ -9,7 +9,10 @@ use super::{
     evidence::{Candidate, Provenance, has_storage_of},
     is_marked,
 };
-use crate::api::{DataNode, Durability};
+use crate::{
+    api::{DataNode, Durability},
+    controller::observe::LineageEnd,
+};
 
 /// So many have to be heard, none where nobody relies on confirmed writes; nothing if that cannot be known.
 ///
@@ -89,7 +92,8 @@ fn is_read_intact(one: &Candidate<'_>, node: &DataNode) -> bool {
 
 /// Whoever the Dukes remember as master, back with its log, if that holds everything that was confirmed to be on disks: as
 /// long as every Duke remembers the same nobody has been master after it. A replica may have more if servers do not write
-/// each write down at once.
+/// each write down at once. Then the log may also lack what its master had got as a replica, until that is noted as master or
+/// stopped.
 pub(super) fn complete_log<'c, 'a>(
     now: &Situation<'_>,
     candidates: &'c [Candidate<'a>],
@@ -101,9 +105,14 @@ pub(super) fn complete_log<'c, 'a>(
     if now.wanted.durability != Durability::AckedDurable || !is_newest {
         return None;
     }
-    let log = candidates
-        .iter()
-        .find(|one| is_whole_log(one) && is_remembered(now, one));
+    let is_synced = |one: &Candidate<'_>| {
+        let noted = one.pod.lineage.given();
+        at_once || noted.is_some_and(|it| it.was_master || it.end != LineageEnd::Unknown)
+    };
+    // The Dukes remember an address, which may have been another pod's by then.
+    let is_last = |one: &Candidate<'_>| !candidates.iter().any(|other| other.goes_on_from(one));
+    let mut logs = candidates.iter().filter(|one| is_whole_log(one));
+    let log = logs.find(|one| is_synced(one) && is_remembered(now, one) && is_last(one));
     log.or_else(|| candidates.iter().find(|one| is_begun(now, one)))
 }
 
@@ -127,10 +136,18 @@ fn is_remembered(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
     node.is_some_and(|node| has_storage_of(now, one.pod, node))
 }
 
-/// Whether it was chosen before, and that was interrupted.
+/// Whether this very process was chosen before, and that was interrupted. A later one may have less.
 fn is_begun(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
-    let last = now.seen.status.last_master.as_ref();
-    let address = one.pod.address().map(|address| address.to_string());
-    let is_chosen = last.is_some_and(|last| Some(&last.address) == address.as_ref());
-    is_marked(now) && is_chosen && one.has_data()
+    let (status, facts) = (&now.seen.status, &one.pod.facts);
+    let last = status.last_master.as_ref();
+    let is_chosen = last.is_some_and(|last| last.pod == facts.name);
+    let is_same =
+        |node: &DataNode| node.uid == facts.uid && node.run_id.as_ref() == Some(&one.report.run_id);
+    is_marked(now) && is_chosen && status.data_nodes.iter().any(is_same) && one.has_data()
+}
+
+/// Whether so many do not follow a master that they may have had another one, and confirmed writes to that.
+pub(super) fn is_outnumbered(now: &Situation<'_>, followers: usize) -> bool {
+    let pods = now.seen.status.data_nodes.len();
+    followers + 1 < now.wanted.durability.witnesses(pods)
 }

@@ -141,6 +141,24 @@ impl<'a> Candidate<'a> {
         has_as_much(self) || all.iter().any(|third| stands_in(third) && is_behind(third))
     }
 
+    /// Whether its stream is a later one than the other's, by the notes beside their data, and may have a write of its own.
+    pub(super) fn goes_on_from(&self, other: &Self) -> bool {
+        let (ours, theirs) = (self.origin(), other.origin());
+        let is_later = !ours.is_of(&theirs) && ours.compare(&theirs) == Some(Ordering::Greater);
+        is_later && ours.compare_writes(&theirs).is_none_or(Ordering::is_gt)
+    }
+
+    /// Whether both have their data from one stream, by what they say or by the notes beside it.
+    pub(super) fn is_of(&self, other: &Self) -> bool {
+        self.origin().is_of(&other.origin())
+    }
+
+    /// Whether another one has more of the stream from which this one's goes on than this one took from there.
+    pub(super) fn has_left_behind(&self, other: &Self) -> bool {
+        let ours = &self.report.history;
+        ours.succeeds(&other.report.history) && other.report.offset > ours.left
+    }
+
     fn origin(&self) -> Origin {
         Origin::of(self.pod, self.report)
     }

@@ -22,6 +22,7 @@ mod awaited;
 mod confirmed;
 mod data_loss;
 mod deposed;
+mod disasters;
 mod evidence;
 mod volumes;
 

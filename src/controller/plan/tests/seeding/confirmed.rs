@@ -145,6 +145,55 @@ fn what_was_not_read_from_a_log_that_was_kept_has_not_all_confirmed_writes() {
 }
 
 #[test]
+fn a_log_that_is_synced_once_a_second_is_complete_when_its_server_was_noted_as_master() {
+    for (appendfsync, note, chosen) in [
+        ("everysec", "replica log a", None),
+        ("everysec", "master log b a", Some(0)),
+        ("everysec", "replica log b=95 a", Some(0)),
+        ("always", "replica log a", Some(0)),
+    ] {
+        let mut scene = back_with_its_log(Durability::AckedDurable, appendfsync);
+        scene.data(1, blank());
+        scene.pod(0).lineage = noted(note);
+        let outcome = after_patience(&mut scene, chosen);
+        assert_eq!(outcome, Ok(()), "{appendfsync} {note}");
+    }
+}
+
+#[test]
+fn a_log_at_the_remembered_address_does_not_go_on_beside_writes_of_a_later_master() {
+    for (note, chosen) in [
+        ("master log b a", None),
+        ("master log b=100 a:100", Some(0)),
+    ] {
+        let mut scene = back_with_its_log(Durability::AckedDurable, "always");
+        scene.data(1, restarted("newer", 1, 9));
+        scene.pod(0).lineage = noted("replica log a=100");
+        scene.pod(1).lineage = noted(note);
+        assert_eq!(after_patience(&mut scene, chosen), Ok(()), "{note}");
+    }
+}
+
+#[test]
+fn a_seeding_by_a_log_is_not_gone_on_with_by_whoever_is_at_its_address_later() {
+    for (ordinal, run_id, goes_on) in [(0, "run", true), (0, "next", false), (2, "next", false)] {
+        let mut scene = back_with_its_log(Durability::AckedDurable, "always");
+        scene.seen.status = recorded_seed(&scene.plan()).unwrap().clone();
+        scene.dukes_forget();
+        let mut log = restarted("log", 1, 7);
+        run_id.clone_into(&mut log.run_id);
+        scene.data(0, blank());
+        scene.data(1, blank());
+        scene.data(ordinal, log);
+        scene.pod(0).facts.ip = Some(node(ordinal).ip());
+        scene.pod(ordinal).facts.ip = Some(node(0).ip());
+        let steps = scene.steps();
+        let promotes = steps.iter().any(|step| step.starts_with("Promote"));
+        assert_eq!(promotes, goes_on, "{ordinal} {run_id}: {steps:?}");
+    }
+}
+
+#[test]
 fn the_log_is_that_of_whom_the_dukes_remember_though_the_status_has_not_heard_of_it() {
     let mut scene = back_with_its_log(Durability::AckedDurable, "always");
     scene.data(1, restarted("newer", 1, 9));

@@ -1,10 +1,11 @@
-//! A server that says it is master although the status knows of a later one.
+//! A server that says it is master although there may have been a later one.
 
 use super::{
-    super::scene::{Scene, blank, follower, last_master, master, restarted},
+    super::scene::{Scene, blank, follower, last_master, master, orphan, restarted},
     appended,
     evidence::{claim, forgotten},
     outcome, recorded_seed,
+    volumes::noted,
 };
 use crate::{
     api::{
@@ -95,7 +96,7 @@ fn a_master_that_nobody_has_replaced_waits_for_nobody() {
     // The one of record, and those of one or two failovers that the status has not heard of.
     for (ordinal, id, before) in [(0, "lineage", ""), (1, "b", "lineage"), (1, "c", "b")] {
         let mut scene = forgotten([blank(), blank(), blank()]);
-        scene.wanted.durability = Durability::Acked;
+        scene.wanted.durability = Durability::Bounded;
         for other in (0..3).filter(|other| *other != ordinal) {
             claim(&mut scene, other, "volume", true);
             scene.crash(other);
@@ -103,6 +104,70 @@ fn a_master_that_nobody_has_replaced_waits_for_nobody() {
         scene.data(ordinal, of_stream(master(100), id, before));
         assert_eq!(outcome(&mut scene), format!("pipeline-tea-{ordinal}"));
         assert!(!tells_of_loss(&mut scene), "{id}");
+    }
+}
+
+#[test]
+fn where_writes_are_confirmed_a_master_that_too_few_follow_waits_for_the_others() {
+    let mut scene = forgotten([master(100), blank(), blank()]);
+    scene.wanted.durability = Durability::Acked;
+    for other in [1, 2] {
+        claim(&mut scene, other, "volume", true);
+        scene.crash(other);
+    }
+    assert!(outcome(&mut scene).starts_with("waits: pipeline-tea-1 may hold"));
+    scene.data(1, follower(0, 100));
+    assert_eq!(outcome(&mut scene), "pipeline-tea-0");
+    for (note, expected) in [
+        ("master log next lineage", "asks: pipeline-tea-0 is master"),
+        ("replica log lineage", "pipeline-tea-0"),
+    ] {
+        scene.data(1, appended(1, 9));
+        scene.data(2, blank());
+        scene.pod(1).lineage = noted(note);
+        let said = outcome(&mut scene);
+        assert!(said.starts_with(expected), "{note}: {said}");
+    }
+}
+
+#[test]
+fn the_master_of_two_waits_for_nobody_since_nothing_is_confirmed_without_it() {
+    let mut scene = Scene::settled(2, 3);
+    scene.wanted.durability = Durability::Acked;
+    scene.dukes_forget();
+    claim(&mut scene, 1, "volume", true);
+    scene.crash(1);
+    assert_eq!(outcome(&mut scene), "pipeline-tea-0");
+}
+
+#[test]
+fn a_master_that_nobody_follows_yet_stays_beside_logs_that_it_is_known_to_go_before() {
+    // A seeding has made it, and reached no Duke; or it was moved there, and the former master had followed it.
+    for (ordinal, before, other, note) in [
+        (0, "begun", 1, "replica log lineage"),
+        (1, "lineage", 0, "replica log new lineage"),
+    ] {
+        let mut scene = forgotten([blank(), blank(), blank()]);
+        scene.wanted.durability = Durability::AckedDurable;
+        scene.data(ordinal, of_stream(master(100), "new", before));
+        scene.data(other, appended(other, 9));
+        scene.pod(other).lineage = noted(note);
+        assert_eq!(outcome(&mut scene), format!("pipeline-tea-{ordinal}"));
+    }
+}
+
+#[test]
+fn a_master_by_a_late_order_does_not_stay_beside_writes_that_may_have_been_confirmed() {
+    for (offset, expected) in [
+        (100, "asks: pipeline-tea-2 is master"),
+        (80, "pipeline-tea-2"),
+    ] {
+        let mut stray = of_stream(master(80), "stray", "lineage");
+        stray.history.left = 80;
+        let mut scene = forgotten([blank(), orphan(0, offset), stray]);
+        scene.wanted.durability = Durability::Acked;
+        let said = outcome(&mut scene);
+        assert!(said.starts_with(expected), "{said}");
     }
 }
 
