@@ -214,6 +214,20 @@ pub(super) const SUITES: &[Suite] = &[
     .long()
     .with(&[("MISHAPS", "100000..120000")]),
     tests(
+        "partitions-long",
+        45,
+        "test --package duke-agent --locked --lib partitions:: -- --nocapture",
+    )
+    .long()
+    .with(&[("PARTITIONED", "10000")]),
+    tests(
+        "disasters-long",
+        20,
+        "test --package pipeline-operator --locked --lib disasters:: -- --nocapture",
+    )
+    .long()
+    .with(&[("DISASTERS", "100000")]),
+    tests(
         "empty-restarts",
         15,
         "test --package duke --locked --test group back_empty",

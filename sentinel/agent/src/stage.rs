@@ -1,5 +1,6 @@
 //! For tests: a server and Dukes that answer as they are told to, on connections in memory.
 
+mod cable;
 mod electorate;
 pub(crate) mod hello;
 mod responder;
@@ -18,9 +19,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
+pub(crate) use self::cable::{Cable, dial};
 pub(crate) use self::electorate::Electorate;
 use self::responder::Responder;
-use crate::link::Transport;
 use crate::settings;
 
 /// One end of a connection in memory.
@@ -34,19 +35,20 @@ thread_local! {
     static LISTENERS: RefCell<BTreeMap<String, mpsc::UnboundedSender<Stream>>> = RefCell::default();
 }
 
-/// Connects to whoever listens at `address`.
-pub(crate) async fn dial(address: &str) -> io::Result<Box<dyn Transport>> {
+/// Connects to whoever listens at `address`, at once.
+fn connect(address: &str) -> io::Result<Stream> {
     let (ours, theirs) = tokio::io::duplex(UNDER_WAY);
     let taken = LISTENERS.with_borrow(|listeners| listeners.get(address)?.send(theirs).ok());
     taken.ok_or(io::ErrorKind::ConnectionRefused)?;
-    Ok(Box::new(ours))
+    Ok(ours)
 }
 
 /// Listens at an address of its own.
 fn listen() -> (SocketAddr, mpsc::UnboundedReceiver<Stream>) {
-    static PORT: AtomicU16 = AtomicU16::new(10_000);
-    let port = PORT.fetch_add(1, Ordering::Relaxed);
+    static GIVEN: AtomicU16 = AtomicU16::new(0);
+    let port = 10_000 + GIVEN.fetch_add(1, Ordering::Relaxed) % 32_768;
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    Cable::remove(&address.to_string());
     let (sender, receiver) = mpsc::unbounded_channel();
     LISTENERS.with_borrow_mut(|listeners| listeners.insert(address.to_string(), sender));
     (address, receiver)

@@ -6,6 +6,7 @@ use super::*;
 use crate::settings::Server as Address;
 use crate::stage::{DEMOTED, Electorate, IN_SYNC, MASTER, Server as Stage};
 
+mod partitions;
 mod unheard;
 
 const LONG: Duration = Duration::from_mins(1);

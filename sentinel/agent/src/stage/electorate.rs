@@ -17,6 +17,8 @@ use crate::dukes::Dukes;
 pub(crate) struct Electorate {
     /// Of the first one.
     pub(crate) address: String,
+    /// Of all of them.
+    pub(crate) addresses: Vec<SocketAddr>,
     state: Arc<Mutex<State>>,
     stall: Arc<Notify>,
     users: Users,
@@ -109,6 +111,7 @@ impl Electorate {
             service: services.swap_remove(0),
             users: Users::new(&address),
             address,
+            addresses,
             state,
             stall,
         }
