@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -139,29 +139,25 @@ fn a_flood_does_not_have_the_server_asked_without_end() {
         calls.unwrap()
     };
     let (before, begin) = (commands(), Instant::now());
-    let answered = thread::scope(|scope| {
-        let threads: Vec<_> = (0..4)
-            .map(|_| {
-                scope.spawn(|| {
-                    let mut answered = 0_u64;
-                    while !over.load(Ordering::Relaxed) {
-                        let mut said = Vec::new();
-                        let mut stream = send(&agent, b"GET /ready HTTP/1.1\r\n\r\n");
-                        drop(stream.read_to_end(&mut said));
-                        answered += u64::from(said.starts_with(b"HTTP/1.1 200"));
-                    }
-                    answered
-                })
-            })
-            .collect();
-        for _ in 0..50 {
+    let answered = AtomicU64::new(0);
+    let flood = || {
+        while !over.load(Ordering::Relaxed) {
+            let mut said = Vec::new();
+            let mut stream = send(&agent, b"GET /ready HTTP/1.1\r\n\r\n");
+            drop(stream.read_to_end(&mut said));
+            answered.fetch_add(said.starts_with(b"HTTP/1.1 200").into(), Ordering::Relaxed);
+        }
+    };
+    thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(flood);
+        }
+        // The flood is answered, too, and may begin late.
+        let is_on = || answered.load(Ordering::Relaxed) < 100 && begin.elapsed() < PATIENCE;
+        for _ in (0..).take_while(|probes| *probes < 50 || is_on()) {
             unharmed(&agent);
         }
         over.store(true, Ordering::Relaxed);
-        threads
-            .into_iter()
-            .map(|thread| thread.join().unwrap())
-            .sum::<u64>()
     });
     // Five times a second, and what the beginning and the end make of it.
     let most = begin.elapsed().as_secs() * 5 + 10;
@@ -171,7 +167,7 @@ fn a_flood_does_not_have_the_server_asked_without_end() {
         "asked {asked} times in {:?}",
         begin.elapsed()
     );
-    // All are answered in turns: of a flood of four about four answers for each of ours.
+    let answered = answered.into_inner();
     assert!(answered >= 100, "{answered} answers");
 }
 

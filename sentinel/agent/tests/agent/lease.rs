@@ -37,9 +37,17 @@ fn writes_wait_while_neither_dukes_nor_all_replicas_stand_by_a_master() {
         text.is_some_and(|text| text.matches("state=online").count() == 2)
     });
     wait_for("the Duke to be asked", || duke.was_asked());
-    assert_eq!(write(&master).1, Some(Frame::ok()));
+    assert_eq!(master.ask(&["SET", "a", "1"]), Some(Frame::ok()));
+    let is_told = |line: &str| master.get("/metrics").1.lines().any(|it| it == line);
+    wait_for("the lease to be told of", || {
+        is_told("duke_agent_writes_bounded 1")
+    });
     duke.forget_master();
     goes.kill();
+    wait_for("the reason", || {
+        master.log().contains("clients' writes wait")
+    });
+    wait_for("the hold", || is_told("duke_agent_writes_waiting 1"));
     let mut held = None;
     wait_for("writes to wait", || {
         let (stream, answer) = write(&master);
@@ -47,11 +55,6 @@ fn writes_wait_while_neither_dukes_nor_all_replicas_stand_by_a_master() {
         held.is_some()
     });
     assert_eq!(master.ask(&["GET", "a"]), Some(Frame::bulk("1")));
-    assert!(
-        master.log().contains("clients' writes wait"),
-        "{}",
-        master.log()
-    );
     duke.fail_over();
     let late = answer(PATIENCE, &mut held.unwrap());
     assert_eq!(late, Some(Frame::ok()), "it was late, and not lost");
