@@ -28,7 +28,7 @@ pub use pool::Pool;
 pub use tls::Tls;
 
 /// Who the operator is at a data node or a Duke.
-#[derive(Clone, Eq, PartialEq)]
+#[derive(Clone, Default, Eq, PartialEq)]
 pub struct Credentials {
     /// The ACL user.
     pub user: String,
@@ -36,6 +36,8 @@ pub struct Credentials {
     pub password: String,
     /// Another one that may still be the right one, while passwords are changed.
     pub former: Option<String>,
+    /// The agents' passwords, by which tickets for their pages are made; never printed.
+    pub of_agents: Vec<String>,
     /// How servers that speak TLS are reached, if any does.
     pub tls: Option<Tls>,
 }
@@ -299,8 +301,7 @@ mod tests {
         let credentials = Credentials {
             user: "operator".into(),
             password: "hunter2".into(),
-            former: None,
-            tls: None,
+            ..Credentials::default()
         };
         assert_eq!(format!("{credentials:?}"), "Credentials(operator)");
     }
@@ -313,8 +314,7 @@ mod tests {
         let credentials = Credentials {
             user: "operator".into(),
             password: "x".into(),
-            former: None,
-            tls: None,
+            ..Credentials::default()
         };
         let error = Connection::open(address, &credentials, Duration::from_secs(5))
             .await
@@ -327,8 +327,7 @@ mod tests {
         let credentials = Credentials {
             user: "operator".into(),
             password: "x".into(),
-            former: None,
-            tls: None,
+            ..Credentials::default()
         };
         for words in [
             "ERR max number of clients reached",
@@ -371,7 +370,7 @@ mod tests {
             user: "operator".into(),
             password: "new".into(),
             former: Some("old".into()),
-            tls: None,
+            ..Credentials::default()
         };
         let opened = Connection::open(address, &credentials, Duration::from_secs(5)).await;
         assert!(opened.is_ok(), "{opened:?}");
@@ -389,8 +388,7 @@ mod tests {
         let credentials = Credentials {
             user: "operator".into(),
             password: "x".into(),
-            former: None,
-            tls: None,
+            ..Credentials::default()
         };
         let error = Connection::open(address, &credentials, Duration::from_millis(20))
             .await

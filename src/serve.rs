@@ -51,8 +51,8 @@ pub async fn serve(
     readiness: Arc<Readiness>,
 ) -> std::io::Result<Infallible> {
     let listener = listen(address).await?;
-    duke_http::serve(listener, PATIENCE, Duration::ZERO, move |path| {
-        std::future::ready(page(&path, &metrics, &readiness))
+    duke_http::serve(listener, PATIENCE, Duration::ZERO, move |uri| {
+        std::future::ready(page(uri.path(), &metrics, &readiness))
     })
     .await
 }

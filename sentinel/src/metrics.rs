@@ -50,8 +50,8 @@ impl Snapshot {
 pub(crate) async fn serve(port: Port, shared: Arc<Shared>) -> ! {
     let last = Mutex::default();
     let snapshot = Arc::new(Snapshot { shared, last });
-    duke_http::serve(port, PATIENCE, REST, move |path| {
-        std::future::ready(page(&path, || snapshot.text()))
+    duke_http::serve(port, PATIENCE, REST, move |uri| {
+        std::future::ready(page(uri.path(), || snapshot.text()))
     })
     .await
 }

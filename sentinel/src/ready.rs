@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use duke_http::{HOPE, Page, Port, StatusCode};
+use duke_http::{HOPE, Page, Port, StatusCode, Uri};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::info;
@@ -17,8 +17,8 @@ impl Ready {
         let (sender, ready) = watch::channel(false);
         for port in ports {
             let ready = ready.clone();
-            tokio::spawn(duke_http::serve(port, HOPE, Duration::ZERO, move |path| {
-                page(path, ready.clone())
+            tokio::spawn(duke_http::serve(port, HOPE, Duration::ZERO, move |uri| {
+                page(uri, ready.clone())
             }));
         }
         Self(sender)
@@ -32,8 +32,8 @@ impl Ready {
     }
 }
 
-async fn page(path: String, mut ready: watch::Receiver<bool>) -> Page {
-    if path != "/ready" {
+async fn page(uri: Uri, mut ready: watch::Receiver<bool>) -> Page {
+    if uri.path() != "/ready" {
         return Page::missing();
     }
     match timeout(HOPE, ready.wait_for(|ready| *ready)).await {
@@ -55,7 +55,12 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn who_asks_early_is_told_as_soon_as_it_is_true() {
         let (sender, ready) = watch::channel(false);
-        let status = async |path: &str| page(path.to_owned(), ready.clone()).await.status.as_u16();
+        let status = async |path: &str| {
+            page(path.parse().unwrap(), ready.clone())
+                .await
+                .status
+                .as_u16()
+        };
         assert_eq!(status("/ready").await, 503);
         let begun = Instant::now();
         let memory = async {

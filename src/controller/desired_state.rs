@@ -277,10 +277,12 @@ fn wanted(
 /// The operator at servers, and how those are reached that speak TLS.
 fn operator(passwords: &Passwords, tls: Option<Tls>) -> Credentials {
     let identity = Identity::Operator;
+    let of_agents = passwords.valid(Identity::Agent);
     Credentials {
         user: identity.key().to_owned(),
         password: passwords.of(identity).to_owned(),
         former: passwords.other(identity).map(str::to_owned),
+        of_agents: of_agents.into_iter().map(str::to_owned).collect(),
         tls,
     }
 }

@@ -293,8 +293,7 @@ mod tests {
         let credentials = Credentials {
             user: "operator".into(),
             password: "pw".into(),
-            former: None,
-            tls: None,
+            ..Credentials::default()
         };
         listeners.follow(
             &7,

@@ -117,8 +117,7 @@ mod tests {
             let credentials = Credentials {
                 user: "operator".into(),
                 password: password.into(),
-                former: None,
-                tls: None,
+                ..Credentials::default()
             };
             let address = self.listener.local_addr().unwrap();
             let info = async |connection: Connection| connection.ask(&redis::cmd("INFO")).await;

@@ -169,8 +169,8 @@ mod tests {
         let credentials = Credentials {
             user: "operator".into(),
             password: "hunter2".into(),
-            former: None,
             tls: Some(Tls::without_certificate(plain)),
+            ..Credentials::default()
         };
         let refused = Connection::open(address, &credentials, Duration::from_secs(5)).await;
         assert_eq!(refused.unwrap_err().reason(), "Unreachable");

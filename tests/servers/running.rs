@@ -33,7 +33,6 @@ pub(crate) fn operator() -> Credentials {
     Credentials {
         user: identity.key().to_owned(),
         password: passwords().of(identity).to_owned(),
-        former: None,
-        tls: None,
+        ..Credentials::default()
     }
 }

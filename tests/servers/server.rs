@@ -40,8 +40,7 @@ fn anybody() -> Credentials {
     Credentials {
         user: "anybody".to_owned(),
         password: "anybody".to_owned(),
-        former: None,
-        tls: None,
+        ..Credentials::default()
     }
 }
 

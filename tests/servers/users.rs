@@ -25,8 +25,7 @@ async fn greeting(server: &Server, password: &str) -> String {
     let credentials = Credentials {
         user: CLIENT_USER.to_owned(),
         password: password.to_owned(),
-        former: None,
-        tls: None,
+        ..Credentials::default()
     };
     match Connection::open(server.address, &credentials, ANSWER).await {
         Ok(connection) => connection.ask(&cmd("PING")).await.expect("it answers"),
@@ -40,8 +39,7 @@ async fn clients_passwords_change_under_a_running_server_and_cut_nobody_off() {
     let credentials = Credentials {
         user: CLIENT_USER.to_owned(),
         password: "any".to_owned(),
-        former: None,
-        tls: None,
+        ..Credentials::default()
     };
     let opened = Connection::open(server.address, &credentials, ANSWER).await;
     let mut before = opened.expect("nobody needs a password yet");
@@ -120,8 +118,7 @@ async fn log_in(server: &Server, user: &str) -> Connection {
     let credentials = Credentials {
         user: user.to_owned(),
         password: "secret".to_owned(),
-        former: None,
-        tls: None,
+        ..Credentials::default()
     };
     let opened = Connection::open(server.address, &credentials, ANSWER).await;
     opened.expect("it lets the user in")

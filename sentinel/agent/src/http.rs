@@ -1,14 +1,15 @@
 //! What the kubelet asks: `/ready`, whether the server may be counted on. Monitoring asks for `/metrics`, the operator for
 //! `/passwords`: which ones everybody in the pod goes by, and for `/lineage`: where the server's data comes from.
 //!
-//! Anybody may ask, and nobody changes anything by it. Requests, connections and the time they take are bounded.
+//! The operator's pages are told only for a [ticket](duke_proof::ticket). Nobody changes anything by asking. Requests, connections
+//! and the time they take are bounded.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use duke_http::{HOPE, Page, Port, StatusCode};
+use duke_http::{HOPE, Page, Port, StatusCode, Uri};
 use rustls::server::ResolvesServerCert;
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
@@ -37,6 +38,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// What requests are answered from.
 #[derive(Debug)]
 pub struct Endpoints {
+    /// The pod's address, for which tickets are made out.
+    pub host: IpAddr,
     /// What is known of the server.
     pub monitor: Arc<Monitor>,
     /// What monitoring is told.
@@ -82,21 +85,26 @@ pub async fn serve_at(
         Port::new(listener, certificate),
         CONNECTION_PATIENCE,
         Duration::ZERO,
-        move |path| {
+        move |uri| {
             let endpoints = Arc::clone(&endpoints);
-            async move { endpoints.page(&path).await }
+            async move { endpoints.page(&uri).await }
         },
     )
     .await
 }
 
 impl Endpoints {
-    async fn page(&self, path: &str) -> Page {
-        match path {
+    async fn page(&self, uri: &Uri) -> Page {
+        let query = uri.query().unwrap_or_default();
+        match uri.path() {
             "/metrics" => {
                 let ready = self.look(AGE, PATIENCE).await;
                 Page::metrics(self.metrics.text(ready.is_ok()))
             }
+            "/lineage" | "/passwords" if !self.passwords.admit(query, self.host) => Page::line(
+                StatusCode::FORBIDDEN,
+                "this page takes a ticket by a password that the agent has in its file",
+            ),
             "/lineage" => match &self.lineage {
                 Some(keeper) => keeper.page(),
                 None => Page::missing(),
@@ -140,6 +148,8 @@ mod tests {
     use super::*;
     use crate::stage::{DEMOTED, IN_SYNC, MASTER, Server};
 
+    const HOST: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1));
+
     struct Scene {
         endpoints: Endpoints,
     }
@@ -149,6 +159,7 @@ mod tests {
         let running = Arc::clone(&monitor);
         tokio::spawn(async move { running.run().await });
         let endpoints = Endpoints {
+            host: HOST,
             monitor,
             metrics: Arc::default(),
             passwords: Arc::new(Passwords::new(server.users.clone())),
@@ -161,7 +172,7 @@ mod tests {
 
     impl Scene {
         async fn get(&self, path: &str) -> (u16, String) {
-            let page = self.endpoints.page(path).await;
+            let page = self.endpoints.page(&path.parse().unwrap()).await;
             let text = String::from_utf8(page.text.to_vec()).unwrap();
             (page.status.as_u16(), text)
         }
@@ -235,6 +246,20 @@ mod tests {
                 text.contains(&format!("duke_agent_server_{line}\n")),
                 "{text}"
             );
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_operators_pages_take_a_ticket() {
+        let server = Server::start(MASTER);
+        let scene = scene(&server);
+        let ticket = |password| duke_proof::ticket::query(HOST, &[password]);
+        // Nothing is noted here, and the passwords have not been looked at.
+        for (page, status) in [("/lineage", 404), ("/passwords", 503)] {
+            let ask = async |query: &str| scene.get(&format!("{page}?{query}")).await.0;
+            assert_eq!(scene.get(page).await.0, 403, "{page}");
+            assert_eq!(ask(&ticket("other")).await, 403, "{page}");
+            assert_eq!(ask(&ticket("secret")).await, status, "{page}");
         }
     }
 

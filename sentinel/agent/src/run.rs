@@ -137,6 +137,7 @@ impl Agent {
         let lineage = Keeper::new(&settings).map(Arc::new);
         let relay = Relay::new(&settings, dukes.clone(), &supervisor, &metrics).map(Arc::new);
         let endpoints = Endpoints {
+            host: settings.announce_ip,
             monitor: Arc::clone(&monitor),
             metrics: Arc::clone(&metrics),
             passwords: Arc::clone(&passwords),

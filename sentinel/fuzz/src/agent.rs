@@ -73,6 +73,7 @@ fn start() -> io::Result<SocketAddr> {
         .build()?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
     let endpoints = Endpoints {
+        host: address.ip(),
         monitor: Arc::new(Monitor::new(Server::Tcp(address), PathBuf::new())),
         metrics: Arc::default(),
         passwords: Arc::new(Passwords::new(PathBuf::new())),

@@ -19,7 +19,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-pub use hyper::StatusCode;
+pub use hyper::{StatusCode, Uri};
 
 pub use self::client::{get, get_by};
 pub use self::connections::Connections;
@@ -91,7 +91,7 @@ impl Page {
     }
 }
 
-/// Tells everybody who comes to `port` the page at the path they ask for, for ever.
+/// Tells everybody who comes to `port` the page that they ask for, for ever.
 ///
 /// An answer may take `patience`; then the connection is closed without one. After each connection that it takes in it
 /// takes a `rest`, which bounds how many those are in a second.
@@ -102,7 +102,7 @@ pub async fn serve<Pages, Answer>(
     pages: Pages,
 ) -> !
 where
-    Pages: Fn(String) -> Answer + Send + Sync + 'static,
+    Pages: Fn(Uri) -> Answer + Send + Sync + 'static,
     Answer: Future<Output = Page> + Send + 'static,
 {
     let Port { listener, tls } = port.into();
@@ -140,7 +140,7 @@ async fn converse<Pages, Answer>(
     pages: Arc<Pages>,
     asked: Arc<AtomicBool>,
 ) where
-    Pages: Fn(String) -> Answer,
+    Pages: Fn(Uri) -> Answer,
     Answer: Future<Output = Page>,
 {
     let stream = match timeout(REQUEST_PATIENCE, port::open(stream, tls)).await {
@@ -150,8 +150,7 @@ async fn converse<Pages, Answer>(
     };
     let service = service_fn(|request: Request<Incoming>| {
         asked.store(true, Ordering::Relaxed);
-        let page =
-            (request.method() == Method::GET).then(|| pages(request.uri().path().to_owned()));
+        let page = (request.method() == Method::GET).then(|| pages(request.uri().clone()));
         async move {
             let page = match page {
                 Some(page) => page.await,

@@ -15,8 +15,8 @@ async fn port() -> SocketAddr {
         listener,
         Duration::from_millis(100),
         Duration::ZERO,
-        |path| async move {
-            match path.as_str() {
+        |uri: Uri| async move {
+            match uri.path() {
                 "/here" => Page::line(StatusCode::OK, "hello"),
                 "/numbers" => Page {
                     status: StatusCode::OK,

@@ -30,6 +30,7 @@
 
 #[cfg(test)]
 mod tests;
+pub mod ticket;
 
 use std::fmt;
 

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, net::SocketAddr};
 
 use duke_http::StatusCode;
+use duke_proof::ticket;
 
 use super::{ANSWER_LIMIT, Answer, PodFacts};
 use crate::{
@@ -115,10 +116,12 @@ async fn ask<T>(
     page: &str,
     read: impl Fn(&str) -> Option<T>,
 ) -> Answer<T> {
-    let Some(address) = pod.ip.map(|ip| SocketAddr::new(ip, AGENT_PORT)) else {
+    let Some((ip, credentials)) = pod.ip.zip(credentials) else {
         return Answer::NotAsked;
     };
-    let tls = credentials.and_then(|credentials| credentials.tls_of(address));
+    let address = SocketAddr::new(ip, AGENT_PORT);
+    let page = &format!("{page}?{}", ticket::query(ip, &credentials.of_agents));
+    let tls = credentials.tls_of(address);
     let told = match tls.filter(|_| pod.is_probed_by_tls) {
         Some(tls) => duke_http::get_by(tls.connect(address), address, page, ANSWER_LIMIT).await,
         None => duke_http::get(address, page, ANSWER_LIMIT).await,

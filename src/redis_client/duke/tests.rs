@@ -188,8 +188,7 @@ async fn asked_to_hand_over(refusal: &'static str) -> (Result<(), Error>, Vec<St
     let credentials = Credentials {
         user: "operator".into(),
         password: "x".into(),
-        former: None,
-        tls: None,
+        ..Credentials::default()
     };
     let from = "10.0.0.1:6379".parse().unwrap();
     let ended = hand_over(duke, &credentials, (from, None), Duration::from_secs(5)).await;

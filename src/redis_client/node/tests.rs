@@ -100,8 +100,7 @@ async fn a_server_that_denies_a_question_is_not_asked_it_again() {
     let operator = Credentials {
         user: "operator".to_owned(),
         password: "x".to_owned(),
-        former: None,
-        tls: None,
+        ..Credentials::default()
     };
     // It is asked, and whether we may allow ourselves to ask.
     for (reticent, denied) in [("another", 2), ("r", 0)] {

@@ -121,7 +121,8 @@ impl Passwords {
     }
 
     /// All that are valid for a user, the one to log in with first.
-    fn valid(&self, identity: Identity) -> Vec<&str> {
+    #[must_use]
+    pub fn valid(&self, identity: Identity) -> Vec<&str> {
         let present = self.present.get(&identity).map(String::as_str);
         present.into_iter().chain(self.other(identity)).collect()
     }

@@ -124,8 +124,8 @@ fn operator(tls: Option<Tls>) -> Credentials {
     Credentials {
         user: "operator".to_owned(),
         password: PASSWORD.to_owned(),
-        former: None,
         tls,
+        ..Credentials::default()
     }
 }
 

@@ -93,8 +93,7 @@ impl Configuration {
         Credentials {
             user: Identity::Operator.key().to_owned(),
             password: self.passwords.of(Identity::Operator).to_owned(),
-            former: None,
-            tls: None,
+            ..Credentials::default()
         }
     }
 

@@ -6,7 +6,7 @@
 //! later. The exporter reads its file when it starts, too, and again when it is told to.
 
 use std::io::ErrorKind;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -85,6 +85,11 @@ impl Passwords {
         }
     }
 
+    /// Whether a query has a ticket for this `host`, by a password that the pod has now.
+    pub(super) fn admit(&self, query: &str, host: IpAddr) -> bool {
+        duke_proof::ticket::is_in(query, host, &passwords(&self.users).unwrap_or_default())
+    }
+
     fn taken(&self) -> MutexGuard<'_, Option<Taken>> {
         self.taken.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -157,8 +162,8 @@ mod tests {
         let address = listener.local_addr().unwrap();
         if let Some((status, page)) = exporter {
             let patience = Duration::from_secs(1);
-            let answer = move |path: String| async move {
-                assert_eq!(path, RELOAD);
+            let answer = move |uri: duke_http::Uri| async move {
+                assert_eq!(uri, RELOAD);
                 Page::line(status, page)
             };
             tokio::spawn(duke_http::serve(listener, patience, Duration::ZERO, answer));

@@ -162,7 +162,8 @@ fn page(agent: &Process, believed: &Authority) -> anyhow::Result<String> {
     let config = Arc::new(config.with_no_client_auth());
     let tls = ClientConnection::new(config, NAME.try_into()?)?;
     let mut stream = StreamOwned::new(tls, TcpStream::connect(agent.address())?);
-    stream.write_all(b"GET /passwords HTTP/1.1\r\nhost: agent\r\n\r\n")?;
+    let path = agent.with_ticket("/passwords");
+    write!(stream, "GET {path} HTTP/1.1\r\nhost: agent\r\n\r\n")?;
     let mut page = String::new();
     stream.read_to_string(&mut page)?;
     Ok(page)

@@ -220,6 +220,12 @@ impl Process {
         (status.unwrap(), body.unwrap().to_owned())
     }
 
+    /// A page's path as the operator asks for it.
+    pub(crate) fn with_ticket(&self, path: &str) -> String {
+        let query = duke_proof::ticket::query(self.address().ip(), &["secret"]);
+        format!("{path}?{query}")
+    }
+
     fn called_by_kubelet(&self) -> TcpStream {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         socket.bind(&SocketAddr::from((KUBELET, 0)).into()).unwrap();

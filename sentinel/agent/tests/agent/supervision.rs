@@ -466,8 +466,9 @@ fn a_server_is_intact_after_any_number_of_stops_and_not_after_a_crash() {
         wait_for("its data", || {
             agent.ask(&["DBSIZE"]) == Some(Frame::Integer(100))
         });
-        wait_for("its note", || agent.get("/lineage").0 == 200);
-        let (_, page) = agent.get("/lineage");
+        let lineage = agent.with_ticket("/lineage");
+        wait_for("its note", || agent.get(&lineage).0 == 200);
+        let (_, page) = agent.get(&lineage);
         assert_eq!(page.contains(" intact"), page.ends_with(&ending), "{page}");
         page.ends_with(&ending)
     };
