@@ -36,8 +36,9 @@ async fn a_server_that_was_just_started_has_no_place_in_any_history() {
 async fn a_snapshot_read_back_names_the_history_and_how_far_it_went() {
     let (mut master, mut replica) = pair("snapshot", &["--save", "900 1"]).await;
     master.write(3).await;
-    master.save().await;
+    // Before the snapshot: a heartbeat for the replica may move the offset at any time.
     let saved = master.look().await.unwrap();
+    master.save().await;
     master.write(500).await;
     let newest = replica.catch_up(&master).await;
     replica.save().await;

@@ -161,6 +161,12 @@ async fn raise_alerts(scene: &Scene, prometheus: &Prometheus<'_>) -> Result<()> 
     })
     .await?;
     scene.settled("demo", 3, SETTLE).await?;
+    // A pod that is deleted by force runs on for seconds, and its successor could copy from it.
+    let pods = scene.pods("demo", "pipeline").await?;
+    let frozen = pods
+        .iter()
+        .map(|pod| prometheus.bed.freeze_server(scene, &pod.name));
+    futures::future::try_join_all(frozen).await?;
     let all = "kubernetes.lol/pipeline=demo,kubernetes.lol/component=pipeline";
     let words = [
         "-n",

@@ -93,10 +93,11 @@ async fn writes_that_are_on_disks_outlive_all_servers_and_pods() -> Result<()> {
     group.settled().await?;
     let before = generation(&group).await?;
     let pods = group.data().await?;
-    let kills = pods
-        .iter()
-        .map(|pod| bed.kill_server(&group.scene, &pod.name));
-    try_join_all(kills).await?;
+    let servers = pods.iter().map(|pod| bed.server(&group.scene, &pod.name));
+    // All are found first: a failover is over sooner than that.
+    for server in try_join_all(servers).await? {
+        server.signal(rustix::process::Signal::KILL)?;
+    }
     patiently("the group has a new beginning", SETTLE, async || {
         ensure!(
             generation(&group).await? > before,
@@ -121,6 +122,7 @@ async fn confirmed_writes_outlive_all_pods_and_dukes_that_stop_in_good_order() -
     let writer = group.writes_confirmed(1, 200).await?;
     for _ in 0..Bed::often(1, 10) {
         group.settled().await?;
+        have_caught_up(&group).await?;
         for duke in group.dukes().await? {
             group.scene.delete_pod(&duke.name, false).await?;
         }
@@ -132,6 +134,19 @@ async fn confirmed_writes_outlive_all_pods_and_dukes_that_stop_in_good_order() -
         &writer.stop().await?,
     )?;
     group.end().await
+}
+
+/// Waits until the status has every server for a witness, which is a moment after the group is ready.
+async fn have_caught_up(group: &Group<'_>) -> Result<()> {
+    patiently("all have caught up", SETTLE, async || {
+        let found = group.scene.pipelines().get("demo").await?;
+        let nodes = found.data["status"]["dataNodes"].as_array();
+        let nodes = nodes.context("a record")?;
+        let has = |node: &Value| node["runId"].is_string() && node["caughtUp"] == node["runId"];
+        ensure!(nodes.len() == 3 && nodes.iter().all(has), "{nodes:?}");
+        Ok(())
+    })
+    .await
 }
 
 /// The spec of a group of this class whose data is on volumes.
