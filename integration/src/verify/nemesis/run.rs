@@ -45,7 +45,7 @@ use crate::{
 
 /// How long writes flow before the first fault and after the last one.
 const PEACE: Duration = Duration::from_millis(300);
-/// How long a client may take to account for its writes.
+/// How long a client may take to account for its writes, besides a twentieth of the time for which it wrote them.
 const ACCOUNT: Duration = Duration::from_secs(20);
 /// How long replicas may take to have what the master has, when nobody writes any more. After a cut of some seconds the kernel
 /// sends again what was lost only when as much time has passed once more.
@@ -201,7 +201,7 @@ async fn account(
     (reigns, blows): (&[Reign], &[Range<u64>]),
 ) -> Result<Outcome> {
     let reports = try_join_all(writers.into_iter().map(Writer::stop));
-    let reports: Vec<Report> = timeout(ACCOUNT, reports)
+    let reports: Vec<Report> = timeout(ACCOUNT + schedule.span / 20, reports)
         .await
         .context("clients do not find their writes")??;
     for (number, report) in reports.iter().enumerate() {
