@@ -25,7 +25,7 @@ use std::{cmp::Reverse, net::IpAddr, time::Duration};
 use super::{
     super::situation::Situation,
     absence, confirmed,
-    evidence::{self, Candidate, Provenance},
+    evidence::{self, Candidate, Provenance, is_last_master},
 };
 use crate::{
     controller::{
@@ -203,11 +203,6 @@ fn living_master(now: &Situation<'_>) -> Option<String> {
             )
         })
     })
-}
-
-fn is_last_master(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let last = now.seen.status.last_master.as_ref();
-    last.is_some_and(|last| last.pod == pod.facts.name)
 }
 
 /// The one that has at least as much as each of the others; nobody if nobody answers.

@@ -6,7 +6,7 @@
 
 use super::{
     super::situation::Situation,
-    evidence::{Candidate, Provenance, has_storage_of},
+    evidence::{Candidate, Provenance, has_storage_of, is_last_master},
     is_marked,
 };
 use crate::{
@@ -138,12 +138,9 @@ fn is_remembered(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
 
 /// Whether this very process was chosen before, and that was interrupted. A later one may have less.
 fn is_begun(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
-    let (status, facts) = (&now.seen.status, &one.pod.facts);
-    let last = status.last_master.as_ref();
-    let is_chosen = last.is_some_and(|last| last.pod == facts.name);
-    let is_same =
-        |node: &DataNode| node.uid == facts.uid && node.run_id.as_ref() == Some(&one.report.run_id);
-    is_marked(now) && is_chosen && status.data_nodes.iter().any(is_same) && one.has_data()
+    let mut recorded = now.seen.status.data_nodes.iter();
+    let is_same = recorded.any(|node| one.is_process_of(node));
+    is_marked(now) && is_last_master(now, one.pod) && is_same && one.has_data()
 }
 
 /// Whether so many do not follow a master that they may have had another one, and confirmed writes to that.

@@ -102,15 +102,16 @@ impl<'a> Candidate<'a> {
         if pods.any(|pod| pod.facts.name == last.pod && pod.answer.given().is_some_and(follows)) {
             return false;
         }
-        let was_left = |node: &DataNode| {
-            let is_same =
-                node.uid == facts.uid && node.run_id.as_ref() == Some(&self.report.run_id);
-            is_same && !node.in_sync
-        };
+        let was_left = |node: &DataNode| self.is_process_of(node) && !node.in_sync;
         self.place.map_or_else(
             || status.data_nodes.iter().any(was_left),
             |place| place >= 0,
         )
+    }
+
+    /// Whether its server is the very process that a node of record had.
+    pub(super) fn is_process_of(&self, node: &DataNode) -> bool {
+        node.uid == self.pod.facts.uid && node.run_id.as_ref() == Some(&self.report.run_id)
     }
 
     /// Which of two has more, if that can be said.
@@ -285,6 +286,12 @@ fn was_in_sync(now: &Situation<'_>, pod: &DataPod) -> bool {
 fn was_whole(now: &Situation<'_>, pod: &DataPod) -> bool {
     let mut recorded = now.seen.status.data_nodes.iter();
     recorded.any(|node| node.in_sync && has_storage_of(now, pod, node))
+}
+
+/// Whether a pod has the name of the group's last master.
+pub(super) fn is_last_master(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let last = now.seen.status.last_master.as_ref();
+    last.is_some_and(|last| last.pod == pod.facts.name)
 }
 
 /// Whether a pod has the storage of the group's last master: it is the same pod, or has its claim.

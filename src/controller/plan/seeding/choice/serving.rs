@@ -2,13 +2,17 @@
 
 use std::cmp::Ordering;
 
-use super::{Choice, is_last_master, wait_for_more, with_choices};
+use super::{Choice, wait_for_more, with_choices};
 use crate::{
     controller::{
         memory::Memory,
         observe::DataPod,
         plan::{
-            seeding::{confirmed, evidence::Candidate, is_marked},
+            seeding::{
+                confirmed,
+                evidence::{Candidate, is_last_master},
+                is_marked,
+            },
             situation::Situation,
         },
     },
