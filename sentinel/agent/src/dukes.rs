@@ -20,7 +20,7 @@ use std::time::Duration;
 use duke_resp::Frame;
 use tokio::sync::Mutex as Turns;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use self::opinion::{FORMER_QUESTIONS, Opinion, QUESTION, Replies};
 pub(crate) use self::opinion::{GROUP, Replicas};
@@ -65,6 +65,33 @@ pub(crate) struct Consent {
     pub(crate) master: SocketAddr,
     /// Who has to follow one that takes writes without them; nothing where nothing is bounded.
     pub(crate) replicas: Option<Replicas>,
+    /// How long before the last of them the first one was heard, which may have been cut off since.
+    pub(crate) spread: Duration,
+}
+
+/// The Dukes who name one master.
+#[derive(Debug)]
+struct Party {
+    members: usize,
+    replicas: Option<Replicas>,
+    first_heard: Instant,
+}
+
+impl Party {
+    fn new() -> Self {
+        Self {
+            members: 0,
+            replicas: None,
+            first_heard: Instant::now(),
+        }
+    }
+
+    /// One more joins it, who tells of these replicas. A Duke that was replaced just now may not have been told of them.
+    fn join(&mut self, replicas: Option<Replicas>) {
+        self.members += 1;
+        let told = self.replicas.take().into_iter().chain(replicas);
+        self.replicas = told.reduce(Replicas::and);
+    }
 }
 
 impl Dukes {
@@ -279,7 +306,7 @@ impl Dukes {
         };
         let mut asked: JoinSet<_> = others.into_iter().map(ask).collect();
         let mut heard = first;
-        let mut naming: BTreeMap<SocketAddr, (usize, Option<Replicas>)> = BTreeMap::new();
+        let mut parties = BTreeMap::new();
         let (mut dukes, mut speakers) = (BTreeSet::new(), BTreeSet::new());
         loop {
             // Lists lag behind: a Duke may answer at an address that is still another one's there.
@@ -288,17 +315,17 @@ impl Dukes {
                 size = size.max(opinion.others.len() + 1);
                 dukes.extend(opinion.others);
                 if let Some(master) = opinion.master {
-                    let (agreeing, replicas) = naming.entry(master).or_default();
-                    *agreeing += 1;
-                    // A Duke that was replaced just now may not have been told of them.
-                    let told = replicas.take().into_iter().chain(opinion.replicas);
-                    *replicas = told.reduce(Replicas::and);
-                    if *agreeing > size / 2 {
+                    let party = parties.entry(master).or_insert_with(Party::new);
+                    party.join(opinion.replicas);
+                    if party.members > size / 2 {
                         // The others' connections wait for the next question, too.
                         asked.detach_all();
                         *self.known() = dukes;
-                        let replicas = replicas.take();
-                        return Some(Consent { master, replicas });
+                        return Some(Consent {
+                            master,
+                            replicas: party.replicas.take(),
+                            spread: party.first_heard.elapsed(),
+                        });
                     }
                 }
             }

@@ -16,6 +16,7 @@
 //! renewed ── 200 ms ──> Dukes are asked ── 100 ms ──> replicas, too ── 300 ms ──> writes wait
 //! ```
 //!
+//! A renewal dates from the first of the answers that make it: whoever gave that may be out of reach when the last one comes.
 //! The last span is counted only while the agent runs and its server answers: a stall of either is no cut.
 
 mod followers;
@@ -44,14 +45,16 @@ use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
 use crate::settings::Settings;
 
-/// From one renewal to the question for the next.
+/// From the first answer of one renewal to the question for the next.
 const RENEWAL: Duration = Duration::from_millis(200);
-/// From one renewal until the replicas are asked as well.
+/// From the first answer of one renewal until the replicas are asked as well.
 const OVERDUE: Duration = Duration::from_millis(300);
 /// The rest of the lease is counted in ticks, so that a stall of the agent or of its server uses up only one of them.
 const TICK: Duration = Duration::from_millis(50);
 /// How many ticks an overdue lease still lasts.
 const TICKS: u32 = 6;
+/// Answers that are further apart renew nothing: with the ticks behind them, writes would be taken for more than 0.7 s.
+const SPREAD_MAX: Duration = Duration::from_millis(380);
 /// So many questions in a row that fail are repeated after a tick: for as long as the lease and its first hold last.
 const QUICK_RETRIES: u32 = 20;
 /// When a replica is called a second time: the kernel repeats a first packet that was lost only after a second.
@@ -130,7 +133,7 @@ impl Lease {
         let mut pause = PATIENCE;
         loop {
             if let Some(consent) = self.dukes.consult_known().await {
-                mandate.send_if_modified(|mandate| mandate.renew(consent.replicas));
+                mandate.send_if_modified(|mandate| mandate.renew(consent));
                 pause = REST;
             }
             // Not at once: the relay of a master that was just deposed asks on the same connections.
@@ -152,8 +155,8 @@ impl Lease {
             let is_named =
                 consent.as_ref().map(|consent| consent.master) == Some(self.dukes.announced);
             mandate.send_if_modified(|mandate| match consent {
-                Some(consent) if is_named => mandate.renew(consent.replicas),
-                Some(consent) => mandate.refute(consent.replicas),
+                Some(consent) if is_named => mandate.renew(consent),
+                Some(consent) => mandate.refute(consent),
                 None => mandate.presume(self.followers.as_deref()).unwrap_or(false),
             });
             failures = if is_named {
@@ -161,9 +164,10 @@ impl Lease {
             } else {
                 failures.saturating_add(1)
             };
-            pause = match (failures, mandate.borrow().replicas()) {
+            let mandate = mandate.borrow();
+            pause = match (failures, mandate.replicas()) {
                 (0, None) => LOOK,
-                (0, Some(_)) => RENEWAL,
+                (0, Some(_)) => RENEWAL.saturating_sub(mandate.spread()),
                 // Whoever refuses at once may answer a moment later.
                 (1..=QUICK_RETRIES, _) => TICK,
                 _ => PATIENCE,
@@ -181,24 +185,24 @@ impl Lease {
 
     /// Holds clients' writes whenever a term ends before the Dukes or the replicas have begun another one.
     async fn enforce(&self, mut terms: watch::Receiver<Mandate>) -> ! {
-        let mandate = terms.clone();
+        let (mandate, mut term_age) = (terms.clone(), Duration::ZERO);
         loop {
             let is_bounded = terms.borrow_and_update().replicas().is_some();
             self.metrics.bound_writes(is_bounded);
             let ended = OnceLock::new();
             let lapse = async {
-                sleep(OVERDUE).await;
+                sleep(OVERDUE.saturating_sub(term_age)).await;
                 tokio::select! {
                     biased;
-                    () = self.wait_for_followers(&mandate, &ended) => {}
+                    spread = self.wait_for_followers(&mandate, &ended) => spread,
                     never = self.expire(&mandate, &ended) => never,
                 }
             };
-            tokio::select! {
+            term_age = tokio::select! {
                 biased;
-                _ = terms.changed() => {}
-                () = lapse, if is_bounded => {}
-            }
+                _ = terms.changed() => mandate.borrow().spread(),
+                spread = lapse, if is_bounded => spread,
+            };
             if ended.get().is_some() {
                 self.metrics.stop_writes(false);
                 info!("clients' writes go on when the last hold ends");
@@ -207,35 +211,37 @@ impl Lease {
     }
 
     /// Waits until all replicas that there have to be follow the server, and the Dukes name no other master. Once the
-    /// lease has `ended` they have to be heard anew.
+    /// lease has `ended` they have to be heard anew. Returns how far apart their answers were.
     async fn wait_for_followers(
         &self,
         mandate: &watch::Receiver<Mandate>,
         ended: &OnceLock<Instant>,
-    ) {
+    ) -> Duration {
         loop {
             let replicas = mandate.borrow().replicas().cloned().unwrap_or_default();
             let end = ended.get();
             let lately = end.map_or(SILENCE_MAX, |end| end.elapsed().min(SILENCE_MAX));
-            let is_followed = self.is_followed_by(&replicas, lately).await;
+            let spread = self.call_followers(&replicas, lately).await;
             // The lease may have ended while they were called.
-            if is_followed && end == ended.get() && !mandate.borrow().is_refuted() {
-                return;
+            let stands = end == ended.get() && !mandate.borrow().is_refuted();
+            if let Some(spread) = spread.filter(|it| stands && *it <= SPREAD_MAX) {
+                return spread;
             }
             sleep(TICK).await;
         }
     }
 
-    async fn is_followed_by(&self, replicas: &Replicas, lately: Duration) -> bool {
-        let Ok(info) = self.link.order(&["INFO", "replication"]).await else {
-            return false;
-        };
+    /// How far apart the answers of these replicas are, if they all follow and are in reach.
+    async fn call_followers(&self, replicas: &Replicas, lately: Duration) -> Option<Duration> {
+        let info = self.link.order(&["INFO", "replication"]).await.ok()?;
         let in_sync = info.as_text().map(|text| followers::read(text, lately));
         let in_sync = in_sync.unwrap_or_default();
         // One that is on its way out of the group may still follow, and stands in for nobody.
         let follows = |host: &IpAddr| in_sync.iter().any(|replica| replica.ip() == *host);
-        let are_all = in_sync.len() >= replicas.count && replicas.hosts.iter().all(follows);
-        are_all && are_in_reach(&in_sync).await
+        if in_sync.len() < replicas.count || !replicas.hosts.iter().all(follows) {
+            return None;
+        }
+        call_all(&in_sync).await
     }
 
     /// Lets an overdue lease run out, and has clients' writes wait from then on.
@@ -275,16 +281,17 @@ impl Lease {
     }
 }
 
-/// Whether all these replicas can be connected to: a master takes one that was cut off for a follower for some time.
-async fn are_in_reach(replicas: &BTreeSet<SocketAddr>) -> bool {
+/// Connects to all these replicas: a master takes one that was cut off for a follower for some time. Returns the time from the
+/// first answer to the last; nothing if one does not come.
+async fn call_all(replicas: &BTreeSet<SocketAddr>) -> Option<Duration> {
     let connect = |replica: &SocketAddr| timeout(PATIENCE, call(replica.to_string()));
     let mut attempts: JoinSet<_> = replicas.iter().map(connect).collect();
+    let mut first = None;
     while let Some(attempt) = attempts.join_next().await {
-        if !matches!(attempt, Ok(Ok(Ok(_)))) {
-            return false;
-        }
+        attempt.ok()?.ok()?.ok()?;
+        first.get_or_insert_with(Instant::now);
     }
-    true
+    Some(first.map_or(Duration::ZERO, |first| first.elapsed()))
 }
 
 async fn call(replica: String) -> io::Result<Link> {

@@ -6,8 +6,10 @@
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
+use std::time::Duration;
 
-use crate::dukes::Replicas;
+use super::SPREAD_MAX;
+use crate::dukes::{Consent, Replicas};
 
 /// Who has to stand by a master. The methods that change it say whether a new term of the lease begins with that.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +17,7 @@ pub(super) struct Mandate {
     replicas: Option<Replicas>,
     is_heard: bool,
     is_refuted: bool,
+    spread: Duration,
 }
 
 impl Mandate {
@@ -33,21 +36,28 @@ impl Mandate {
         self.is_refuted
     }
 
-    /// Goes by what a majority tells of the replicas. That always begins a term.
-    pub(super) fn renew(&mut self, replicas: Option<Replicas>) -> bool {
-        *self = Self {
-            replicas,
-            is_heard: true,
-            is_refuted: false,
-        };
-        true
+    /// How much of a term that begins now has passed already: it counts from the first word of the majority.
+    pub(super) const fn spread(&self) -> Duration {
+        self.spread
     }
 
-    /// A majority names another master, among these replicas. It may be the one before this.
-    pub(super) fn refute(&mut self, replicas: Option<Replicas>) -> bool {
+    /// Goes by what a majority tells of the replicas. That begins a term, unless its first word is too old and the class stays.
+    pub(super) fn renew(&mut self, consent: Consent) -> bool {
+        let was_bounded = self.replicas.is_some();
+        *self = Self {
+            replicas: consent.replicas,
+            is_heard: true,
+            is_refuted: false,
+            spread: consent.spread,
+        };
+        self.spread <= SPREAD_MAX || self.replicas.is_some() != was_bounded
+    }
+
+    /// A majority names another master. It may be the one before this.
+    pub(super) fn refute(&mut self, consent: Consent) -> bool {
         let was_bounded = self.replicas.is_some();
         if !(self.is_heard && was_bounded) {
-            self.renew(replicas);
+            self.renew(consent);
         }
         self.is_refuted = true;
         self.replicas.is_some() != was_bounded

@@ -16,6 +16,8 @@ use super::*;
 use crate::stage::Cable;
 
 const SEEDS: u64 = 60;
+/// In these a Duke comes in reach just as others go, and its late answer completes a majority with theirs.
+const LATE_MAJORITIES: [u64; 7] = [349, 1724, 3865, 4891, 5136, 7766, 8234];
 /// How many partitions follow each other in a run.
 const PARTITIONS: usize = 6;
 /// From one write of the client to the next.
@@ -136,6 +138,13 @@ impl Group {
     }
 }
 
+/// Whatever the run has started ends with it.
+fn in_virtual_time<T>(run: impl Future<Output = T>) -> T {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+    runtime.block_on(run)
+}
+
 /// Returns the longest time for which writes were taken in vain, or what went wrong.
 async fn play(seed: u64) -> Result<Duration, String> {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
@@ -173,14 +182,57 @@ async fn play(seed: u64) -> Result<Duration, String> {
 fn writes_wait_in_time_and_only_with_need_in_any_partition() {
     let seeds = std::env::var("PARTITIONED").map_or(SEEDS, |count| count.parse().unwrap());
     let (mut longest, mut failures) = (Duration::ZERO, Vec::new());
-    for seed in 0..seeds {
-        let mut runtime = tokio::runtime::Builder::new_current_thread();
-        let runtime = runtime.enable_time().start_paused(true).build().unwrap();
-        match runtime.block_on(play(seed)) {
+    for seed in (0..seeds).chain(LATE_MAJORITIES) {
+        match in_virtual_time(play(seed)) {
             Ok(in_vain) => longest = longest.max(in_vain),
             Err(failure) => failures.push(format!("seed {seed} {failure}")),
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     println!("figure: in {seeds} runs writes were taken in vain for {longest:?} at most");
+}
+
+/// Two Dukes of three, or both replicas, are all who back the master. One is `far`; the other one is cut off after this `time`.
+/// Returns for how long the master takes writes then.
+async fn lose_near_backer(are_dukes: bool, far: Duration, time: Duration) -> Duration {
+    let partition = |near, lasts| {
+        let (backers, gone) = ([near, Cable::Whole(far), Cable::Cut], [Cable::Cut; 3]);
+        let (dukes, replicas) = if are_dukes {
+            (backers, gone)
+        } else {
+            (gone, backers)
+        };
+        Partition {
+            dukes: dukes.into(),
+            replicas: replicas[..2].into(),
+            lasts,
+        }
+    };
+    let rng = &mut ChaCha8Rng::seed_from_u64(0);
+    let mut group = Group::start(rng, 3, 2);
+    group.endure(&Partition::draw(rng, 3, 2, 0.0)).await;
+    group
+        .endure(&partition(Cable::Whole(Duration::ZERO), time))
+        .await;
+    let is_near_enough = 2 * far < OVERDUE;
+    assert!(
+        !is_near_enough || group.master.holds() == 0,
+        "{are_dukes}, {far:?}"
+    );
+    group.endure(&partition(Cable::Cut, 2 * NOTICE)).await
+}
+
+#[test]
+fn a_slow_answer_does_not_lengthen_the_lease() {
+    for are_dukes in [true, false] {
+        for far in [70, 140, 180, 240].map(Duration::from_millis) {
+            for time in (2_000..2_800).step_by(80).map(Duration::from_millis) {
+                let in_vain = in_virtual_time(lose_near_backer(are_dukes, far, time));
+                assert!(
+                    in_vain <= BOUND,
+                    "{in_vain:?}: {are_dukes}, {far:?}, {time:?}"
+                );
+            }
+        }
+    }
 }
