@@ -267,12 +267,13 @@ impl History {
 
     /// A replica that was in touch with the master in its reign, last at `heard`, tells of the master's history, as long
     /// as the master itself has not; and after that if the master may have taken another name since, as it does when its
-    /// first replica comes. Says whether the master is to be asked for its own word.
+    /// first replica comes. It is `asked_again` then. Says whether the master is to be asked for its own word.
     pub(crate) fn told_by_replica(
         &mut self,
         lineage: &Lineage,
         offset: u64,
         heard: Duration,
+        asked_again: Duration,
     ) -> bool {
         let is_believed = lineage.is_known() && self.believes_replica(lineage, heard);
         let asks = is_believed && self.source == Source::Master;
@@ -281,7 +282,8 @@ impl History {
         }
         if self.is_present(lineage) {
             self.is_recalled = false;
-            self.written.note_at_least(heard, offset);
+            let until = heard.saturating_add(ROUNDING).min(asked_again);
+            self.written.note_at_least(heard, until, offset);
         }
         asks
     }

@@ -78,9 +78,14 @@ impl Vetoes {
         self.inquired = Some(now);
     }
 
+    /// Whether they were asked in this silence.
+    pub(crate) fn is_inquired(&self) -> bool {
+        self.inquired.is_some()
+    }
+
     /// Whether its host was knocked at before in this silence, and has refused nothing.
     pub(crate) fn is_knock_unheard(&self) -> bool {
-        self.inquired.is_some() && !self.host_refuses
+        self.is_inquired() && !self.host_refuses
     }
 
     /// Its host said that nobody listens where it was knocked at.

@@ -97,3 +97,26 @@ impl Nodes {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{info, time::Time};
+
+    /// The most that the one other node may have, after the master has listed nobody but a follower with this port.
+    fn ceiling_beside_stranger(port: u16) -> Ceiling {
+        let (mut nodes, address) = (Nodes::default(), "10.0.0.2:6379".parse().unwrap());
+        nodes.sync(Time::default(), [address].into());
+        let master = format!(
+            "run_id:m\r\nrole:master\r\nslave0:ip=10.0.9.9,port={port},state=online,offset=7,lag=0\r\n"
+        );
+        nodes.record_hearsay(&info::read(master.as_bytes()), None);
+        std::mem::take(&mut nodes.get_mut(&address).unwrap().hearsay.ceiling)
+    }
+
+    #[test]
+    fn a_stranger_may_be_any_node_unless_it_only_fetches_a_snapshot() {
+        assert_eq!(ceiling_beside_stranger(6379), Ceiling::Everything);
+        assert!(matches!(ceiling_beside_stranger(0), Ceiling::UpTo(_)));
+    }
+}

@@ -34,7 +34,7 @@ impl Closed {
             let next = if self.succession.hurries(address) {
                 self.now.after(POLL)
             } else if is_settled {
-                self.now.beat(INFO_PERIOD)
+                self.next_turn(address)
             } else {
                 self.now.after(INFO_QUICK)
             };
@@ -48,6 +48,18 @@ impl Closed {
             Some(master) if master == node.address => node.is_master(),
             Some(master) => node.replicates(master) && node.lacks.is_none(),
             None => false,
+        }
+    }
+
+    /// When a settled node is asked again. Replicas are sooner while only they can tell what the master writes.
+    fn next_turn(&self, node: SocketAddr) -> Time {
+        let beat = self.now.beat(INFO_PERIOD);
+        match self.master().filter(|master| master.address != node) {
+            Some(master) if master.down.is_some() => self.now.after(INFO_QUICK),
+            Some(master) if master.vetoes.is_inquired() => {
+                self.inquiry_deadline().map_or(beat, |next| next.min(beat))
+            }
+            Some(_) | None => beat,
         }
     }
 
@@ -103,9 +115,10 @@ impl Closed {
         if update.tells_history && !is_chained {
             let ago = Time::from_millis(node.unheard_seconds().saturating_mul(1000));
             let (info, heard) = (&node.info, self.now.since(ago));
-            needs_master |= self
-                .history
-                .told_by_replica(&info.lineage, info.offset, heard);
+            let asked_again = node.next_info.max(self.now).since(Time::default());
+            needs_master |=
+                self.history
+                    .told_by_replica(&info.lineage, info.offset, heard, asked_again);
         }
         if node.is_master() && node.standing == Standing::Former {
             // It may have taken writes that no other node has.

@@ -71,7 +71,7 @@ fn what_a_master_had_before_it_restarted_is_no_news() {
     history.told_by_master(&lineage("b"), 9, at(2));
     // Whoever took the connection to its former process for alive has heard that just now, as it says.
     for name in ["b", "a", "c", "x"] {
-        history.told_by_replica(&lineage(name), 0, at(3));
+        history.told_by_replica(&lineage(name), 0, at(3), at(3));
         assert_eq!(history.present(), Some(&lineage("b")));
     }
 }

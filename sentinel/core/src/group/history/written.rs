@@ -9,6 +9,10 @@ const LAG_MAX: Duration = Duration::from_millis(1_800);
 /// The same where it is bounded what may be lost: a little more than from one question to the master to the next.
 const LAG_BOUNDED: Duration = Duration::from_millis(1_200);
 
+/// From a word of the master that a replica matches until other replicas stop telling of writes, where loss is bounded. That is
+/// [`LAG_BOUNDED`] and the second between two questions; the less of it goes to questions, the longer they may be heard.
+const LAG_TOLD: Duration = Duration::from_millis(2_200);
+
 /// What a master's heartbeat adds to its stream: `*1 $4 ping`. Every write is longer.
 const HEARTBEAT_BYTES: u64 = 14;
 
@@ -26,8 +30,10 @@ struct Sample {
 /// What was told of one history.
 #[derive(Debug, Default)]
 pub(super) struct Written {
-    /// The oldest first. They reach just beyond [`LAG_MAX`].
+    /// The oldest first. They reach just beyond [`LAG_MAX`], and hold all within [`LAG_TOLD`].
     samples: VecDeque<Sample>,
+    /// Until when a replica that told of more may have got writes, before it was to be asked again.
+    told_until: Duration,
     /// The [floor](Self::floor) until a sample is old enough: that of a record, or of the history before.
     first_floor: u64,
     /// How far its stream went by the last word, with the heartbeats behind that write.
@@ -49,12 +55,14 @@ impl Written {
         self.push(heard, offset, true);
     }
 
-    /// A replica says how far it is, which last heard the master at `heard`. That is news only if nobody has told of as much.
-    pub(super) fn note_at_least(&mut self, heard: Duration, offset: u64) {
+    /// A replica says how far it is, which last heard the master at `heard` by its own word, and may have `until` then. That is
+    /// news only if nobody has told of as much.
+    pub(super) fn note_at_least(&mut self, heard: Duration, until: Duration, offset: u64) {
         let offset = self.skip_heartbeat(offset);
         if self.samples.iter().all(|sample| sample.offset < offset) {
             let last = self.samples.back().map_or(heard, |last| last.at);
             self.push(heard.max(last), offset, false);
+            self.told_until = self.told_until.max(until);
         }
     }
 
@@ -89,12 +97,14 @@ impl Written {
             .samples
             .back()
             .is_some_and(|last| !is_written_between(part, last.offset));
-        let is_matched = |sample: &Sample| sample.is_exact && sample.offset <= part;
-        has_all
-            || self
-                .samples
-                .iter()
-                .any(|sample| is_matched(sample) && self.age(sample) <= LAG_BOUNDED)
+        let mut words = self.samples.iter().filter(|sample| sample.is_exact);
+        let last_word = words.clone().next_back();
+        let matched = words.rfind(|sample| sample.offset <= part);
+        let is_recent = |(matched, last_word): (&Sample, &Sample)| {
+            last_word.at.saturating_sub(matched.at) <= LAG_BOUNDED
+                && self.told_until.saturating_sub(matched.at) <= LAG_TOLD
+        };
+        has_all || matched.zip(last_word).is_some_and(is_recent)
     }
 
     /// The stream goes to this offset. Returns where its last write ends, at the latest: two heartbeats are as long as a write.
@@ -114,10 +124,9 @@ impl Written {
             offset,
             is_exact,
         });
-        while self
-            .samples
-            .get(1)
-            .is_some_and(|next| self.age(next) > LAG_MAX)
+        while let (Some(first), Some(next)) = (self.samples.front(), self.samples.get(1))
+            && self.age(first) > LAG_TOLD
+            && self.age(next) > LAG_MAX
         {
             self.samples.pop_front();
         }
@@ -174,7 +183,7 @@ mod tests {
         for (step, lags) in [(HEARTBEAT_BYTES, false), (17, true)] {
             let mut written = Written::default();
             for second in 0..10 {
-                written.note_at_least(at(second * 1_000), 100 + second * step);
+                written.note_at_least(at(second * 1_000), at(second * 1_000), 100 + second * step);
                 written.note(at(second * 1_000), 100 + second * step);
             }
             assert_eq!(written.is_outdated(100), lags);
@@ -187,16 +196,48 @@ mod tests {
     fn who_lacks_only_a_heartbeat_that_another_replica_got_has_all_writes() {
         let mut written = Written::default();
         written.note(at(0), 100);
-        written.note_at_least(at(2_000), 500 + HEARTBEAT_BYTES);
-        written.note_at_least(at(2_000), 500);
+        written.note_at_least(at(3_000), at(3_000), 500 + HEARTBEAT_BYTES);
+        written.note_at_least(at(3_000), at(3_000), 500);
         assert!(written.is_within_bound(500) && !written.is_within_bound(499));
+    }
+
+    /// The master writes a byte a millisecond. It is cut off from the Dukes and one replica at once, and from the other one later.
+    #[test]
+    fn a_cut_in_two_steps_leaves_the_first_replica_within_the_bound() {
+        let is_within = |cut: u64, longer: u64, period: u64| {
+            let mut written = Written::default();
+            for beat in (0..=cut).step_by(1_000) {
+                written.note(at(beat), beat);
+                written.note_at_least(at(beat), at(beat + 1_000), beat + 1);
+            }
+            let last = cut + longer;
+            written.note_at_least(at(last), at(last + period), last);
+            written.is_within_bound(cut)
+        };
+        for cut in 5_000..6_000 {
+            assert!(is_within(cut, 950, 250), "{cut}");
+            assert!(
+                !is_within(cut, 1_951, 250) && !is_within(cut, 1_201, 1_000),
+                "{cut}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_replica_that_tells_of_a_little_more_than_the_master_widens_nothing() {
+        let mut written = Written::default();
+        for beat in [0, 1_000, 2_000] {
+            written.note(at(beat), beat);
+            written.note_at_least(at(beat + 1), at(beat + 1), beat + 20);
+        }
+        assert!(written.is_within_bound(1_000) && !written.is_within_bound(999));
     }
 
     #[test]
     fn a_replica_that_lags_does_not_vouch_for_itself() {
         let mut written = Written::default();
-        written.note_at_least(at(0), 100);
-        written.note_at_least(at(1), 10_000);
+        written.note_at_least(at(0), at(0), 100);
+        written.note_at_least(at(1), at(1), 10_000);
         assert!(!written.is_within_bound(100));
     }
 
@@ -204,9 +245,9 @@ mod tests {
     fn a_replica_tells_of_what_the_master_did_not() {
         let mut written = Written::default();
         written.note(at(0), 100);
-        written.note_at_least(at(5_000), 100);
+        written.note_at_least(at(5_000), at(5_000), 100);
         assert!(written.is_within_bound(100), "nothing more was written");
-        written.note_at_least(at(5_000), 150);
+        written.note_at_least(at(5_000), at(5_000), 150);
         assert!(!written.is_within_bound(100) && written.is_within_bound(150));
         assert!(written.is_outdated(99) && !written.is_outdated(100));
     }
