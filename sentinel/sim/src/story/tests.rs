@@ -45,6 +45,7 @@ fn every_story_goes_as_it_is_told() {
     for (name, told) in stories {
         let happened = play(&told, None);
         assert_eq!(happened, play(&told, None), "{name} twice");
+        assert!(!happened.contains("nobody: tells"), "{name} waits in vain");
         if told == happened {
             continue;
         }
