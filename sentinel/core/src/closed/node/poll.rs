@@ -207,7 +207,8 @@ impl Closed {
             return;
         };
         let was_lost = self.reign.is_lost();
-        self.reign.told(now, process, Follows::of(&node.info.role));
+        let follows = Follows::of(&node.info.role);
+        self.reign.told(now, process, follows);
         // Servers start as replicas of nothing: one that restarted and takes writes was made master again by a
         // leader this Duke has not heard of yet, and what it has now is what goes on.
         if node.is_master() {
@@ -223,7 +224,9 @@ impl Closed {
                 self.remember_history();
             }
         }
-        if self.reign.is_lost() && !was_lost {
+        // To follow another server is no sign of a restart.
+        let has_restarted = process == Process::Other || follows != Follows::Another;
+        if self.reign.is_lost() && !was_lost && has_restarted {
             self.publish_node("+reboot", address);
         }
     }

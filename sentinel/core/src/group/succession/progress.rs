@@ -30,7 +30,14 @@ impl<N: Copy + Debug + Ord> Succession<N> {
     /// Goes on as far as it can go now.
     pub(crate) fn advance(&mut self, now: Time, group: &GroupView<'_, N>) {
         if self.is_needless(now, group) {
-            self.publish("-failover-abort-master-is-back", None);
+            // Agreement also ends when others have replaced the master, or a witness has yet to speak.
+            let is_down = group.nodes.get(&group.master).is_some_and(|it| it.is_down);
+            let event = if is_down {
+                "-failover-abort-not-elected"
+            } else {
+                "-failover-abort-master-is-back"
+            };
+            self.publish(event, None);
             self.end();
         }
         match &self.state {
