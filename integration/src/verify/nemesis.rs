@@ -177,7 +177,8 @@ async fn go_through(plan: &Plan, schedules: Vec<Schedule>) -> Result<Vec<Run>> {
         tell(&schedule, &outcome);
         Run { schedule, outcome }
     });
-    let runs = runs.buffer_unordered(plan.parallel.max(1)).collect().await;
+    let runs = runs.buffer_unordered(plan.parallel.max(1)).collect();
+    let runs = progress::step("the runs", runs).await;
     sweeper.finish().await?;
     Ok(runs)
 }
