@@ -18,8 +18,8 @@ use anyhow::Result;
 use clap::Args;
 use serde_json::{Value, json};
 
-pub use self::table::percentile;
-use self::{group::Group, record::Recorder, table::Sample};
+pub use self::{group::Group, table::percentile};
+use self::{record::Recorder, table::Sample};
 use crate::{
     build::source::Source,
     client::{probe::Report, run::Writer},

@@ -6,16 +6,18 @@ use anyhow::{Context, Result, ensure};
 use serde_json::json;
 
 use super::stock;
-use crate::scene::{Scene, eventually};
+use crate::scene::{Scene, patiently};
 
 /// How many data pods either has.
 const DATA_PODS: usize = 3;
 
 /// A group in a namespace of its own.
-pub(super) struct Group {
-    pub(super) scene: Scene,
+#[derive(Debug)]
+pub struct Group {
+    /// That namespace.
+    pub scene: Scene,
     /// Where clients ask for the master.
-    pub(super) sentinel: String,
+    pub sentinel: String,
     is_stock: bool,
 }
 
@@ -32,7 +34,10 @@ impl Group {
     }
 
     /// Stock servers and Sentinels of the same image.
-    pub(super) async fn stock(scene: Scene) -> Result<Self> {
+    ///
+    /// # Errors
+    /// When the API server refuses them.
+    pub async fn stock(scene: Scene) -> Result<Self> {
         scene.apply(&stock::group()).await?;
         let sentinel = format!("sentinel.{}.svc.cluster.local:26379", scene.namespace);
         Ok(Self {
@@ -43,11 +48,14 @@ impl Group {
     }
 
     /// Waits until there is one master that all others follow, and returns its pod's name.
-    pub(super) async fn settled(&self, within: Duration) -> Result<String> {
+    ///
+    /// # Errors
+    /// When that does not come about in time.
+    pub async fn settled(&self, within: Duration) -> Result<String> {
         if !self.is_stock {
             return Ok(self.scene.settled("demo", DATA_PODS, within).await?.name);
         }
-        eventually("stock's group is whole", within, async || {
+        patiently("stock's group is whole", within, async || {
             self.whole().await
         })
         .await
@@ -65,8 +73,10 @@ impl Group {
                 lines.nth(1).unwrap_or_default().to_owned()
             };
             ensure!(field("flags") == "master", "{pod}: {}", field("flags"));
-            ensure!(field("num-other-sentinels") == "2", "{pod} knows too few");
-            ensure!(field("num-slaves") == "2", "{pod} knows too few servers");
+            // Pods that were replaced stay on its lists.
+            for list in ["num-other-sentinels", "num-slaves"] {
+                ensure!(field(list).parse::<usize>()? >= 2, "{pod}: too low {list}");
+            }
             named.push(field("ip"));
         }
         named.dedup();

@@ -2,33 +2,53 @@
 //!
 //! The same image, the same server settings and the same three nodes as a Pipeline's; Sentinel with
 //! down-after 1 s, as Duke's default is. Each process keeps its rewritten configuration on the pod's
-//! own volume, so that a restart in place keeps its role.
+//! own volume, so that a restart in place keeps its role. A new pod asks the Sentinels for the master.
 
 use serde_json::{Value, json};
 
-/// What a stock server runs: the first one is master until a Sentinel says otherwise.
+/// Sets `$master` to whom the Sentinels name, once that takes writes; without Sentinels to the first server.
+const FIND_MASTER: &str = r#"
+ask_sentinels() {
+  for attempt in 1 2 3; do
+    timeout 1 redis-cli -h sentinel -p 26379 sentinel get-master-addr-by-name mymaster && return
+  done
+}
+find_master() {
+  master=stock-0.stock
+  while
+    set -- $(ask_sentinels)
+    master=${1:-$master}
+    [ "$master" != "$HOSTNAME.stock" ]
+  do
+    case $(timeout 1 redis-cli -h "$master" role) in master*) return ;; esac
+    sleep 0.1
+  done
+}
+"#;
+/// What a stock server runs.
 const SERVER: &str = r#"
 if [ ! -f /data/redis.conf ]; then
+  find_master
   printf '%s\n' 'port 6379' 'protected-mode no' 'dir /data' 'repl-diskless-sync yes' \
     'repl-diskless-sync-delay 0' 'repl-ping-replica-period 1' 'save 900 1 300 10' > /data/redis.conf
-  if [ "$HOSTNAME" != stock-0 ]; then
-    echo 'replicaof stock-0.stock 6379' >> /data/redis.conf
+  if [ "$master" != "$HOSTNAME.stock" ]; then
+    echo "replicaof $master 6379" >> /data/redis.conf
   fi
 fi
 exec redis-server /data/redis.conf
 "#;
 /// What a stock Sentinel runs.
-const SENTINEL: &str = r"
+const SENTINEL: &str = r#"
 if [ ! -f /data/sentinel.conf ]; then
-  until redis-cli -h stock-0.stock ping; do sleep 0.1; done
+  find_master
   printf '%s\n' 'port 26379' 'protected-mode no' 'dir /data' \
-    'sentinel resolve-hostnames yes' 'sentinel monitor mymaster stock-0.stock 6379 2' \
+    'sentinel resolve-hostnames yes' "sentinel monitor mymaster $master 6379 2" \
     'sentinel down-after-milliseconds mymaster 1000' \
     'sentinel failover-timeout mymaster 10000' \
     'sentinel parallel-syncs mymaster 1' > /data/sentinel.conf
 fi
 exec redis-server /data/sentinel.conf --sentinel
-";
+"#;
 
 /// Servers and Sentinels.
 pub(super) fn group() -> String {
@@ -41,9 +61,10 @@ pub(super) fn group() -> String {
             "ports": [{ "name": "sentinel", "port": 26379 }],
         },
     });
-    let pods = stateful_set("sentinel", ("sentinel", 26379), SENTINEL, None);
+    let [server, sentinel] = [SERVER, SENTINEL].map(|script| [FIND_MASTER, script].concat());
+    let pods = stateful_set("sentinel", ("sentinel", 26379), &sentinel, None);
     [
-        servers(6379, SERVER, None),
+        servers(6379, &server, None),
         sentinels.to_string(),
         pods.to_string(),
     ]

@@ -304,10 +304,13 @@ pub(super) const SUITES: &[Suite] = &[
     cluster(
         "strikes",
         90,
-        "--test-threads=1 --include-ignored strikes:: --skip nemesis::",
+        "--test-threads=1 --include-ignored strikes:: --skip nemesis:: --skip stock::",
     )
     .long()
     .with(STORIES_LONG),
+    cluster("beside-stock", 45, "--include-ignored strikes::stock::")
+        .long()
+        .with(STORIES_LONG),
     cluster("nemesis-pods", 90, "--include-ignored strikes::nemesis::")
         .long()
         .with(&[("NEMESIS_SEED", "200"), ("NEMESIS_RUNS", "28")]),

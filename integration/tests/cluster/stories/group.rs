@@ -206,18 +206,11 @@ impl<'a> Group<'a> {
     pub(super) async fn writes_beside(&self, pod: &PodView, per_second: u64) -> Result<Writer> {
         let address = format!("{}:6379", pod.ip);
         let target = ["--address", &address];
-        self.writer_on(&pod.node, &target, per_second).await
+        start_writer(self.bed, &pod.node, &target, per_second).await
     }
 
     async fn writer(&self, target: &[&str], per_second: u64) -> Result<Writer> {
-        self.writer_on(CLIENTS, target, per_second).await
-    }
-
-    async fn writer_on(&self, node: &str, target: &[&str], per_second: u64) -> Result<Writer> {
-        let period = 1000_u64.checked_div(per_second).unwrap_or(1).to_string();
-        let limits = ["--period-ms", &period, "--seconds", "3600"];
-        let words = [&["probe"], target, &limits].concat();
-        Writer::start(self.bed.client_program(node, &words)?).await
+        start_writer(self.bed, CLIENTS, target, per_second).await
     }
 
     /// A client that asks for the master every 20 ms by the Dukes' Service.
@@ -426,4 +419,17 @@ impl<'a> Group<'a> {
         self.is_told = true;
         Ok(())
     }
+}
+
+/// A client on a node that writes to this `target` as often as told, until it is stopped.
+pub(super) async fn start_writer(
+    bed: &Bed,
+    node: &str,
+    target: &[&str],
+    per_second: u64,
+) -> Result<Writer> {
+    let period = 1000_u64.checked_div(per_second).unwrap_or(1).to_string();
+    let limits = ["--period-ms", &period, "--seconds", "3600"];
+    let words = [&["probe"], target, &limits].concat();
+    Writer::start(bed.client_program(node, &words)?).await
 }

@@ -18,6 +18,7 @@ use crate::{
 
 mod blow;
 mod nemesis;
+mod stock;
 
 /// The longest that writes may take at one and the same master: Dukes and agents hold them for longer if they do so in
 /// vain, and a busy machine for less.
@@ -188,15 +189,8 @@ impl Strike {
         let often = often.map_or(50, |(_, often)| *often);
         for _ in 0..Bed::often(7, often) {
             let master = group.settled().await?;
-            let (epoch, from) = (group.scene.view("demo").await?.epoch, now_us());
-            self.blow.strike(&group, &master.name).await?;
-            if self.blow == Blow::Drain {
-                // Its heir may be on the same node, and hand over to the pod that has come in its place.
-                group.has_master_after(epoch).await?;
-            } else {
-                group.has_another_master(&master.name).await?;
-            }
-            group.settled().await?;
+            let from = now_us();
+            self.blow.move_master(&group, &master.name).await?;
             times.push((from, now_us()));
         }
         let clients = [
