@@ -336,12 +336,12 @@ impl<P> Link<P> {
         self.asked.retain(|(id, _)| !requests.contains(id));
     }
 
-    /// Drops the answers still to come to requests of this purpose: they describe the time before now.
-    pub(crate) fn ignore_pending(&mut self, outdated: &P)
+    /// Drops the answers still to come to some requests: they describe the time before now.
+    pub(crate) fn ignore_pending(&mut self, is_outdated: impl Fn(&P) -> bool)
     where
-        P: Default + Eq,
+        P: Default,
     {
-        for (_, purpose) in self.asked.iter_mut().filter(|(_, it)| it == outdated) {
+        for (_, purpose) in self.asked.iter_mut().filter(|(_, it)| is_outdated(it)) {
             *purpose = P::default();
         }
     }

@@ -52,22 +52,22 @@ impl Mutation {
     /// Those that take a pause at one certain moment to be noticed: enumeration finds it, chance seldom does.
     pub const TIMED: [Self; 1] = [Self::Engine(Mutant::DemoteLate)];
 
-    /// The same, and a network that falls apart in a certain way: a story notices.
-    pub const TOLD: [Self; 3] = [
+    /// The same, and a death or a network that falls apart in a certain way: a story notices.
+    pub const TOLD: [Self; 4] = [
+        Self::Engine(Mutant::PassOverHeir),
         Self::Engine(Mutant::PromoteLeftBehind),
         Self::Engine(Mutant::SteerAside),
         Self::Engine(Mutant::TrustUnseenProcesses),
     ];
 
     /// Those of an open group.
-    pub const OPEN: [Self; 15] = [
+    pub const OPEN: [Self; 14] = [
         Self::Driver(DriverMutant::AcknowledgeEarly),
         Self::Driver(DriverMutant::ForgetEpochs),
         Self::Engine(Mutant::HearOlderMasters),
         Self::Engine(Mutant::LeadWithoutMajority),
         Self::Engine(Mutant::LeaveFormerMasters),
         Self::Engine(Mutant::NameEarly),
-        Self::Engine(Mutant::PassOverHeir),
         Self::Engine(Mutant::PromoteAtOnce),
         Self::Engine(Mutant::PromoteFirst),
         Self::Engine(Mutant::PromoteHalfSynced),

@@ -25,7 +25,7 @@ use crate::{
         tenure::Origin,
     },
     input::LinkError,
-    time::{Time, millis},
+    time::millis,
 };
 
 /// How long clients' writes wait at a time, at most. Duke's own questions do not wait with them.
@@ -245,10 +245,10 @@ impl Closed {
             .switch(self.now, old, address, self.reign.is_lost());
         self.history.begin_reign();
         let master = self.nodes.get(&address);
-        if let Some(Node { info, .. }) = master.filter(|node| node.is_known() && node.is_master()) {
-            let heard = self.now.since(Time::default());
+        if let Some(node) = master.filter(|node| node.is_known() && node.is_master()) {
+            let (info, said) = (&node.info, node.said_before(self.now));
             self.history
-                .told_by_master(&info.lineage, info.offset, heard);
+                .told_by_master(&info.lineage, info.offset, said);
         } else if let Some(record) = history {
             self.history.told_by_duke(record);
         }
@@ -258,7 +258,7 @@ impl Closed {
         self.accounts.forget_hang_up();
         for peer in self.peers.values_mut() {
             peer.opinion.forget();
-            peer.link.ignore_pending(&Purpose::Opinion(None));
+            peer.link.ignore_pending(|it| *it == Purpose::Opinion(None));
         }
         let saved = self.persist(unsaved.and(changed));
         self.tenure

@@ -103,7 +103,7 @@ impl Closed {
             return;
         };
         // Whoever has yet to let us in is given no orders.
-        if node.link.up().is_some() || matches!(purpose, Purpose::Info) {
+        if node.link.up().is_some() || purpose.is_info() {
             let asked = (purpose, purpose.send_order());
             self.links
                 .ask(&mut self.outbox, &mut node.link, asked, words);
@@ -210,7 +210,9 @@ impl Closed {
                     tracing::warn!(?owner, %text, "a peer refused a command");
                 }
             }
-            (Owner::Node(address), Purpose::Info) => self.info_answered(*address, reply),
+            (Owner::Node(address), Purpose::Info(asked)) => {
+                self.info_answered(*address, asked, reply);
+            }
             (Owner::Node(_), Purpose::Login) => self.logged_in(owner, id, reply),
             (Owner::Node(_), Purpose::Hold(epoch)) => {
                 self.decide(|succession, now, group| {
@@ -237,7 +239,7 @@ impl Closed {
             )
             | (
                 Owner::Peer(_),
-                Purpose::Info
+                Purpose::Info(_)
                 | Purpose::Login
                 | Purpose::Hold(_)
                 | Purpose::Role(_)

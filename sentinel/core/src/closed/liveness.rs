@@ -285,7 +285,7 @@ impl Closed {
             let told = peer.opinion.finding(self.now, OPINION_LIFE);
             let gone = finding.gone || (finding.down && told.gone);
             peer.opinion.tells(self.now, Finding { gone, ..finding });
-            peer.link.ignore_pending(&Purpose::Opinion(None));
+            peer.link.ignore_pending(|it| *it == Purpose::Opinion(None));
         }
     }
 }

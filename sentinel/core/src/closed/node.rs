@@ -43,6 +43,8 @@ pub(crate) struct Node {
     pub(crate) before_restart: Option<Box<Info>>,
     /// When INFO was last answered.
     pub(crate) informed: Option<Time>,
+    /// When that answer was asked for.
+    asked: Time,
     pub(crate) hearsay: Hearsay,
     next_info: Time,
     /// When its present role was first reported.
@@ -82,6 +84,7 @@ pub(crate) struct Node {
 #[derive(Clone, Copy, Debug)]
 struct Context<'a> {
     now: Time,
+    asked: Time,
     master: Option<SocketAddr>,
     is_master_up: bool,
     /// The run id on record for the master.
@@ -122,6 +125,7 @@ impl Node {
             info: Info::default(),
             before_restart: None,
             informed: None,
+            asked: now,
             hearsay: Hearsay::default(),
             next_info: now,
             role_since: now,
@@ -233,7 +237,7 @@ impl Node {
     fn invalidate(&mut self, now: Time) {
         self.informed = None;
         self.next_info = now;
-        self.link.ignore_pending(&Purpose::Info);
+        self.link.ignore_pending(Purpose::is_info);
     }
 
     /// Returns what it said before.
@@ -253,6 +257,7 @@ impl Node {
             ..
         } = group;
         let is_master = master == Some(self.address);
+        self.asked = group.asked;
         self.hearsay.record_own_word(&info, group.is_master_up);
         let known = self.replace_info(info);
         let first = self.informed.is_none() && known.run_id.is_empty();

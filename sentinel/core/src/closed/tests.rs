@@ -266,10 +266,10 @@ fn a_replica_may_lose_touch_with_a_dead_master_before_this_duke_is_refused() {
         let text = "run_id:b\r\nrole:slave\r\nmaster_host:10.0.0.1\r\nmaster_port:1\r\n";
         Frame::bulk(format!("{text}master_link_status:{link}\r\n"))
     };
-    duke.info_answered(replica, &said("up"));
+    duke.info_answered(replica, duke.now, &said("up"));
     let link = duke.nodes[&master].link.id().unwrap();
     duke.link_down(link, LinkError::Closed);
-    duke.info_answered(replica, &said("down"));
+    duke.info_answered(replica, duke.now, &said("down"));
     // The next connection was not tried at once.
     duke.now = Time::from_millis(100);
     duke.tend_links();
@@ -278,7 +278,7 @@ fn a_replica_may_lose_touch_with_a_dead_master_before_this_duke_is_refused() {
     duke.judge();
     let finds_it_dead = |duke: &Closed| duke.decisive_count().own;
     assert!(!finds_it_dead(&duke), "it was not asked since");
-    duke.info_answered(replica, &said("down"));
+    duke.info_answered(replica, duke.now, &said("down"));
     assert!(finds_it_dead(&duke));
 }
 
@@ -326,7 +326,7 @@ fn a_replica_that_never_gets_in_touch_takes_no_place_for_ever() {
     let patience = duke.master_settings().failover_timeout;
     for (after, places) in [(Duration::ZERO, 0), (patience, 0), (patience * 2, 1)] {
         duke.now = Time::default().after(after);
-        duke.info_answered(replica, &Frame::bulk(text));
+        duke.info_answered(replica, duke.now, &Frame::bulk(text));
         assert_eq!(duke.places(master), places, "{after:?}");
     }
 }

@@ -7,7 +7,7 @@ mod position;
 mod record;
 mod written;
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 pub(crate) use self::ancestry::Position;
 pub use self::record::Record;
@@ -196,9 +196,9 @@ impl History {
         self.past = Ancestry::default();
     }
 
-    /// The master names its own, and how far that goes, `heard` after the beginning of time. One that does not count its writes is
-    /// taken to have made one.
-    pub(crate) fn told_by_master(&mut self, lineage: &Lineage, offset: u64, heard: Duration) {
+    /// The master names its own, and how far that goes, at some moment of `said`, after the beginning of time. One that does not
+    /// count its writes is taken to have made one.
+    pub(crate) fn told_by_master(&mut self, lineage: &Lineage, offset: u64, said: Range<Duration>) {
         // A leader that promotes the master anew in its place hears this before the reign begins.
         if self
             .present()
@@ -206,9 +206,9 @@ impl History {
         {
             self.begin_reign();
         }
-        self.take_masters_name(lineage, heard);
+        self.take_masters_name(lineage, said.end);
         let end = offset.saturating_add(u64::from(lineage.is_uncounted));
-        self.written.note(heard, end);
+        self.written.note(said, end);
         self.past.end_by(offset);
     }
 

@@ -43,6 +43,11 @@ impl Open {
         for (id, name) in changed {
             let payload = self.at_sentinel(master, &id);
             self.event(Some(master), name, &payload);
+            if name == "+sdown" {
+                // It may have died in a move, when the master had made way: that ends no connection.
+                master.server.refresh_at(now);
+                self.run_queue.wake_master(&master.name);
+            }
         }
     }
 
@@ -170,10 +175,25 @@ impl Open {
                 "is a replica of {host} {port}; was {host} {port} meant?"
             );
         }
+        self.check_history(master, id);
         master.succession.heard(id);
         self.reconf_seen(master, id);
         self.abort_stuck_failover(master, id);
         self.merge_aliases(master, id);
+    }
+
+    /// Asks the master again if this replica of it names another history: it takes a new name for its first replica, and by
+    /// the old one that would not be known for its copy.
+    fn check_history(&mut self, master: &mut Master, id: u64) {
+        let own = &master.server;
+        let knows_better = |replica: &Server| {
+            let is_served = replica.follows(&own.address) && replica.in_touch();
+            is_served && replica.info.lineage.now != own.info.lineage.now
+        };
+        if own.id != id && master.server_of(id).is_some_and(knows_better) {
+            master.server.refresh_at(self.now);
+            self.run_queue.wake_master(&master.name);
+        }
     }
 
     /// Takes up the replicas the master names.

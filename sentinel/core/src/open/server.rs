@@ -218,7 +218,7 @@ impl Server {
     pub(crate) fn invalidate_info(&mut self, now: Time) {
         self.informed = None;
         self.next_info = now;
-        self.command.ignore_pending(&Purpose::Info);
+        self.command.ignore_pending(|it| *it == Purpose::Info);
     }
 
     /// What was ordered and not answered yet.
@@ -327,8 +327,9 @@ impl Server {
         if role_changed {
             (self.reports_slave, self.role_since) = (slave, now);
         }
-        if role_changed || self.info.loading {
-            // Its next INFO was planned for a server that has settled. One that loads knows neither its keys nor their history.
+        if role_changed || self.info.loading || (slave && !self.in_touch()) {
+            // Its next INFO was planned for a server that has settled. One that loads, or waits for its copy, knows neither its
+            // keys nor their history.
             self.next_info = self.next_info.min(now.after(INFO_UNSETTLED));
         }
         if let Some(settings) = as_master.filter(|_| restarted) {

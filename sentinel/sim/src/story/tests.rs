@@ -82,6 +82,7 @@ fn a_broken_rule_changes_the_story_it_is_about() {
         ("LeadBeforeOwnVote", "own_vote_late"),
         ("LeadWithoutMajority", "members_replaced"),
         ("LeaveFormerMasters", "frozen_master"),
+        ("PassOverHeir", "open/heir_of_a_dead_leader"),
         ("PromoteAtOnce", "handover_target_lags"),
         ("PromoteFirst", "handover"),
         ("PromoteHalfSynced", "unsynced_replica"),

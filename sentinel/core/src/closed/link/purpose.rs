@@ -2,7 +2,7 @@
 
 use duke_proof::Nonce;
 
-use crate::link::SendOrder;
+use crate::{link::SendOrder, time::Time};
 
 /// What a request was for.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -20,8 +20,8 @@ pub(crate) enum Purpose {
     News,
     /// PING.
     Ping,
-    /// INFO.
-    Info,
+    /// INFO, asked then.
+    Info(Time),
     /// Part of an order that need not wait for the disk; its answer tells nothing.
     Part,
     /// That the master holds its clients' writes, for a switchover in this epoch.
@@ -43,7 +43,7 @@ impl Purpose {
             Self::Nothing | Self::Pointing => SendOrder::Hold,
             // What a node says of itself must be asked behind the orders that change it.
             // Whoever leads a succession goes by a vote that is durable, and there is no master meanwhile.
-            Self::Info | Self::News | Self::Part | Self::Hold(_) | Self::Role(_) => {
+            Self::Info(_) | Self::News | Self::Part | Self::Hold(_) | Self::Role(_) => {
                 SendOrder::Behind
             }
             Self::Challenge(_)
@@ -53,6 +53,11 @@ impl Purpose {
             | Self::Proof(_)
             | Self::Recovery => SendOrder::Ahead,
         }
+    }
+
+    /// Whether a node is to say what it is.
+    pub(crate) fn is_info(&self) -> bool {
+        matches!(self, Self::Info(_))
     }
 
     /// Whether it is about who we are: the answer counts before we were let in.

@@ -1,6 +1,6 @@
 //! Asks the data nodes of a closed group for INFO, and takes their answers to the parts that they concern.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{net::SocketAddr, ops::Range, time::Duration};
 
 use duke_resp::Frame;
 
@@ -21,6 +21,13 @@ use crate::{
 const INFO_PERIOD: Duration = Duration::from_secs(1);
 /// Between two INFOs of a node while something changes.
 const INFO_QUICK: Duration = Duration::from_millis(100);
+
+impl Node {
+    /// The time in which it said what it is: from that question until `now`, after the beginning of time.
+    pub(crate) fn said_before(&self, now: Time) -> Range<Duration> {
+        self.asked.since(Time::default())..now.since(Time::default())
+    }
+}
 
 impl Closed {
     /// Asks the nodes for INFO whose turn has come.
@@ -65,7 +72,7 @@ impl Closed {
 
     /// Asks a node for INFO now, and again at `next`.
     pub(crate) fn request_info(&mut self, address: SocketAddr, next: Time) {
-        self.ask_node(address, Purpose::Info, &["INFO"]);
+        self.ask_node(address, Purpose::Info(self.now), &["INFO"]);
         if let Some(node) = self.nodes.get_mut(&address) {
             node.refresh_at(next);
         }
@@ -85,8 +92,8 @@ impl Closed {
         }
     }
 
-    /// A node answered INFO.
-    pub(crate) fn info_answered(&mut self, address: SocketAddr, reply: &Frame) {
+    /// A node answered INFO, which it was `asked` then.
+    pub(crate) fn info_answered(&mut self, address: SocketAddr, asked: Time, reply: &Frame) {
         if let Some((node, error)) = self.nodes.get_mut(&address).zip(reply.as_error()) {
             node.info.record_error(error);
         }
@@ -96,6 +103,7 @@ impl Closed {
         let is_master = self.durable.master == Some(address);
         let context = Context {
             now: self.now,
+            asked,
             master: self.durable.master,
             is_master_up: self.master_down().is_none(),
             process: &self.durable.process,
@@ -128,7 +136,7 @@ impl Closed {
             && let Some(master) = self.durable.master.and_then(|at| self.nodes.get_mut(&at))
         {
             // An answer that is on its way may be older than the former process's last confirmation.
-            master.link.ignore_pending(&Purpose::Info);
+            master.link.ignore_pending(Purpose::is_info);
         }
         if needs_master {
             self.refresh_master();
@@ -212,10 +220,9 @@ impl Closed {
         // Servers start as replicas of nothing: one that restarted and takes writes was made master again by a
         // leader this Duke has not heard of yet, and what it has now is what goes on.
         if node.is_master() {
-            let heard = now.since(Time::default());
-            let info = &node.info.clone();
+            let (info, said) = (&node.info.clone(), node.said_before(now));
             self.history
-                .told_by_master(&info.lineage, info.offset, heard);
+                .told_by_master(&info.lineage, info.offset, said);
             self.nodes.measure_lacks(info);
             let tls_port = self.settings.tls.as_ref().map(|tls| tls.node_port);
             self.nodes.record_hearsay(info, tls_port);

@@ -127,7 +127,7 @@ fn a_replica_is_known_to_follow_its_master_at_either_port() {
         (settings::Encryption::Links, 1, "up", true),
     ] {
         duke.settings.master.encryption = encryption;
-        duke.info_answered(replica, &Frame::bulk(says(port, status)));
+        duke.info_answered(replica, duke.now, &Frame::bulk(says(port, status)));
         let node = &duke.nodes[&replica];
         assert!(node.info.role.follows(master));
         let is_wrong = node.follows_wrong_port(duke.encrypts_links());

@@ -3,6 +3,11 @@
 use super::*;
 use crate::info;
 
+/// The time of an answer that takes none.
+pub(super) const fn at_once(at: Duration) -> Range<Duration> {
+    at..at
+}
+
 #[test]
 fn data_is_outdated_that_ends_long_before_the_master_was_last_heard() {
     let lineage = |now: &str| Lineage {
@@ -11,7 +16,7 @@ fn data_is_outdated_that_ends_long_before_the_master_was_last_heard() {
     };
     let mut history = History::default();
     let mut tell = |name: &str, offset, at| {
-        history.told_by_master(&lineage(name), offset, Duration::from_millis(at));
+        history.told_by_master(&lineage(name), offset, at_once(Duration::from_millis(at)));
         [99, 100, 199, 200].map(|part| history.is_outdated(&Info::default(), part))
     };
     assert_eq!(tell("a", 100, 0), [false; 4]);
@@ -35,7 +40,7 @@ fn what_a_former_master_wrote_beyond_the_present_history_is_given_up() {
         ..Info::default()
     };
     let mut history = History::default();
-    history.told_by_master(&lineage("a", "", 0), 90, Duration::ZERO);
+    history.told_by_master(&lineage("a", "", 0), 90, at_once(Duration::ZERO));
     history.begin_reign();
     history.told_by_former_master(&former("a", 95));
     assert_eq!(
@@ -43,7 +48,7 @@ fn what_a_former_master_wrote_beyond_the_present_history_is_given_up() {
         None,
         "the present history is not known yet"
     );
-    history.told_by_master(&lineage("b", "a", 80), 81, Duration::ZERO);
+    history.told_by_master(&lineage("b", "a", 80), 81, at_once(Duration::ZERO));
     assert_eq!(history.given_up(), Some(15));
     history.told_by_former_master(&former("c", 95));
     assert_eq!(history.given_up(), None, "it was made anew");
@@ -59,16 +64,16 @@ fn what_a_master_had_before_it_restarted_is_no_news() {
     };
     let at = Duration::from_secs;
     let mut history = History::default();
-    history.told_by_master(&lineage("a"), 7, at(0));
+    history.told_by_master(&lineage("a"), 7, at_once(at(0)));
     // It restarted, twice; made master anew in its place, it goes on with what it has.
     let former = |name: &str| Lineage {
         before: name.to_owned(),
         ..lineage("c")
     };
-    history.told_by_master(&former("x"), 6, at(0));
-    history.told_by_master(&lineage("b"), 5, at(1));
+    history.told_by_master(&former("x"), 6, at_once(at(0)));
+    history.told_by_master(&lineage("b"), 5, at_once(at(1)));
     history.begin_reign();
-    history.told_by_master(&lineage("b"), 9, at(2));
+    history.told_by_master(&lineage("b"), 9, at_once(at(2)));
     // Whoever took the connection to its former process for alive has heard that just now, as it says.
     for name in ["b", "a", "c", "x"] {
         history.told_by_replica(&lineage(name), 0, at(3), at(3));
@@ -85,7 +90,7 @@ fn data_counts_that_is_whole_and_of_the_group_s_history() {
         is_uncounted: false,
     };
     let mut history = History::default();
-    history.told_by_master(&lineage("b", "a"), 0, Duration::ZERO);
+    history.told_by_master(&lineage("b", "a"), 0, at_once(Duration::ZERO));
     let replica = |now: &str, before: &str, more: &str| {
         let text = format!(
             "role:slave\r\nmaster_host:10.0.0.1\r\nslave_repl_offset:70\r\ndb0:keys=1\r\n{more}"

@@ -1,6 +1,6 @@
 //! When the master wrote what: turns bytes that a replica lacks into the time for which it lacks writes.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, ops::Range, time::Duration};
 
 /// How far a replica may be behind a master that it is in touch with: what was written longer ago it has. A little less than
 /// two periods of questions to the master, so that an answer that came late does not make three of them.
@@ -13,6 +13,10 @@ const LAG_BOUNDED: Duration = Duration::from_millis(1_200);
 /// [`LAG_BOUNDED`] and the second between two questions; the less of it goes to questions, the longer they may be heard.
 const LAG_TOLD: Duration = Duration::from_millis(2_200);
 
+/// The same from the question that this word answered, however long either was on its way: the most writes that a promoted
+/// replica may be known to lack.
+const LAG_PROMISED: Duration = Duration::from_millis(2_500);
+
 /// What a master's heartbeat adds to its stream: `*1 $4 ping`. Every write is longer.
 const HEARTBEAT_BYTES: u64 = 14;
 
@@ -23,8 +27,8 @@ struct Sample {
     at: Duration,
     /// Where its last write ends, at the latest.
     offset: u64,
-    /// The master said so itself. By a replica's word it may have been any further.
-    is_exact: bool,
+    /// When the master was asked, if it said so itself. By a replica's word it may have been any further.
+    asked: Option<Duration>,
 }
 
 /// What was told of one history.
@@ -49,10 +53,10 @@ impl Written {
         }
     }
 
-    /// The master says how far it is.
-    pub(super) fn note(&mut self, heard: Duration, offset: u64) {
+    /// The master says how far it is, between a question and the arrival of its answer.
+    pub(super) fn note(&mut self, said: Range<Duration>, offset: u64) {
         let offset = self.skip_heartbeat(offset);
-        self.push(heard, offset, true);
+        self.push(said.end, offset, Some(said.start));
     }
 
     /// A replica says how far it is, which last heard the master at `heard` by its own word, and may have `until` then. That is
@@ -61,7 +65,7 @@ impl Written {
         let offset = self.skip_heartbeat(offset);
         if self.samples.iter().all(|sample| sample.offset < offset) {
             let last = self.samples.back().map_or(heard, |last| last.at);
-            self.push(heard.max(last), offset, false);
+            self.push(heard.max(last), offset, None);
             self.told_until = self.told_until.max(until);
         }
     }
@@ -70,12 +74,8 @@ impl Written {
     pub(super) fn inherit(&mut self, before: Self, fork: u64) {
         self.first_floor = self.first_floor.max(before.floor().min(fork));
         for Sample { at, offset, .. } in before.samples.into_iter().rev() {
-            let (offset, is_exact) = (offset.min(fork), false);
-            self.samples.push_front(Sample {
-                at,
-                offset,
-                is_exact,
-            });
+            let (offset, asked) = (offset.min(fork), None);
+            self.samples.push_front(Sample { at, offset, asked });
         }
     }
 
@@ -93,18 +93,21 @@ impl Written {
     /// Whether it is known to lack no more than may be lost where that is bounded. What was written while the master did not
     /// tell of it may be of any age.
     pub(super) fn is_within_bound(&self, part: u64) -> bool {
-        let has_all = self
-            .samples
-            .back()
-            .is_some_and(|last| !is_written_between(part, last.offset));
-        let mut words = self.samples.iter().filter(|sample| sample.is_exact);
+        let has_all = |last: &Sample| !is_written_between(part, last.offset);
+        self.samples.back().is_some_and(has_all) || self.matches_recent_word(part)
+    }
+
+    /// Whether the master said that it has no more than `part`, and was not heard of for long after that.
+    fn matches_recent_word(&self, part: u64) -> bool {
+        let mut words = self.samples.iter().filter_map(|it| Some((it, it.asked?)));
         let last_word = words.clone().next_back();
-        let matched = words.rfind(|sample| sample.offset <= part);
-        let is_recent = |(matched, last_word): (&Sample, &Sample)| {
-            last_word.at.saturating_sub(matched.at) <= LAG_BOUNDED
-                && self.told_until.saturating_sub(matched.at) <= LAG_TOLD
+        let matched = words.rfind(|(word, _)| word.offset <= part);
+        let (Some((matched, asked)), Some((last_word, _))) = (matched, last_word) else {
+            return false;
         };
-        has_all || matched.zip(last_word).is_some_and(is_recent)
+        last_word.at.saturating_sub(matched.at) <= LAG_BOUNDED
+            && self.told_until.saturating_sub(matched.at) <= LAG_TOLD
+            && self.told_until.max(last_word.at).saturating_sub(asked) <= LAG_PROMISED
     }
 
     /// The stream goes to this offset. Returns where its last write ends, at the latest: two heartbeats are as long as a write.
@@ -118,12 +121,8 @@ impl Written {
             .map_or(offset, |last| last.min(offset))
     }
 
-    fn push(&mut self, at: Duration, offset: u64, is_exact: bool) {
-        self.samples.push_back(Sample {
-            at,
-            offset,
-            is_exact,
-        });
+    fn push(&mut self, at: Duration, offset: u64, asked: Option<Duration>) {
+        self.samples.push_back(Sample { at, offset, asked });
         while let (Some(first), Some(next)) = (self.samples.front(), self.samples.get(1))
             && self.age(first) > LAG_TOLD
             && self.age(next) > LAG_MAX
@@ -146,7 +145,7 @@ fn is_written_between(earlier: u64, later: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{super::tests::at_once, *};
 
     const fn at(millis: u64) -> Duration {
         Duration::from_millis(millis)
@@ -157,12 +156,12 @@ mod tests {
         let mut written = Written::default();
         let within = |written: &Written| [99, 100, 200].map(|part| written.is_within_bound(part));
         assert_eq!(within(&written), [false; 3], "nothing is known");
-        written.note(at(0), 100);
-        written.note(at(1_000), 200);
+        written.note(at_once(at(0)), 100);
+        written.note(at_once(at(1_000)), 200);
         assert_eq!(within(&written), [false, true, true]);
-        written.note(at(2_000), 200);
+        written.note(at_once(at(2_000)), 200);
         assert_eq!(within(&written), [false, false, true]);
-        written.note(at(9_000), 201);
+        written.note(at_once(at(9_000)), 201);
         assert_eq!(within(&written), [false; 3], "nobody told of seven seconds");
     }
 
@@ -171,7 +170,7 @@ mod tests {
         for late in [0, 1, 150] {
             let mut written = Written::default();
             for (heard, offset) in [(0, 100), (1_000 + late, 200), (2_000, 300), (3_000, 400)] {
-                written.note(at(heard), offset);
+                written.note(at_once(at(heard)), offset);
             }
             let outdated = [199, 200].map(|part| written.is_outdated(part));
             assert_eq!(outdated, [true, false], "{late} ms late");
@@ -184,7 +183,7 @@ mod tests {
             let mut written = Written::default();
             for second in 0..10 {
                 written.note_at_least(at(second * 1_000), at(second * 1_000), 100 + second * step);
-                written.note(at(second * 1_000), 100 + second * step);
+                written.note(at_once(at(second * 1_000)), 100 + second * step);
             }
             assert_eq!(written.is_outdated(100), lags);
             assert_eq!(written.is_within_bound(100), !lags);
@@ -195,7 +194,7 @@ mod tests {
     #[test]
     fn who_lacks_only_a_heartbeat_that_another_replica_got_has_all_writes() {
         let mut written = Written::default();
-        written.note(at(0), 100);
+        written.note(at_once(at(0)), 100);
         written.note_at_least(at(3_000), at(3_000), 500 + HEARTBEAT_BYTES);
         written.note_at_least(at(3_000), at(3_000), 500);
         assert!(written.is_within_bound(500) && !written.is_within_bound(499));
@@ -207,7 +206,7 @@ mod tests {
         let is_within = |cut: u64, longer: u64, period: u64| {
             let mut written = Written::default();
             for beat in (0..=cut).step_by(1_000) {
-                written.note(at(beat), beat);
+                written.note(at_once(at(beat)), beat);
                 written.note_at_least(at(beat), at(beat + 1_000), beat + 1);
             }
             let last = cut + longer;
@@ -223,11 +222,26 @@ mod tests {
         }
     }
 
+    /// The master writes a byte a millisecond, and answers at once. That answer is held up, and is the last.
+    #[test]
+    fn a_word_of_the_master_is_as_old_as_its_question() {
+        let is_within = |delay: u64, last: u64| {
+            let mut written = Written::default();
+            written.note(at(0)..at(delay), 1);
+            written.note_at_least(at(last), at(last), last);
+            written.is_within_bound(1)
+        };
+        for delay in [300, 1_000, 2_000] {
+            assert!(is_within(delay, 2_500), "{delay}");
+            assert!(!is_within(delay, 2_501), "{delay}");
+        }
+    }
+
     #[test]
     fn a_replica_that_tells_of_a_little_more_than_the_master_widens_nothing() {
         let mut written = Written::default();
         for beat in [0, 1_000, 2_000] {
-            written.note(at(beat), beat);
+            written.note(at_once(at(beat)), beat);
             written.note_at_least(at(beat + 1), at(beat + 1), beat + 20);
         }
         assert!(written.is_within_bound(1_000) && !written.is_within_bound(999));
@@ -244,7 +258,7 @@ mod tests {
     #[test]
     fn a_replica_tells_of_what_the_master_did_not() {
         let mut written = Written::default();
-        written.note(at(0), 100);
+        written.note(at_once(at(0)), 100);
         written.note_at_least(at(5_000), at(5_000), 100);
         assert!(written.is_within_bound(100), "nothing more was written");
         written.note_at_least(at(5_000), at(5_000), 150);
