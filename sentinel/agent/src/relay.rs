@@ -6,7 +6,7 @@
 //! (`greeting`).
 //!
 //! ```text
-//!           made way, or died                another one is master            two seconds
+//!           made way, or died                another one is master       two or three seconds
 //!  master ─────────────────────▶ nobody here ─────────────────────▶ relayed ─────────────▶ the server's again
 //! ```
 //!
@@ -47,6 +47,8 @@ use crate::supervisor::Supervisor;
 /// How long proxies may lead clients here. Kubernetes changes a Service's addresses once a second, and
 /// proxies take a second more at most.
 pub(crate) const TIME: Duration = Duration::from_secs(2);
+/// The same, and a second for the operator, whose labels Kubernetes waits for. A dead server is not kept from starting for that.
+const TIME_LIVING: Duration = Duration::from_secs(3);
 /// How long clients that were sent away are given to come again, when the pod is being stopped. One that waits in a blocking
 /// command is sent away only after [`tunnel::LAST_ANSWER`].
 const ROUND: Duration = tunnel::LAST_ANSWER.saturating_add(Duration::from_millis(500));
@@ -60,6 +62,17 @@ const ASK_SOON: Duration = Duration::from_millis(5);
 /// holds its port for a moment.
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);
 
+/// How far a relay is.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Phase {
+    /// No client takes the server for the master.
+    Idle,
+    /// The server is master, or was and has no successor yet.
+    Due,
+    /// Clients are passed on.
+    StandsIn,
+}
+
 /// Passes connections on in the server's place.
 #[derive(Debug)]
 pub struct Relay {
@@ -69,8 +82,7 @@ pub struct Relay {
     late: LateClients,
     supervisor: Arc<Supervisor>,
     metrics: Arc<Metrics>,
-    /// Whether it stands in now.
-    stands_in: watch::Sender<bool>,
+    phase: watch::Sender<Phase>,
     /// Until when it may do so, once the pod is being stopped.
     lingers_until: OnceLock<Instant>,
 }
@@ -89,7 +101,7 @@ impl Relay {
             late: LateClients::new(settings),
             supervisor: Arc::clone(supervisor),
             metrics: Arc::clone(metrics),
-            stands_in: watch::Sender::new(false),
+            phase: watch::Sender::new(Phase::Idle),
             lingers_until: OnceLock::new(),
         })
     }
@@ -102,29 +114,38 @@ impl Relay {
 
     /// Whether it stands in for a server that is being stopped.
     pub(crate) fn is_lingering(&self) -> bool {
-        *self.stands_in.borrow() && self.lingers_until.get().is_some()
+        *self.phase.borrow() == Phase::StandsIn && self.lingers_until.get().is_some()
+    }
+
+    /// Whether clients take the server for the master, and are not passed on yet.
+    pub(crate) fn is_due(&self) -> bool {
+        *self.phase.borrow() == Phase::Due
     }
 
     /// Waits until it stands in for the server, or does no more.
     pub(crate) async fn wait_until(&self, stands_in: bool) {
-        let mut changes = self.stands_in.subscribe();
+        let mut changes = self.phase.subscribe();
+        let is_so = |now: &Phase| (*now == Phase::StandsIn) == stands_in;
         // The other end is this relay's own.
-        drop(changes.wait_for(|now| *now == stands_in).await);
+        drop(changes.wait_for(is_so).await);
     }
 
     /// Stands in for the server whenever it is deposed.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
         loop {
             monitor.wait_until(Knowledge::is_master).await;
+            self.phase.send_replace(Phase::Due);
             monitor.wait_until(Knowledge::is_deposed).await;
             let master = tokio::select! {
                 // It was given its role back.
                 () = monitor.wait_until(Knowledge::is_master) => continue,
                 master = self.successor() => master,
             };
-            let until = Instant::now() + TIME;
+            // A pod that is being stopped goes on in rounds.
+            let stays = self.supervisor.has_server() && self.lingers_until.get().is_none();
+            let until = Instant::now() + if stays { TIME_LIVING } else { TIME };
             self.stand_in(master, until, monitor).await;
-            self.stands_in.send_replace(false);
+            self.phase.send_replace(Phase::Idle);
             let rest = until.saturating_duration_since(Instant::now());
             self.late.send_away_in(rest, monitor).await;
         }
@@ -141,7 +162,7 @@ impl Relay {
         let leads_to = listener.leads_to();
         let begin = async {
             claim.send_clients_away().await;
-            self.stands_in.send_replace(true);
+            self.phase.send_replace(Phase::StandsIn);
             self.metrics.begin_relay();
             info!(master = %*leads_to.borrow(), "passes clients on to the new master");
             pending::<()>().await;

@@ -247,7 +247,9 @@ impl Agent {
     async fn make_way(&self, handover: &mut Handover<'_>) -> Outcome {
         let outcome = handover.run().await;
         let until = handover.deadline().min(Instant::now() + relay::TIME);
-        if outcome == Outcome::HandedOver {
+        // Somebody else may have begun a move just before.
+        let is_due = self.relay.as_deref().is_some_and(Relay::is_due);
+        if outcome == Outcome::HandedOver || (outcome == Outcome::NotMaster && is_due) {
             self.wait_for_relay(until).await;
         } else if outcome == Outcome::Gone && self.monitor.knowledge().was_followed() {
             tokio::join!(self.report_exit(), self.wait_for_relay(until));

@@ -1,6 +1,6 @@
 //! Clients that come to a former master because the Service still leads there: cut off once it does not any more.
 //!
-//! The Dukes cut a former master's clients off when they replace it. Who comes again by the Service within the next two
+//! The Dukes cut a former master's clients off when they replace it. Who comes again by the Service within the next three
 //! seconds may meet the same server, and would be told for ever that it takes no writes. Where the agent can stand in for
 //! the server it passes such clients on ([`crate::relay`]); but by TLS only those that name the host they look for, and not
 //! those that came before it had the address.
@@ -43,7 +43,7 @@ impl LateClients {
         loop {
             monitor.wait_until(Knowledge::is_master).await;
             monitor.wait_until(Knowledge::is_deposed).await;
-            self.send_away_in(relay::TIME, monitor).await;
+            self.send_away_in(relay::TIME_LIVING, monitor).await;
         }
     }
 

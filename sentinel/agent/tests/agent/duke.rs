@@ -93,6 +93,11 @@ impl Duke {
         self.fail_over();
     }
 
+    /// Has the server make way, and names no successor yet.
+    pub(crate) fn begin_move(&self) {
+        follow(self.server, 1);
+    }
+
     /// Whether anybody has asked who is master.
     pub(crate) fn was_asked(&self) -> bool {
         self.asked.load(Ordering::Relaxed)

@@ -103,6 +103,7 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
         Some(Frame::ok())
     );
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    let moved = Instant::now();
     scene.duke.move_master();
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     assert_eq!(client.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
@@ -119,6 +120,7 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
     );
     assert!(is_replica(&mut duke), "who means this server gets to it");
     has_its_address_back(&scene);
+    assert!(moved.elapsed() >= Duration::from_secs(3));
     scene.agent.becomes(200, "replica in sync");
 }
 
@@ -280,6 +282,23 @@ fn clients_of_a_master_that_died_just_before_its_pod_stops_are_passed_on() {
     scene.duke.fail_over();
     wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
     wait_for("the agent to end", || scene.agent.exit_code().is_some());
+}
+
+#[test]
+fn clients_of_a_master_that_made_way_just_before_its_pod_stops_are_passed_on() {
+    let mut scene = scene("overtaken", &[]);
+    scene.duke.begin_move();
+    scene.agent.becomes(503, "no Duke has given");
+    scene.agent.signal("TERM");
+    wait_for("the hand-over to be over", || {
+        scene.agent.log().contains("the hand-over is over")
+    });
+    // This answer takes most of a second: an agent that waits for no successor has ended by then.
+    assert_eq!(scene.agent.get("/ready").0, 503);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.fail_over();
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    scene.agent.ends_with(0);
 }
 
 #[test]
