@@ -13,12 +13,17 @@ pub const MANAGER: &str = "pipeline-operator";
 pub const PIPELINE: &str = "kubernetes.lol/pipeline";
 /// Which half of a Pipeline an object belongs to.
 pub const COMPONENT: &str = "kubernetes.lol/component";
-/// The role of a data pod, [`ROLE_MASTER`] or [`ROLE_REPLICA`]; absent until it is known.
+/// By which Services select pods. Of a data pod [`ROLE_MASTER`] or [`ROLE_REPLICA`], absent until it is known; of a Duke
+/// [`ROLE_DUKE`]; of either [`ROLE_OUT_OF_SYNC`].
 pub const ROLE: &str = "kubernetes.lol/role";
 /// The value of [`ROLE`] of the one pod that takes writes.
 pub const ROLE_MASTER: &str = "master";
 /// The value of [`ROLE`] of the others.
 pub const ROLE_REPLICA: &str = "replica";
+/// The value of [`ROLE`] with which a Duke's pod begins.
+pub const ROLE_DUKE: &str = "duke";
+/// The value of [`ROLE`] of a replica or a Duke that is cut off from the group while it counts as ready. No Service selects it.
+pub const ROLE_OUT_OF_SYNC: &str = "out-of-sync";
 /// Kubernetes' label of a node, and on newer clusters of its pods, that names its failure zone.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
 
@@ -91,10 +96,15 @@ pub fn selector(pipeline: &str, component: Component) -> BTreeMap<String, String
     ])
 }
 
-/// The labels that select the data pods of one role.
+/// The labels that select the pods of one role.
 #[must_use]
 pub fn role_selector(pipeline: &str, role: &str) -> BTreeMap<String, String> {
-    let mut labels = selector(pipeline, Component::Data);
+    let component = if role == ROLE_DUKE {
+        Component::Duke
+    } else {
+        Component::Data
+    };
+    let mut labels = selector(pipeline, component);
     labels.insert(ROLE.to_owned(), role.to_owned());
     labels
 }

@@ -178,7 +178,7 @@ impl DesiredState {
                 .live
                 .keys()
                 .cloned()
-                .chain([server_config::NAME_DIRECTIVE.to_owned()])
+                .chain([server_config::NAME_DIRECTIVE, node::HEARTBEAT_PERIOD].map(str::to_owned))
                 .chain(directive::OF_LAST_SNAPSHOT.map(str::to_owned))
                 .chain(self.wanted.encryption.iter().flat_map(Wish::directives))
                 .chain(
@@ -202,6 +202,7 @@ impl InvalidSpec {
                 .encryption
                 .iter()
                 .flat_map(Wish::directives)
+                .chain([node::HEARTBEAT_PERIOD.to_owned()])
                 .collect(),
             passwords: false,
         }

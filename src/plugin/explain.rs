@@ -131,7 +131,9 @@ fn pod(line: &PodLine, now: Timestamp) -> Option<String> {
     if facts.terminating {
         return Some(format!("{}: it is being stopped\n", line.name));
     }
-    let waits = if line.ready {
+    let waits = if facts.is_ready_in_vain() {
+        "it is cut off from its group, and no Service leads to it"
+    } else if line.ready {
         return None;
     } else if let Some(trouble) = &facts.trouble {
         trouble

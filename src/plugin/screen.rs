@@ -103,7 +103,12 @@ impl Overview {
             place(one).cmp(&place(other))
         });
         let spec = &pipeline.spec.duke;
-        let is_ready = |line: &&PodLine| line.role == DUKE && line.ready && !line.facts.terminating;
+        let is_ready = |line: &&PodLine| {
+            line.role == DUKE
+                && line.ready
+                && !line.facts.terminating
+                && !line.facts.is_ready_in_vain()
+        };
         Self {
             dukes: Dukes {
                 ready: lines.iter().filter(is_ready).count(),
@@ -291,6 +296,9 @@ fn state(facts: &PodFacts, is_duke: bool, node: Option<&Node>) -> String {
     }
     if let Some(trouble) = &facts.trouble {
         return trouble.clone();
+    }
+    if facts.is_ready_in_vain() {
+        return "is cut off from its group".to_owned();
     }
     let is_master = facts.role.as_deref() == Some(label::ROLE_MASTER);
     // That is what a replica's readiness means.

@@ -113,6 +113,8 @@ pub struct DukeReport {
     pub quorum: u32,
     /// The Dukes it was told of, itself included.
     pub members: Vec<Member>,
+    /// The addresses of those of them that it has lost.
+    pub lost_members: Vec<SocketAddr>,
     /// The data nodes it was told of.
     pub nodes: Vec<KnownNode>,
     /// Why there is no master or no promotion now; empty if there is nothing to say, or if the Duke is too
@@ -374,6 +376,7 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
         quorum: number("quorum").map(|quorum| u32::try_from(quorum).unwrap_or(0))?,
         former: (!former.is_empty()).then_some((former_version, former)),
         members: read_members(&members)?,
+        lost_members: members.iter().filter_map(|row| lost(row)).collect(),
         reason: word("reason")?,
         refused_by: members.iter().filter_map(|row| refusal(row)).collect(),
         nodes: rows(fields.get("nodes").copied())?
@@ -435,6 +438,14 @@ fn read_member(row: &[String]) -> Result<Member, String> {
         id: id.clone(),
         address: address(ip, port)?,
     })
+}
+
+/// A member's address, if the Duke finds it down.
+fn lost(row: &[String]) -> Option<SocketAddr> {
+    let [_, ip, port, state, ..] = row else {
+        return None;
+    };
+    address(ip, port).ok().filter(|_| state == "down")
 }
 
 /// A member's id and why it refuses the Duke's login, if it does and the Duke says so.

@@ -23,6 +23,8 @@ mod client_access;
 
 /// The directive with the password that a node shows to its master. Its value is told by its hash.
 pub const MASTER_PASSWORD: &str = "masterauth";
+/// The directive that says how many seconds pass between two pings of a master to its replicas.
+pub const HEARTBEAT_PERIOD: &str = "repl-ping-replica-period";
 
 /// The address that a node's configuration names as its master: nothing listens there, so the node
 /// is a replica of nothing until somebody gives it a role.
@@ -77,8 +79,8 @@ pub struct NodeReport {
     pub history: History,
     /// For a replica: whether it was in touch with some master since its start, or since it last was one.
     pub was_in_touch: bool,
-    /// For a replica whose link is up: whether it has heard nothing for three seconds, in each of which a master pings it.
-    pub is_link_silent: bool,
+    /// For a replica whose link is up: for how many seconds it has heard nothing.
+    pub unheard_seconds: u64,
     /// The identity of its process.
     pub run_id: String,
     /// What it is a server of.
@@ -228,6 +230,15 @@ impl NodeReport {
         }
     }
 
+    /// Whether a replica's link is up, and its master's heartbeat is two seconds overdue. It gives such a link up only after
+    /// `repl-timeout`, a minute unless set.
+    #[must_use]
+    pub fn is_link_silent(&self) -> bool {
+        let period = self.config.get(HEARTBEAT_PERIOD);
+        let period: u64 = period.and_then(|it| it.parse().ok()).unwrap_or(1);
+        self.unheard_seconds >= period.saturating_add(2)
+    }
+
     /// Whether the node was told to follow `master`.
     #[must_use]
     pub fn follows(&self, master: IpAddr) -> bool {
@@ -261,7 +272,7 @@ impl NodeReport {
             offset: info.number(offset),
             history: History::of(info),
             was_in_touch: !is_master && info.text("master_link_down_since_seconds") != "-1",
-            is_link_silent: info.number("master_last_io_seconds_ago") >= 3,
+            unheard_seconds: info.number("master_last_io_seconds_ago"),
             run_id: info.text("run_id").to_owned(),
             product: Product::of(info),
             version: version(info),

@@ -75,6 +75,9 @@ pub fn deployment(resolved: &Resolved) -> Deployment {
     spec.volumes = Some(volumes);
     let metadata = metadata(resolved, Component::Duke, resolved.names.duke());
     let annotations = pod::annotations(Component::Duke, &spec, resolved.restarted_at.as_deref());
+    // Its Service leads to a new Duke without an operator.
+    let mut labels = label::all(&resolved.name, Component::Duke);
+    labels.insert(label::ROLE.to_owned(), label::ROLE_DUKE.to_owned());
     Deployment {
         metadata: made_for(metadata, &resolved.template_hashes.duke),
         spec: DeploymentSpec {
@@ -90,7 +93,7 @@ pub fn deployment(resolved: &Resolved) -> Deployment {
             template: PodTemplateSpec {
                 metadata: Some(ObjectMeta {
                     annotations: Some(annotations),
-                    labels: Some(label::all(&resolved.name, Component::Duke)),
+                    labels: Some(labels),
                     ..ObjectMeta::default()
                 }),
                 spec: Some(spec),

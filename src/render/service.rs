@@ -78,10 +78,10 @@ pub fn replicas(resolved: &Resolved) -> Service {
     )
 }
 
-/// The Dukes. Those without memory of their group are not ready and left out.
+/// The Dukes. Those without memory of their group are not ready and left out, as are those that the group has lost.
 #[must_use]
 pub fn duke(resolved: &Resolved) -> Service {
-    let selector = label::selector(&resolved.name, Component::Duke);
+    let selector = label::role_selector(&resolved.name, label::ROLE_DUKE);
     by_label(resolved, Component::Duke, resolved.names.duke(), selector)
 }
 

@@ -186,6 +186,12 @@ impl PodFacts {
         self.phase == Phase::Running
     }
 
+    /// Whether it counts as ready, and is labelled as one that its group has lost.
+    #[must_use]
+    pub fn is_ready_in_vain(&self) -> bool {
+        self.ready && self.role.as_deref() == Some(label::ROLE_OUT_OF_SYNC)
+    }
+
     /// Whether it may be counted on: running and not on its way out.
     #[must_use]
     pub fn is_living(&self) -> bool {

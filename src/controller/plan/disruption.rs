@@ -136,7 +136,7 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
     }
     let is_unsynced = |pod: &DataPod| {
         let counts = pod.facts.ready && !pod.facts.terminating;
-        counts && !is_master(now, pod) && !now.is_in_sync(pod)
+        counts && !is_master(now, pod) && !now.keeps_up(pod)
     };
     let is_unprepared = |pod: &DataPod| !saves(pod) || log_in_the_making(now, pod).is_some();
     // The roll counts on its server while it takes other pods.
@@ -376,7 +376,7 @@ fn has_all_data(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     if !is_admitted(now, pod) {
         return Err(format!("too few Dukes know {name} yet"));
     }
-    if !is_master(now, pod) && !now.is_in_sync(pod) {
+    if !is_master(now, pod) && !now.keeps_up(pod) {
         return Err(is_not_in_sync(pod));
     }
     Ok(())

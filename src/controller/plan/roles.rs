@@ -1,17 +1,22 @@
 //! Writes down who is master, for those that ask Kubernetes: the role labels of the pods, by which
-//! Services select the master and the replicas, and who is in our EndpointSlices. Pure.
+//! Services select the master, the replicas and the Dukes, and who is in our EndpointSlices. Pure.
 //!
 //! A pod whose processes are gone is out of the slices before anything else happens, since its
 //! address may soon be someone else's. While no Duke can be asked, what is on record stays.
+
+use std::net::SocketAddr;
 
 use super::{
     situation::Situation,
     step::{Action, Step},
 };
 use crate::{
-    api::label::{ROLE_MASTER, ROLE_REPLICA},
-    controller::observe::{DataPod, PodFacts},
-    redis_client::node::Role,
+    api::label::{ROLE_DUKE, ROLE_MASTER, ROLE_OUT_OF_SYNC, ROLE_REPLICA},
+    controller::observe::{Answer, DataPod, DukePod, PodFacts},
+    redis_client::{
+        duke::KnownNode,
+        node::{NodeReport, Role},
+    },
     render::Endpoint,
 };
 
@@ -78,7 +83,7 @@ pub fn endpoints(now: &Situation<'_>) -> Endpoints {
         .seen
         .dukes
         .iter()
-        .filter(|pod| !pod.facts.is_over())
+        .filter(|pod| !pod.facts.is_over() && role_of_duke(now, pod) == ROLE_DUKE)
         .filter_map(|pod| endpoint(&pod.facts))
         .collect();
     let exporters = now
@@ -116,10 +121,35 @@ fn endpoint(facts: &PodFacts) -> Option<Endpoint> {
     })
 }
 
-/// The steps that make every pod's label say its role; the old master's first, so that the Service
-/// of the master never leads to two.
+/// The steps that make every pod's label say its role.
 #[must_use]
 pub fn label(now: &Situation<'_>) -> Vec<Step> {
+    let dukes = now.seen.dukes.iter().filter(|pod| !pod.facts.is_over());
+    let dukes = dukes
+        .map(|pod| (&pod.facts, role_of_duke(now, pod)))
+        .filter(|(facts, role)| facts.role.as_deref() != Some(role))
+        .map(|(facts, role)| step(facts, Some(role), format!("{} is {role}", facts.name)));
+    label_data(now).into_iter().chain(dukes).collect()
+}
+
+/// A Duke on a dead node stays ready for most of a minute, in which each client that is led there waits in vain.
+fn role_of_duke(now: &Situation<'_>, pod: &DukePod) -> &'static str {
+    let is_it = |member: &SocketAddr| Some(member.ip()) == pod.facts.ip;
+    let reports = now.remembering().map(|(_, report)| report);
+    let missing = reports.filter(|report| report.lost_members.iter().any(is_it));
+    let was_out = pod.facts.role.as_deref() == Some(ROLE_OUT_OF_SYNC);
+    let is_out = match pod.answer {
+        Answer::Given(_) => false,
+        // It is let in again also if no other Duke is left to speak: it may be all that clients have.
+        Answer::Missing(_) if was_out => missing.count() > 0,
+        Answer::Missing(_) => pod.facts.ready && missing.count() >= now.majority(),
+        Answer::NotAsked => was_out,
+    };
+    if is_out { ROLE_OUT_OF_SYNC } else { ROLE_DUKE }
+}
+
+/// The old master's label comes first, so that the Service of the master never leads to two.
+fn label_data(now: &Situation<'_>) -> Vec<Step> {
     let Some(master) = master_pod(now) else {
         return Vec::new();
     };
@@ -129,12 +159,11 @@ pub fn label(now: &Situation<'_>) -> Vec<Step> {
         .data
         .iter()
         .filter(|pod| !pod.facts.is_over() && pod.facts.uid != master.facts.uid)
-        .filter(|pod| pod.facts.role.as_deref() != Some(ROLE_REPLICA))
-        // The first label is given when the first copy is complete; until then a pod has no role.
-        .filter(|pod| pod.facts.role.is_some() || now.is_in_sync(pod))
-        .map(|pod| {
-            let why = format!("{name} is master, so {} is {ROLE_REPLICA}", pod.facts.name);
-            step(&pod.facts, Some(ROLE_REPLICA), why)
+        .filter_map(|pod| Some((pod, role_beside_master(now, pod)?)))
+        .filter(|(pod, role)| pod.facts.role.as_deref() != Some(role))
+        .map(|(pod, role)| {
+            let why = format!("{name} is master, and {} is {role}", pod.facts.name);
+            step(&pod.facts, Some(role), why)
         })
         .collect();
     // Nothing that may fail stands between the two labels that clients wait for.
@@ -150,6 +179,52 @@ pub fn label(now: &Situation<'_>) -> Vec<Step> {
         steps.push(step(&master.facts, Some(ROLE_MASTER), why));
     }
     steps
+}
+
+/// The label of a pod that is not the master's; nothing if it stays as it is.
+fn role_beside_master(now: &Situation<'_>, pod: &DataPod) -> Option<&'static str> {
+    if now.keeps_up(pod) {
+        return Some(ROLE_REPLICA);
+    }
+    // The first label is given when the first copy is complete.
+    let role = pod.facts.role.as_deref()?;
+    if pod.facts.ready && !pod.facts.terminating && is_cut_off(now, pod) {
+        return Some(ROLE_OUT_OF_SYNC);
+    }
+    (role == ROLE_MASTER || is_back_unseen(now, pod)).then_some(ROLE_REPLICA)
+}
+
+/// Whether a pod that does not keep up has lost the group, while the master has not.
+///
+/// Its readiness does not tell. A master that was replaced behind a cut is master to itself, a replica takes its link for alive,
+/// and the pods of a dead node stay ready for most of a minute.
+fn is_cut_off(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let has_master = !now.master_is_down() && !now.is_failing_over();
+    let is_lost = has_master && now.most_find(pod, |node| !node.up);
+    match &pod.answer {
+        Answer::Given(own) => is_lost || (now.is_in_sync(pod) && another_hears_more(now, own)),
+        Answer::Missing(_) => is_lost,
+        // Right after a switch only the Duke that made it is heard.
+        Answer::NotAsked => {
+            let is_it = |node: &KnownNode| Some(node.address) == pod.address() && !node.up;
+            let mut nodes = now.agreeing_reports().flat_map(|report| &report.nodes);
+            pod.facts.role.as_deref() == Some(ROLE_MASTER) && nodes.any(is_it)
+        }
+    }
+}
+
+/// Whether another replica has heard the master well after this one: then that does not just stand still.
+fn another_hears_more(now: &Situation<'_>, own: &NodeReport) -> bool {
+    let others = now.others().filter(|other| now.keeps_up(other));
+    let mut reports = others.filter_map(|other| other.answer.given());
+    // Their seconds are whole ones.
+    reports.any(|other| own.unheard_seconds.saturating_sub(other.unheard_seconds) >= 2)
+}
+
+/// Whether a pod that the operator does not reach is a replica by its readiness and by the Dukes' word.
+fn is_back_unseen(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let follows = |node: &KnownNode| node.up && node.role == ROLE_REPLICA;
+    matches!(pod.answer, Answer::Missing(_)) && pod.facts.ready && now.most_find(pod, follows)
 }
 
 fn step(facts: &PodFacts, role: Option<&'static str>, why: String) -> Step {

@@ -219,9 +219,13 @@ fn hand_over_calmly(now: &Situation<'_>, master: &DataPod, memory: &Memory, why:
 /// A replica that stays and has all data; the one that has been ready longest, if any is.
 fn heir<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
     let staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
-    staying
-        .filter(|pod| now.is_in_sync(pod))
-        .min_by_key(|pod| (!pod.facts.ready, pod.facts.readiness_since))
+    staying.filter(|pod| now.is_in_sync(pod)).min_by_key(|pod| {
+        (
+            !now.keeps_up(pod),
+            !pod.facts.ready,
+            pod.facts.readiness_since,
+        )
+    })
 }
 
 fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {

@@ -10,7 +10,7 @@ use crate::{
     api::{Durability, resolved::default_durability},
     controller::observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase},
     redis_client::{
-        duke::DukeReport,
+        duke::{DukeReport, KnownNode},
         node::{NodeReport, Product, Role},
     },
 };
@@ -303,6 +303,22 @@ impl<'a> Situation<'a> {
         pod.answer
             .given()
             .is_some_and(|report| report.is_in_sync_with(agreed.address.ip()))
+    }
+
+    /// Whether it hears that master, too. One that is cut off from it says for a minute that it is in sync.
+    #[must_use]
+    pub fn keeps_up(&self, pod: &DataPod) -> bool {
+        let is_silent = pod.answer.given().is_some_and(NodeReport::is_link_silent);
+        self.is_in_sync(pod) && !is_silent
+    }
+
+    /// Whether a majority of the Dukes finds a data pod like this.
+    #[must_use]
+    pub fn most_find(&self, pod: &DataPod, is_like: impl Fn(&KnownNode) -> bool) -> bool {
+        let is_it = |node: &KnownNode| Some(node.address) == pod.address() && is_like(node);
+        let reports = self.agreeing_reports();
+        let finding = reports.filter(|report| report.nodes.iter().any(is_it));
+        finding.count() >= self.majority()
     }
 }
 

@@ -442,7 +442,7 @@ fn replicas(now: &Situation<'_>) -> Verdict {
     }
     let lagging: Vec<String> = now
         .others()
-        .filter(|pod| !now.is_in_sync(pod))
+        .filter(|pod| !now.keeps_up(pod))
         .map(|pod| match now.why_unreadable(pod) {
             Some(why) => format!("{} {} ({why})", pod.facts.name, lag(pod)),
             None => format!("{} {}", pod.facts.name, lag(pod)),
@@ -467,6 +467,7 @@ fn lag(pod: &DataPod) -> &'static str {
         Role::Master => "takes itself for a master",
         Role::Replica { syncing: true, .. } => "is copying the data",
         Role::Replica { link_up: false, .. } => "has no link to its master",
+        _ if report.is_link_silent() => "hears nothing of its master",
         Role::Replica { .. } => "follows another one",
     }
 }

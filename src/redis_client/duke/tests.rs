@@ -83,6 +83,7 @@ fn why_there_is_no_master_and_who_refuses_is_read_where_it_is_said() {
     ];
     let report = read_status(&Value::Array(items)).unwrap();
     assert_eq!(report.reason, "no node is fit");
+    assert_eq!(report.lost_members, ["10.0.1.2:26379".parse().unwrap()]);
     let refused_by: Vec<_> = report.refused_by.into_iter().collect();
     assert_eq!(refused_by, [("b2".to_owned(), refusal.to_owned())]);
     assert_eq!(report.nodes[0].refusal, refusal);

@@ -27,6 +27,20 @@ fn a_fresh_node_is_blank() {
 }
 
 #[test]
+fn a_link_is_silent_when_a_heartbeat_is_overdue_however_seldom_they_come() {
+    let is_silent = |seconds: i64, period: &str| {
+        let info = Info::parse(&format!("master_last_io_seconds_ago:{seconds}\r\n"));
+        let config = [("repl-ping-replica-period".to_owned(), period.to_owned())];
+        NodeReport::from_info(&info, config.into()).is_link_silent()
+    };
+    assert_eq!(
+        [-1, 2, 3].map(|it| is_silent(it, "1")),
+        [false, false, true]
+    );
+    assert_eq!([11, 12].map(|it| is_silent(it, "10")), [false, true]);
+}
+
+#[test]
 fn a_replica_is_in_sync_when_its_link_is_up_and_nothing_is_left_to_copy() {
     let master: IpAddr = "10.0.0.1".parse().unwrap();
     let text = "role:slave\r\nmaster_host:10.0.0.1\r\nmaster_port:6379\r\n\

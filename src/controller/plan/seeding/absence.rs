@@ -129,7 +129,7 @@ pub(super) fn has_dead_link(now: &Situation<'_>, report: &NodeReport) -> bool {
     };
     let has_ended = |uid: &String| now.seen.ended.contains(uid);
     // What a kubelet said last may be old: a link that carries something is believed.
-    report.is_link_silent
+    report.is_link_silent()
         && host.parse().is_ok_and(|ip: IpAddr| {
             let was_there = |node: &DataNode| {
                 node.address

@@ -34,5 +34,5 @@ impl Figures {
 
 /// How many replicas follow the master and have its data.
 pub(super) fn replicas_in_sync(now: &Situation<'_>) -> usize {
-    now.others().filter(|pod| now.is_in_sync(pod)).count()
+    now.others().filter(|pod| now.keeps_up(pod)).count()
 }

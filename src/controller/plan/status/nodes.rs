@@ -78,7 +78,7 @@ fn node(now: &Situation<'_>, pod: &DataPod, former: Option<i64>) -> Node {
         pod: pod.facts.name.clone(),
         role: report.map(|report| role(report).to_owned()),
         offset: report.and_then(|report| report.offset.try_into().ok()),
-        in_sync: now.is_in_sync(pod) || (is_master && now.master_answers()),
+        in_sync: now.keeps_up(pod) || (is_master && now.master_answers()),
         link_up: report.and_then(link_up),
         lag_bytes: report
             .zip(master)

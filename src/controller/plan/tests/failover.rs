@@ -9,6 +9,8 @@ use crate::{
     redis_client::duke::Account,
 };
 
+mod cut_off;
+
 /// Pod 1 is master in epoch 7, after pod 0 in epoch 5.
 fn changed() -> Scene {
     let mut scene = Scene::settled(3, 3);

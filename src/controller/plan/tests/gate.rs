@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::scene::{Scene, blank, follower, loaded, master, orphan, syncing};
+use super::scene::{Scene, blank, follower, loaded, master, orphan, syncing, unheard};
 use crate::{
     controller::{
         observe::{ClaimFacts, MainContainer},
@@ -36,7 +36,7 @@ fn is_closed(scene: &Scene) -> bool {
 /// What may be wrong with a group of three, and what is said of it when pod 2 is to go.
 type Trouble = (&'static str, fn(&mut Scene));
 
-const TROUBLES: [Trouble; 14] = [
+const TROUBLES: [Trouble; 15] = [
     ("pipeline-tea-1 is being deleted", |scene| {
         scene.pod(1).facts.terminating = true;
     }),
@@ -56,6 +56,9 @@ const TROUBLES: [Trouble; 14] = [
         scene.data(1, follower(2, 100));
     }),
     ("pipeline-tea-1 is not in sync", |scene| scene.mute_data(1)),
+    ("pipeline-tea-1 is not in sync", |scene| {
+        scene.data(1, unheard(0));
+    }),
     ("too few Dukes know pipeline-tea-1", |scene| {
         for index in [0, 1] {
             scene.report(index).nodes.remove(1);

@@ -38,7 +38,7 @@ pub(super) use transcript::lines;
 
 pub(super) use fixture::{
     blank, data_pod, duke, duke_pod, follower, last_master, loaded, master, member, newcomer, node,
-    orphan, recorded, restarted, syncing, version,
+    orphan, recorded, restarted, syncing, unheard, version,
 };
 
 use fixture::{duke_name, known, silence};

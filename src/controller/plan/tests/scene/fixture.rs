@@ -83,7 +83,8 @@ pub(in super::super) fn data_pod(ordinal: u16) -> DataPod {
 
 /// A Duke that was told nothing.
 pub(in super::super) fn duke_pod(index: u32) -> DukePod {
-    let facts = facts(duke_name(index), duke(index).ip());
+    let mut facts = facts(duke_name(index), duke(index).ip());
+    facts.role = Some("duke".to_owned());
     DukePod {
         facts,
         answer: Answer::Given(newcomer(index)),
@@ -141,6 +142,7 @@ pub(in super::super) fn newcomer(index: u32) -> DukeReport {
         members: Vec::new(),
         nodes: Vec::new(),
         reason: String::new(),
+        lost_members: Vec::new(),
         refused_by: BTreeMap::new(),
         settings: BTreeMap::new(),
         certificate: String::new(),
@@ -182,6 +184,14 @@ pub(in super::super) fn syncing(of: u16) -> NodeReport {
     report
 }
 
+/// A replica whose link is up, and has carried nothing for three seconds.
+pub(in super::super) fn unheard(of: u16) -> NodeReport {
+    NodeReport {
+        unheard_seconds: 3,
+        ..follower(of, 100)
+    }
+}
+
 /// A replica whose master is gone.
 pub(in super::super) fn orphan(of: u16, offset: u64) -> NodeReport {
     replica(&node(of).ip().to_string(), 6379, false, offset, 1)
@@ -209,7 +219,7 @@ fn replica(host: &str, port: u16, link_up: bool, offset: u64, keys: u64) -> Node
             ..History::default()
         },
         was_in_touch: true,
-        is_link_silent: false,
+        unheard_seconds: 0,
         run_id: "run".to_owned(),
         version: "7.0.15".to_owned(),
         loading: false,

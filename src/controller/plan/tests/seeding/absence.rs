@@ -203,7 +203,7 @@ fn a_link_to_a_master_whose_kubelet_saw_it_end_is_no_sign_of_life() {
     ] {
         let mut scene = forced();
         let silent = NodeReport {
-            is_link_silent: true,
+            unheard_seconds: 3,
             ..follower(0, offset)
         };
         scene.data(2, orphan(0, 95));
