@@ -18,7 +18,10 @@ use anyhow::Result;
 use clap::Args;
 use serde_json::{Value, json};
 
-pub use self::{group::Group, table::percentile};
+pub use self::{
+    group::Group,
+    table::{cell, percentile},
+};
 use self::{record::Recorder, table::Sample};
 use crate::{
     build::source::Source,

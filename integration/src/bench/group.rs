@@ -89,14 +89,12 @@ impl Group {
         }
         let master = pods.iter().find(|pod| pod.ip == *ip);
         let master = master.with_context(|| format!("no pod has the master's address {ip}"))?;
-        // At first servers follow a name, after a failover an address.
-        let addresses = [master.ip.clone(), format!("{}.stock", master.name)];
         for pod in &pods {
             let role = self.ask(&pod.name, "redis", "6379", &["ROLE"]).await?;
             let words: Vec<&str> = role.lines().collect();
             let is_right = match words.as_slice() {
                 ["master", ..] => pod.name == master.name,
-                ["slave", host, _, "connected", ..] => addresses.iter().any(|known| known == host),
+                ["slave", host, _, "connected", ..] => *host == master.ip,
                 _ => false,
             };
             ensure!(is_right, "{}: {words:?}", pod.name);

@@ -6,7 +6,8 @@
 
 use serde_json::{Value, json};
 
-/// Sets `$master` to whom the Sentinels name, once that takes writes; without Sentinels to the first server.
+/// Sets `$master` to the address of whom the Sentinels name, once that takes writes; without Sentinels to the first server's.
+/// A name would lead to the next pod that has it, while the master still runs.
 const FIND_MASTER: &str = r#"
 ask_sentinels() {
   for attempt in 1 2 3; do
@@ -20,7 +21,12 @@ find_master() {
     master=${1:-$master}
     [ "$master" != "$HOSTNAME.stock" ]
   do
-    case $(timeout 1 redis-cli -h "$master" role) in master*) return ;; esac
+    said=$(printf 'role\nclient info\n' | timeout 1 redis-cli -h "$master")
+    case $said in master*laddr=*)
+      master=${said#*laddr=}
+      master=${master%%:*}
+      return
+    esac
     sleep 0.1
   done
 }
@@ -42,7 +48,7 @@ const SENTINEL: &str = r#"
 if [ ! -f /data/sentinel.conf ]; then
   find_master
   printf '%s\n' 'port 26379' 'protected-mode no' 'dir /data' \
-    'sentinel resolve-hostnames yes' "sentinel monitor mymaster $master 6379 2" \
+    "sentinel monitor mymaster $master 6379 2" \
     'sentinel down-after-milliseconds mymaster 1000' \
     'sentinel failover-timeout mymaster 10000' \
     'sentinel parallel-syncs mymaster 1' > /data/sentinel.conf

@@ -27,6 +27,12 @@ pub fn percentile(all: &[u64], percent: usize) -> Option<u64> {
     sorted.get(rank.saturating_sub(1)).copied()
 }
 
+/// The same as a table shows it: a dash if there are no numbers.
+#[must_use]
+pub fn cell(all: &[u64], percent: usize) -> String {
+    percentile(all, percent).map_or_else(|| "–".to_owned(), |number| number.to_string())
+}
+
 impl Sample {
     pub(super) fn new(name: &str) -> Self {
         Self {
@@ -45,20 +51,9 @@ impl Sample {
         self.milliseconds.len()
     }
 
-    /// The same of its times.
-    pub(super) fn percentile(&self, percent: usize) -> Option<u64> {
-        percentile(&self.milliseconds, percent)
-    }
-
     /// Prints the table's line.
     pub(super) fn print(&self) {
-        let cells: Vec<String> = [0, 50, 95, 100]
-            .into_iter()
-            .map(|percent| {
-                self.percentile(percent)
-                    .map_or_else(|| "–".to_owned(), |time| time.to_string())
-            })
-            .collect();
+        let cells = [0, 50, 95, 100].map(|percent| cell(&self.milliseconds, percent));
         progress::print(&format!(
             "| {} | {} | {} |",
             self.name,
@@ -74,12 +69,9 @@ mod tests {
 
     #[test]
     fn percentiles_are_by_nearest_rank() {
-        let mut sample = Sample::new("twenty");
-        assert_eq!(sample.percentile(50), None);
-        for number in (1..=20).rev() {
-            sample.add(Duration::from_millis(number)).unwrap();
-        }
-        let found = [0, 50, 95, 100].map(|percent| sample.percentile(percent));
+        assert_eq!(cell(&[], 50), "–");
+        let twenty: Vec<u64> = (1..=20).rev().collect();
+        let found = [0, 50, 95, 100].map(|percent| percentile(&twenty, percent));
         assert_eq!(found, [Some(1), Some(10), Some(19), Some(20)]);
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use integration::{
-    bench::{self, percentile},
+    bench,
     client::probe::Report,
     progress,
     scene::{Scene, patiently},
@@ -143,8 +143,7 @@ fn print(blow: &str, sentinels: &str, rounds: usize, reports: &[Report]) {
         .iter()
         .map(|it| it.outage_between(0, u64::MAX))
         .collect();
-    let gaps = [0, 50, 100].map(|share| percentile(&gaps, share));
-    let gaps = gaps.map(|gap| gap.map_or_else(|| "–".to_owned(), |gap| gap.to_string()));
+    let gaps = [0, 50, 100].map(|share| bench::cell(&gaps, share));
     let acknowledged: u64 = reports.iter().map(|report| report.acknowledged).sum();
     let lost: u64 = reports.iter().map(|report| report.lost).sum();
     let (stuck, gaps) = (rounds.saturating_sub(reports.len()), gaps.join(" | "));
