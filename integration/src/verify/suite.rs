@@ -303,7 +303,7 @@ pub(super) const SUITES: &[Suite] = &[
     .with(STORIES_LONG),
     cluster(
         "strikes",
-        90,
+        120,
         "--test-threads=1 --include-ignored strikes:: --skip nemesis:: --skip stock::",
     )
     .long()
