@@ -136,6 +136,8 @@ pub struct Knowledge {
     pub told_role: Option<Instant>,
     /// The name that its last process gave itself, by which the Dukes know it.
     pub run_id: Option<String>,
+    /// How often it was seen to become master. Who looks seldom misses a short reign, but not this.
+    pub reigns: u64,
 }
 
 /// An answer that tells something of the server's data.
@@ -156,6 +158,7 @@ impl Default for Knowledge {
             heard: None,
             told_role: None,
             run_id: None,
+            reigns: 0,
         }
     }
 }
@@ -163,6 +166,7 @@ impl Default for Knowledge {
 impl Knowledge {
     /// Takes in what was said to a question asked at `asked`.
     pub fn learn(&mut self, asked: Instant, answer: Answer) {
+        let was_master = self.is_master();
         self.checked = Some(asked);
         self.contact = Contact::Open;
         let said = match answer {
@@ -187,6 +191,7 @@ impl Knowledge {
         };
         self.heard = Some(asked);
         self.answered = Some((asked, said));
+        self.reigns += u64::from(self.is_master() && !was_master);
     }
 
     /// Takes in that an attempt begun at `begun` told nothing of the data.
@@ -214,6 +219,11 @@ impl Knowledge {
     #[must_use]
     pub fn is_master(&self) -> bool {
         matches!(self.role(), Some(Role::Master { .. }))
+    }
+
+    /// Whether the server is master, or has been since it had so many reigns.
+    pub(crate) fn has_reigned_since(&self, reigns: u64) -> bool {
+        self.is_master() || self.reigns > reigns
     }
 
     /// Whether the server cannot be master any more: it follows, or is gone.

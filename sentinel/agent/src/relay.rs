@@ -71,6 +71,14 @@ enum Phase {
     Due,
     /// Clients are passed on.
     StandsIn,
+    /// The last ones are. The server may be master again, or have been.
+    Ending,
+}
+
+impl Phase {
+    const fn has_clients(self) -> bool {
+        matches!(self, Self::StandsIn | Self::Ending)
+    }
 }
 
 /// Passes connections on in the server's place.
@@ -114,46 +122,65 @@ impl Relay {
 
     /// Whether it stands in for a server that is being stopped.
     pub(crate) fn is_lingering(&self) -> bool {
-        *self.phase.borrow() == Phase::StandsIn && self.lingers_until.get().is_some()
+        self.phase.borrow().has_clients() && self.lingers_until.get().is_some()
     }
 
-    /// Whether clients take the server for the master, and are not passed on yet.
+    /// Whether clients may take the server for the master, and would not be passed on.
     pub(crate) fn is_due(&self) -> bool {
-        *self.phase.borrow() == Phase::Due
+        matches!(*self.phase.borrow(), Phase::Due | Phase::Ending)
     }
 
-    /// Waits until it stands in for the server, or does no more.
-    pub(crate) async fn wait_until(&self, stands_in: bool) {
-        let mut changes = self.phase.subscribe();
-        let is_so = |now: &Phase| (*now == Phase::StandsIn) == stands_in;
+    /// Waits until it passes new clients on.
+    pub(crate) async fn wait_for_start(&self) {
+        self.wait_until(|phase| *phase == Phase::StandsIn).await;
+    }
+
+    /// Waits until it has no client left.
+    pub(crate) async fn wait_for_end(&self) {
+        self.wait_until(|phase| !phase.has_clients()).await;
+    }
+
+    async fn wait_until(&self, is_like: impl Fn(&Phase) -> bool) {
         // The other end is this relay's own.
-        drop(changes.wait_for(is_so).await);
+        drop(self.phase.subscribe().wait_for(is_like).await);
     }
 
     /// Stands in for the server whenever it is deposed.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
+        let mut reigns = 0;
         loop {
-            monitor.wait_until(Knowledge::is_master).await;
+            monitor.wait_until(|it| it.has_reigned_since(reigns)).await;
             self.phase.send_replace(Phase::Due);
             monitor.wait_until(Knowledge::is_deposed).await;
+            reigns = monitor.knowledge().reigns;
+            // Two pods that are deleted together may hand over to each other, and on within milliseconds.
+            let return_of_role = || monitor.wait_until(move |it| it.has_reigned_since(reigns));
             let master = tokio::select! {
-                // It was given its role back.
-                () = monitor.wait_until(Knowledge::is_master) => continue,
+                () = return_of_role() => continue,
                 master = self.successor() => master,
             };
             // A pod that is being stopped goes on in rounds.
             let stays = self.supervisor.has_server() && self.lingers_until.get().is_none();
             let until = Instant::now() + if stays { TIME_LIVING } else { TIME };
-            self.stand_in(master, until, monitor).await;
+            self.stand_in(master, until, return_of_role()).await;
             self.phase.send_replace(Phase::Idle);
             let rest = until.saturating_duration_since(Instant::now());
-            self.late.send_away_in(rest, monitor).await;
+            tokio::select! {
+                biased;
+                () = return_of_role() => {}
+                () = self.late.send_away(rest) => {}
+            }
         }
     }
 
-    /// Passes clients on to `master`, or to whoever takes its place, `until` their time is over. Then the server has its
-    /// address back.
-    async fn stand_in(&self, master: SocketAddr, until: Instant, monitor: &Monitor) {
+    /// Passes clients on to `master`, or to whoever takes its place, `until` their time is over or the server is master again.
+    /// Then the server has its address back.
+    async fn stand_in(
+        &self,
+        master: SocketAddr,
+        until: Instant,
+        return_of_role: impl Future<Output = ()>,
+    ) {
         let held_back = self.supervisor.hold_back().await;
         let Some((claim, mut listener)) = self.take_address(master).await else {
             drop(held_back);
@@ -171,8 +198,9 @@ impl Relay {
             () = self.serve(&mut listener, until) => {}
             () = begin => {}
             () = self.follow(&leads_to) => {}
-            () = monitor.wait_until(Knowledge::is_master) => {}
+            () = return_of_role => {}
         }
+        self.phase.send_replace(Phase::Ending);
         listener.end_last_round();
         let link = tokio::select! {
             never = listener.serve(&self.metrics) => never,

@@ -286,7 +286,7 @@ impl Agent {
     /// Waits until no client is passed on any more, after the server has ended for good with this code.
     async fn end(&self, code: u8) -> ExitCode {
         if let Some(relay) = &self.relay {
-            relay.wait_until(false).await;
+            relay.wait_for_end().await;
         }
         code.into()
     }
@@ -297,7 +297,7 @@ impl Agent {
     /// connections to nobody would hang.
     async fn wait_for_relay(&self, until: Instant) {
         match &self.relay {
-            Some(relay) => drop(timeout_at(until, relay.wait_until(true)).await),
+            Some(relay) => drop(timeout_at(until, relay.wait_for_start()).await),
             None => sleep_until(until).await,
         }
     }

@@ -43,21 +43,17 @@ impl LateClients {
         loop {
             monitor.wait_until(Knowledge::is_master).await;
             monitor.wait_until(Knowledge::is_deposed).await;
-            self.send_away_in(relay::TIME_LIVING, monitor).await;
+            tokio::select! {
+                biased;
+                // Then they have come to the right one.
+                () = monitor.wait_until(Knowledge::is_master) => {}
+                () = self.send_away(relay::TIME_LIVING) => {}
+            }
         }
     }
 
-    /// Cuts off everybody who is connected after a `pause`, unless the server is master again: then they have come to the
-    /// right one. The group's own programs come again.
-    pub(super) async fn send_away_in(&self, pause: Duration, monitor: &Monitor) {
-        tokio::select! {
-            biased;
-            () = monitor.wait_until(Knowledge::is_master) => {}
-            () = self.send_away(pause) => {}
-        }
-    }
-
-    async fn send_away(&self, pause: Duration) {
+    /// Cuts off everybody who is connected after a `pause`. The group's own programs come again.
+    pub(super) async fn send_away(&self, pause: Duration) {
         sleep(pause).await;
         for _ in 0..ATTEMPTS {
             match timeout(PATIENCE, self.cut_off()).await {

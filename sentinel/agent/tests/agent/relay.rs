@@ -125,6 +125,28 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
 }
 
 #[test]
+fn clients_are_passed_on_again_after_the_server_was_master_for_a_moment() {
+    let scene = scene("again", &[]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.move_master();
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    // The first relay takes a second to end for this client.
+    let mut blocked = TcpStream::connect(scene.agent.server).unwrap();
+    blocked.write_all(b"BLPOP nothing 0\r\n").unwrap();
+    wait_for("it to wait", || {
+        format!("{:?}", scene.successor.ask(&["INFO"])).contains("blocked_clients:1")
+    });
+    let mut inner = TcpStream::connect((Ipv4Addr::LOCALHOST, scene.agent.server.port())).unwrap();
+    let promoted = ask(&mut inner, &["REPLICAOF", "NO", "ONE"]);
+    assert_eq!(promoted, Some(Frame::ok()));
+    ask(&mut inner, &["CLIENT", "KILL", "USER", "agent"]);
+    scene.agent.becomes(200, "master");
+    scene.duke.move_master();
+    ask(&mut inner, &["CLIENT", "KILL", "USER", "agent"]);
+    wait_for("it to be passed on again", || is_passed_on(&scene, "b"));
+}
+
+#[test]
 fn clients_with_users_of_their_own_come_again_while_they_are_passed_on() {
     let scene = scene("users", &[]);
     let user = ["ACL", "SETUSER", "shop", "on", ">secret"];
