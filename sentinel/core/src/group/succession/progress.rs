@@ -465,7 +465,8 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 it.link_lost();
             }
             State::Promoting(it) if it.target == node => self.abort_promotion(now, group),
-            State::HandingOver(it) if it.target == node => {
+            // One that stood is made anew at once: a target that has only hung up is back within the move.
+            State::HandingOver(it) if it.target == node && !stood => {
                 let next = it.plan.target_lost();
                 self.take(now, group, next);
             }

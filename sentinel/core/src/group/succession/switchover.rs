@@ -111,9 +111,10 @@ impl<'a> Pair<'a> {
         }
     }
 
-    /// Whether the target wants to be no master, as its agent has it say when it is about to stop.
-    fn has_target_withdrawn(self) -> bool {
-        self.target.is_some_and(|target| target.priority == 0)
+    /// Whether the target is in touch with the master and has everything up to `end`.
+    fn keeps_up(self, end: u64) -> bool {
+        self.target
+            .is_some_and(|target| target.role.is_in_touch() && has(target, self.master, end))
     }
 }
 
@@ -230,7 +231,7 @@ impl Switchover {
             self.forget_old_pause(now);
             return Next::Abandon(Why::Lapse);
         }
-        if !self.has_demoted() && pair.has_target_withdrawn() {
+        if !self.has_demoted() && self.is_target_unfit(pair) {
             return Next::Abandon(Why::Target);
         }
         match self.step {
@@ -286,7 +287,7 @@ impl Switchover {
             }
             (None, None) => return Next::Wait,
         };
-        if !self.keeps_up(pair, mark) {
+        if !pair.keeps_up(mark) {
             return Next::Wait;
         }
         match self.hold {
@@ -321,7 +322,7 @@ impl Switchover {
         self.step = Step::Holding { sent, end };
         let in_time = now <= sent.after(self.half()) || pair.careless;
         let all_wait = !self.strict || now >= sent.after(STANDSTILL);
-        if let Some(end) = end.filter(|end| in_time && all_wait && self.keeps_up(pair, *end)) {
+        if let Some(end) = end.filter(|end| in_time && all_wait && pair.keeps_up(*end)) {
             return self.demote(now, end, true);
         }
         if now < self.deadline() || pair.careless {
@@ -365,8 +366,7 @@ impl Switchover {
 
     fn drain(&mut self, now: Time, pair: Pair<'_>, end: u64, until: Time) -> Next {
         let target = pair.target;
-        let same = target.is_none_or(|target| target.run_id == self.processes[1]);
-        if !same || pair.has_target_withdrawn() {
+        if self.is_target_unfit(pair) {
             return Next::GiveBack;
         }
         if target.is_some_and(|target| has(target, pair.master, end)) {
@@ -412,7 +412,7 @@ impl Switchover {
         }
     }
 
-    /// The connection to the target was lost, or it is another process.
+    /// No connection to the target can be made.
     pub(super) fn target_lost(&self) -> Next {
         match self.step {
             Step::Draining { .. } => Next::GiveBack,
@@ -456,12 +456,10 @@ impl Switchover {
         info.role == Role::Master && info.run_id == self.processes[0]
     }
 
-    /// Whether the target is in touch with the master and has everything up to `end`.
-    fn keeps_up(&self, pair: Pair<'_>, end: u64) -> bool {
-        pair.target.is_some_and(|target| {
-            let same = target.run_id == self.processes[1];
-            same && target.role.is_in_touch() && has(target, pair.master, end)
-        })
+    /// Whether the target is another process, or wants to be no master, as its agent has it say when it is about to stop.
+    fn is_target_unfit(&self, pair: Pair<'_>) -> bool {
+        pair.target
+            .is_some_and(|target| target.run_id != self.processes[1] || target.priority == 0)
     }
 }
 

@@ -135,6 +135,8 @@ fn another_process_in_the_targets_place_is_not_promoted() {
         advance(&mut plan, 4, Some(&away(10)), &other),
         Next::GiveBack
     );
+    let next = advance(&mut holding(Cause::Order), 3, Some(&master(10)), &other);
+    assert_eq!(next, Next::Abandon(Why::Target), "nor is it waited for");
 }
 
 #[test]
