@@ -45,8 +45,7 @@ impl Open {
             self.event(Some(master), name, &payload);
             if name == "+sdown" {
                 // It may have died in a move, when the master had made way: that ends no connection.
-                master.server.refresh_at(now);
-                self.run_queue.wake_master(&master.name);
+                self.refresh_master(master);
             }
         }
     }
@@ -191,9 +190,14 @@ impl Open {
             is_served && replica.info.lineage.now != own.info.lineage.now
         };
         if own.id != id && master.server_of(id).is_some_and(knows_better) {
-            master.server.refresh_at(self.now);
-            self.run_queue.wake_master(&master.name);
+            self.refresh_master(master);
         }
+    }
+
+    /// Has the master asked for INFO at once.
+    fn refresh_master(&mut self, master: &mut Master) {
+        master.server.refresh_at(self.now);
+        self.run_queue.wake_master(&master.name);
     }
 
     /// Takes up the replicas the master names.
