@@ -6,6 +6,7 @@
 //! Connections wait for the next question, so that nobody connects or shakes hands in the midst of a failover.
 
 mod opinion;
+mod tally;
 #[cfg(test)]
 mod tests;
 mod visitors;
@@ -24,6 +25,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::opinion::{FORMER_QUESTIONS, Opinion, QUESTION, Replies};
 pub(crate) use self::opinion::{GROUP, Replicas};
+pub(crate) use self::tally::Consent;
+use self::tally::Tally;
 use crate::link::kept::KeptLink;
 use crate::link::tls::Tls;
 use crate::link::{Link, LinkError};
@@ -34,6 +37,10 @@ const PATIENCE: Duration = Duration::from_millis(500);
 
 /// How long their Service may take to lead to one before others are tried. A name that is looked up in vain takes seconds.
 const SERVICE_PATIENCE: Duration = Duration::from_millis(150);
+
+/// When those who disagree are asked again while another one is silent. They learn of a new master within milliseconds of each
+/// other, and the silent one may have died with the former master's node.
+const SECOND_THOUGHT: Duration = Duration::from_millis(15);
 
 /// The Dukes of a group. Clones share what is learnt.
 #[derive(Clone, Debug)]
@@ -57,42 +64,6 @@ pub struct Dukes {
 /// The connections to one Duke, at which those who ask take turns. The second one is for when the first waits for an answer: a
 /// packet that was lost is sent again later than a new connection is made.
 type Lines = [Turns<Option<Link>>; 2];
-
-/// What a majority of the Dukes agrees on.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Consent {
-    /// Who is master.
-    pub(crate) master: SocketAddr,
-    /// Who has to follow one that takes writes without them; nothing where nothing is bounded.
-    pub(crate) replicas: Option<Replicas>,
-    /// How long before the last of them the first one was heard, which may have been cut off since.
-    pub(crate) spread: Duration,
-}
-
-/// The Dukes who name one master.
-#[derive(Debug)]
-struct Party {
-    members: usize,
-    replicas: Option<Replicas>,
-    first_heard: Instant,
-}
-
-impl Party {
-    fn new() -> Self {
-        Self {
-            members: 0,
-            replicas: None,
-            first_heard: Instant::now(),
-        }
-    }
-
-    /// One more joins it, who tells of these replicas. A Duke that was replaced just now may not have been told of them.
-    fn join(&mut self, replicas: Option<Replicas>) {
-        self.members += 1;
-        let told = self.replicas.take().into_iter().chain(replicas);
-        self.replicas = told.reduce(Replicas::and);
-    }
-}
 
 impl Dukes {
     /// Those of these settings.
@@ -296,40 +267,38 @@ impl Dukes {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Asks the `others`, none of whom has to answer, until a majority agrees: of all who are asked, and of all whom any one of
-    /// them knows. The group may have grown since it was last asked.
+    /// What this one says in time, with its address.
+    async fn opinion_of(self, duke: String) -> Option<(String, Opinion)> {
+        let opinion = timeout(PATIENCE, self.hear_from(duke.clone())).await;
+        Some((duke, opinion.ok()??))
+    }
+
+    /// Asks the `others`, none of whom has to answer, until a majority agrees. The Service may have led to a `first` one.
     async fn agree(&self, first: Option<Opinion>, others: Vec<String>) -> Option<Consent> {
-        let mut size = others.len() + usize::from(first.is_some());
-        let ask = |duke: String| {
-            let dukes = self.clone();
-            async move { timeout(PATIENCE, dukes.hear_from(duke)).await.ok()? }
-        };
+        let mut tally = Tally::new(others.len() + usize::from(first.is_some()));
+        let ask = |duke| self.clone().opinion_of(duke);
         let mut asked: JoinSet<_> = others.into_iter().map(ask).collect();
-        let mut heard = first;
-        let mut parties = BTreeMap::new();
-        let (mut dukes, mut speakers) = (BTreeSet::new(), BTreeSet::new());
+        let mut asked_again = JoinSet::new();
+        let mut heard = first.map(|opinion| (self.service.clone(), opinion));
         loop {
-            // Lists lag behind: a Duke may answer at an address that is still another one's there.
-            let is_new = |it: &Opinion| it.speaker.clone().is_none_or(|id| speakers.insert(id));
-            if let Some(opinion) = heard.take().filter(is_new) {
-                size = size.max(opinion.others.len() + 1);
-                dukes.extend(opinion.others);
-                if let Some(master) = opinion.master {
-                    let party = parties.entry(master).or_insert_with(Party::new);
-                    party.join(opinion.replicas);
-                    if party.members > size / 2 {
-                        // The others' connections wait for the next question, too.
-                        asked.detach_all();
-                        *self.known() = dukes;
-                        return Some(Consent {
-                            master,
-                            replicas: party.replicas.take(),
-                            spread: party.first_heard.elapsed(),
-                        });
-                    }
-                }
+            if let Some((duke, opinion)) = heard
+                && let Some(consent) = tally.hear(duke, opinion, Instant::now())
+            {
+                // The others' connections wait for the next question, too.
+                asked.detach_all();
+                asked_again.detach_all();
+                *self.known() = tally.dukes();
+                return Some(consent);
             }
-            heard = asked.join_next().await?.ok().flatten();
+            heard = tokio::select! {
+                answer = asked.join_next() => answer?.ok().flatten(),
+                Some(answer) = asked_again.join_next() => answer.ok().flatten(),
+                () = sleep(SECOND_THOUGHT), if tally.is_quorate() && asked_again.is_empty() => {
+                    // The Service may lead to another one each time.
+                    asked_again = tally.speakers().filter(|duke| *duke != self.service).map(ask).collect();
+                    None
+                }
+            };
         }
     }
 }

@@ -44,7 +44,7 @@ fn connect(address: &str) -> io::Result<Stream> {
 }
 
 /// Listens at an address of its own.
-fn listen() -> (SocketAddr, mpsc::UnboundedReceiver<Stream>) {
+pub(crate) fn listen() -> (SocketAddr, mpsc::UnboundedReceiver<Stream>) {
     static GIVEN: AtomicU16 = AtomicU16::new(0);
     let port = 10_000 + GIVEN.fetch_add(1, Ordering::Relaxed) % 32_768;
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));

@@ -1,7 +1,7 @@
 //! What is a majority of the Dukes, and what is none, while they come and go.
 
 use super::*;
-use crate::stage::Electorate;
+use crate::stage::{Electorate, listen};
 
 const NEW: &str = "10.0.0.2:6379";
 const OLD: &str = "10.0.0.1:6379";
@@ -69,6 +69,36 @@ async fn dukes_that_are_known_need_no_service() {
     assert_eq!(agreed.master.to_string(), NEW);
     assert_eq!(agreed.replicas.unwrap().count, 2);
     assert!(dukes.known().contains(&first));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_duke_is_not_waited_for_when_the_others_come_to_agree() {
+    let electorate = Electorate::start(3, 2);
+    electorate.name(&[Some(NEW), Some(OLD), None]);
+    let dukes = electorate.seen_by(OLD);
+    let (dead, _calls) = listen();
+    let living = electorate.addresses.iter().take(2);
+    dukes.known().extend(living.chain([&dead]));
+    let begun = Instant::now();
+    let news = async {
+        sleep(Duration::from_millis(2)).await;
+        electorate.name(&[Some(NEW), Some(NEW), None]);
+    };
+    let (consent, ()) = tokio::join!(dukes.consult_known(), news);
+    assert_eq!(consent.unwrap().master.to_string(), NEW);
+    assert_eq!(begun.elapsed(), SECOND_THOUGHT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_duke_that_is_asked_again_counts_once() {
+    let electorate = Electorate::start(3, 2);
+    electorate.downgrade();
+    electorate.name(&[Some(NEW), Some(OLD), None]);
+    let dukes = electorate.seen_by(OLD);
+    let (dead, _calls) = listen();
+    let living = electorate.addresses.iter().take(2);
+    dukes.known().extend(living.chain([&dead]));
+    assert_eq!(dukes.consult_known().await, None);
 }
 
 #[tokio::test(start_paused = true)]
