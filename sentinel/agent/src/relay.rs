@@ -162,25 +162,17 @@ impl Relay {
             // A pod that is being stopped goes on in rounds.
             let stays = self.supervisor.has_server() && self.lingers_until.get().is_none();
             let until = Instant::now() + if stays { TIME_LIVING } else { TIME };
-            self.stand_in(master, until, return_of_role()).await;
+            self.stand_in(master, until, monitor, reigns).await;
             self.phase.send_replace(Phase::Idle);
             let rest = until.saturating_duration_since(Instant::now());
-            tokio::select! {
-                biased;
-                () = return_of_role() => {}
-                () = self.late.send_away(rest) => {}
-            }
+            self.late.send_away(rest, return_of_role()).await;
         }
     }
 
     /// Passes clients on to `master`, or to whoever takes its place, `until` their time is over or the server is master again.
-    /// Then the server has its address back.
-    async fn stand_in(
-        &self,
-        master: SocketAddr,
-        until: Instant,
-        return_of_role: impl Future<Output = ()>,
-    ) {
+    /// Then the server has its address back. It has had so many `reigns`.
+    async fn stand_in(&self, master: SocketAddr, until: Instant, monitor: &Monitor, reigns: u64) {
+        let return_of_role = || monitor.wait_until(move |it| it.has_reigned_since(reigns));
         let held_back = self.supervisor.hold_back().await;
         let Some((claim, mut listener)) = self.take_address(master).await else {
             drop(held_back);
@@ -198,7 +190,7 @@ impl Relay {
             () = self.serve(&mut listener, until) => {}
             () = begin => {}
             () = self.follow(&leads_to) => {}
-            () = return_of_role => {}
+            () = return_of_role() => {}
         }
         self.phase.send_replace(Phase::Ending);
         listener.end_last_round();
@@ -209,8 +201,10 @@ impl Relay {
         let tunnels = listener.close();
         // Not before: the server may be waiting for its port.
         drop(held_back);
+        // The clients of its next reign wait for nobody who is left of this one.
+        let next_turn = monitor.wait_until(|it| it.has_reigned_since(reigns) && it.is_deposed());
         // They follow the master no more, and must not wait for a server that stands still.
-        tokio::join!(self.address.give_back(link), tunnels.end());
+        tokio::join!(self.address.give_back(link), tunnels.end(next_turn));
     }
 
     /// Passes connections on `until` then, and for another round while it lingers and the last one had clients.

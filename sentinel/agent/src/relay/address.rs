@@ -13,15 +13,13 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use super::greeting::is_own;
+use super::late_clients::cut_off_applications;
 use crate::link::{Link, LinkError};
 use crate::settings::{Server, Settings};
 use crate::supervisor::Supervisor;
 
 /// Where a server listens that was not told otherwise.
 const EVERYWHERE: &str = "* -::*";
-/// Who a client is that has named no user.
-const DEFAULT_USER: &str = "default";
 /// How long a login may take, or sending clients away.
 const ORDER_PATIENCE: Duration = Duration::from_secs(1);
 /// How long the address is kept for a login at the server, when it is due to be given back.
@@ -188,24 +186,6 @@ impl Claim {
             Err(_) => debug!("the server did not send its clients away in time"),
         }
     }
-}
-
-/// Ends the connections of all users but the group's own; first those of the one that most clients are.
-async fn cut_off_applications(link: &mut Link) -> Result<(), LinkError> {
-    link.order(&["CLIENT", "KILL", "USER", DEFAULT_USER])
-        .await?;
-    let listed = link.order(&["ACL", "LIST"]).await?;
-    for line in listed.as_array().unwrap_or_default() {
-        // `user NAME RULE…`
-        let text = line.as_text().and_then(|text| str::from_utf8(text).ok());
-        if let Some(user) = text.and_then(|text| text.split(' ').nth(1))
-            && user != DEFAULT_USER
-            && !is_own(user.as_bytes())
-        {
-            link.ask(&[&["CLIENT", "KILL", "USER", user]]).await?;
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

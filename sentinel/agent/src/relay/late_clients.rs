@@ -11,12 +11,15 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
+use super::greeting::is_own;
 use crate::link::{Link, LinkError};
 use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
 use crate::relay;
 use crate::settings::{Server, Settings};
 
+/// Who a client is that has named no user.
+const DEFAULT_USER: &str = "default";
 /// How long the server may take to cut them off.
 const PATIENCE: Duration = Duration::from_secs(1);
 /// How often it is asked to. It may be dead, and started again as a replica that nobody is led to.
@@ -43,17 +46,26 @@ impl LateClients {
         loop {
             monitor.wait_until(Knowledge::is_master).await;
             monitor.wait_until(Knowledge::is_deposed).await;
-            tokio::select! {
-                biased;
-                // Then they have come to the right one.
-                () = monitor.wait_until(Knowledge::is_master) => {}
-                () = self.send_away(relay::TIME_LIVING) => {}
-            }
+            let return_of_role = monitor.wait_until(Knowledge::is_master);
+            self.send_away(relay::TIME_LIVING, return_of_role).await;
         }
     }
 
-    /// Cuts off everybody who is connected after a `pause`. The group's own programs come again.
-    pub(super) async fn send_away(&self, pause: Duration) {
+    /// Cuts off every application that is connected after a `pause`, unless the server is master again before: then they have
+    /// come to the right one. The Dukes stay, who may be making it master just now.
+    pub(super) async fn send_away(
+        &self,
+        pause: Duration,
+        return_of_role: impl Future<Output = ()>,
+    ) {
+        tokio::select! {
+            biased;
+            () = return_of_role => {}
+            () = self.cut_off_after(pause) => {}
+        }
+    }
+
+    async fn cut_off_after(&self, pause: Duration) {
         sleep(pause).await;
         for _ in 0..ATTEMPTS {
             match timeout(PATIENCE, self.cut_off()).await {
@@ -67,9 +79,24 @@ impl LateClients {
 
     async fn cut_off(&self) -> Result<(), LinkError> {
         let mut link = Link::enter(&self.server, &self.users).await?;
-        for kind in ["normal", "pubsub"] {
-            link.order(&["CLIENT", "KILL", "TYPE", kind]).await?;
-        }
-        Ok(())
+        cut_off_applications(&mut link).await
     }
+}
+
+/// Ends the connections of all users but the group's own; first those of the one that most clients are.
+pub(super) async fn cut_off_applications(link: &mut Link) -> Result<(), LinkError> {
+    link.order(&["CLIENT", "KILL", "USER", DEFAULT_USER])
+        .await?;
+    let listed = link.order(&["ACL", "LIST"]).await?;
+    for line in listed.as_array().unwrap_or_default() {
+        // `user NAME RULE…`
+        let text = line.as_text().and_then(|text| str::from_utf8(text).ok());
+        if let Some(user) = text.and_then(|text| text.split(' ').nth(1))
+            && user != DEFAULT_USER
+            && !is_own(user.as_bytes())
+        {
+            link.ask(&[&["CLIENT", "KILL", "USER", user]]).await?;
+        }
+    }
+    Ok(())
 }

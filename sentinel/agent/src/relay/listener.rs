@@ -145,12 +145,16 @@ impl Listener {
 }
 
 impl Tunnels {
-    /// Waits for them to end after the last round, and cuts those that take too long.
-    pub(super) async fn end(mut self) {
+    /// Waits for them to end after the last round, and cuts those that take too long, or are left when it `is_late`.
+    pub(super) async fn end(mut self, is_late: impl Future<Output = ()>) {
         let ended = timeout(LAST_ANSWER, async {
             while self.tasks.join_next().await.is_some() {}
         });
-        if ended.await.is_err() {
+        tokio::select! {
+            _ = ended => {}
+            () = is_late => {}
+        }
+        if !self.tasks.is_empty() {
             debug!("connections were cut that waited for an answer");
         }
     }
@@ -236,6 +240,19 @@ mod tests {
     use std::io::{Read as _, Write as _};
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_waits_for_an_answer_does_not_hold_up_the_next_relay() {
+        let mut tunnels = Tunnels {
+            is_over: watch::Sender::new(true),
+            master: watch::Sender::new("10.0.0.2:6379".parse().unwrap()),
+            tasks: JoinSet::new(),
+        };
+        tunnels.tasks.spawn(std::future::pending());
+        let begun = tokio::time::Instant::now();
+        tunnels.end(sleep(PAUSE)).await;
+        assert_eq!(begun.elapsed(), PAUSE);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_replica_that_came_last_finishes_its_handshake_and_is_cut_off_then() {

@@ -113,14 +113,21 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
         role.as_array().unwrap()[0].as_text().unwrap() == "slave"
     };
     assert!(is_replica(&mut duke), "who was there stays");
-    let mut duke = TcpStream::connect(scene.agent.server).unwrap();
+    let mut other = TcpStream::connect(scene.agent.server).unwrap();
     assert_eq!(
-        ask(&mut duke, &["AUTH", "agent", "secret"]),
+        ask(&mut other, &["AUTH", "agent", "secret"]),
         Some(Frame::ok())
     );
-    assert!(is_replica(&mut duke), "who means this server gets to it");
+    assert!(is_replica(&mut other), "who means this server gets to it");
+    let mut late = TcpStream::connect((Ipv4Addr::LOCALHOST, scene.agent.server.port())).unwrap();
+    late.set_read_timeout(Some(PATIENCE)).unwrap();
     has_its_address_back(&scene);
     assert!(moved.elapsed() >= Duration::from_secs(3));
+    assert_eq!(late.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
+    wait_for("the last ones to be cut off", || {
+        scene.agent.log().contains("whoever still came")
+    });
+    assert!(is_replica(&mut duke), "it may be in the midst of a move");
     scene.agent.becomes(200, "replica in sync");
 }
 
@@ -130,7 +137,7 @@ fn clients_are_passed_on_again_after_the_server_was_master_for_a_moment() {
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
     scene.duke.move_master();
     wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
-    // The first relay takes a second to end for this client.
+    // The first relay waits for this client while the server is master.
     let mut blocked = TcpStream::connect(scene.agent.server).unwrap();
     blocked.write_all(b"BLPOP nothing 0\r\n").unwrap();
     wait_for("it to wait", || {
