@@ -27,8 +27,6 @@ const RETRY: Duration = Duration::from_millis(100);
 const LOOK: Duration = Duration::from_millis(20);
 /// How long a hand-over that a Duke began may show no effect until Dukes are asked again.
 const EFFECT_PATIENCE: Duration = Duration::from_secs(1);
-/// How long a demoted server may follow nobody until it is no longer waited for.
-const SUCCESSOR_PATIENCE: Duration = Duration::from_secs(3);
 /// How long one question may take, from connecting on.
 const ANSWER_PATIENCE: Duration = Duration::from_secs(1);
 /// How long nothing but answers that waiting cannot change are waited out: one Duke of several may be
@@ -113,7 +111,6 @@ impl<'a> Handover<'a> {
 
     async fn attempts(&mut self) -> Outcome {
         let mut was_master = false;
-        let mut demoted: Option<Instant> = None;
         // When answers began that waiting will not change.
         let mut futile: Option<Instant> = None;
         loop {
@@ -121,18 +118,11 @@ impl<'a> Handover<'a> {
             let replicas = match (knowledge.role(), &knowledge.contact) {
                 (_, Contact::Absent) => return Outcome::Gone,
                 (Some(Role::Master { replicas }), _) => {
-                    (was_master, demoted) = (true, None);
+                    was_master = true;
                     Some(replicas)
                 }
-                (Some(Role::Replica(Replication::Nobody)), _) if was_master => {
-                    let since = *demoted.get_or_insert_with(Instant::now);
-                    if since.elapsed() > SUCCESSOR_PATIENCE || self.ask().await == Reply::NotMaster
-                    {
-                        return Outcome::HandedOver;
-                    }
-                    sleep(LOOK).await;
-                    continue;
-                }
+                // It has made way, and may be needed until a Duke names another one.
+                (Some(Role::Replica(Replication::Nobody)), _) if was_master => None,
                 (Some(Role::Replica(_)), _) if was_master => return Outcome::HandedOver,
                 (Some(Role::Replica(_)), Contact::Open) => return Outcome::NotMaster,
                 // It is starting, or does not let the agent in, and may have been promoted since: the Dukes know who it is.
@@ -146,6 +136,7 @@ impl<'a> Handover<'a> {
                     false
                 }
                 Reply::NobodyFit { is_alone: true } if !has_replicas => return Outcome::Alone,
+                Reply::NotMaster if replicas.is_none() && was_master => return Outcome::HandedOver,
                 Reply::NotMaster if replicas.is_none() => return Outcome::NotMaster,
                 // Also if it is no master to the Dukes: they will tell it so.
                 Reply::NotMaster | Reply::Later | Reply::NobodyFit { .. } => false,
@@ -159,9 +150,7 @@ impl<'a> Handover<'a> {
             } else if since.elapsed() > FUTILE_PATIENCE {
                 return Outcome::Futile;
             }
-            if reply != Reply::Begun {
-                sleep(RETRY).await;
-            }
+            sleep(if reply == Reply::Begun { LOOK } else { RETRY }).await;
         }
     }
 
@@ -298,6 +287,14 @@ mod tests {
         let (outcome, _) = scene.end(GRACE).await;
         assert_eq!(outcome, Outcome::HandedOver);
         assert_eq!(scene.dukes.heard().len(), 4, "{:?}", scene.dukes.heard());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_demoted_master_without_a_successor_is_kept_until_the_time_is_up() {
+        let scene = Scene::new(MASTER, &[Says::Begins(DEMOTED), LATER], 2);
+        assert_eq!(scene.end(GRACE).await.0, Outcome::TimeUp);
+        let scene = Scene::new(MASTER, &[Says::Begins(DEMOTED), Says::Closes], 2);
+        assert_eq!(scene.end(GRACE).await.0, Outcome::Futile, "no Duke is left");
     }
 
     #[tokio::test(start_paused = true)]
