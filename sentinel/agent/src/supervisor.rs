@@ -114,15 +114,15 @@ impl Supervisor {
         let Some(server) = self.server().clone() else {
             return 0;
         };
-        server.signal(Signal::TERM);
         let code = loop {
-            match timeout(INSIST, server.ended()).await {
-                Ok(code) => break code,
-                // What a script does after its server's end is not disturbed.
-                Err(_) if monitor.knowledge().contact == Contact::Absent => {
-                    server.signal(Signal::TERM);
-                }
-                Err(_) => server.signal_group(Signal::TERM),
+            // What a script does after its server's end is not disturbed.
+            if monitor.knowledge().contact == Contact::Absent {
+                server.signal(Signal::TERM);
+            } else {
+                server.signal_group(Signal::TERM);
+            }
+            if let Ok(code) = timeout(INSIST, server.ended()).await {
+                break code;
             }
         };
         // A shell that is told to stop does not tell the server which it has started.
@@ -190,7 +190,8 @@ impl Supervisor {
 /// Whether what stands behind a command is for the server, and says nothing of its log. A shell makes something else of it.
 fn takes_options(command: &[OsString]) -> bool {
     let words = || command.iter().map(|word| word.to_string_lossy());
-    let is_shell = words().any(|word| word == "-c");
+    let mut from_shell = words().skip_while(|word| !word.ends_with("sh"));
+    let is_shell = from_shell.any(|word| word == "-c");
     !is_shell
         && words().any(|word| word.ends_with("-server"))
         && !words().any(|word| word.eq_ignore_ascii_case("--appendonly"))
@@ -211,6 +212,7 @@ mod tests {
             ),
             ("redis-server /x.conf --appendonly yes", false),
             ("/bin/sh -c redis-server", false),
+            ("taskset -c 0-3 redis-server /x.conf", true),
             ("/start.sh /x.conf", false),
         ] {
             let command: Vec<OsString> = line.split(' ').map(OsString::from).collect();

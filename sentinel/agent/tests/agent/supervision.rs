@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Child, Command};
+use std::time::{Duration, Instant};
 
 use duke_resp::Frame;
 
@@ -245,9 +246,15 @@ fn a_server_below_a_shell_that_outlasts_the_signal_is_stopped_too() {
     .start();
     agent.becomes(200, "master");
     agent.signal("TERM");
+    wait_for("the hand-over", || agent.log().contains("is over"));
+    let begun = Instant::now();
     wait_for("the server to save", || {
         agent.folder.join("dump.rdb").exists()
     });
+    assert!(
+        begun.elapsed() < Duration::from_secs(4),
+        "its time is short"
+    );
     agent.ends_with(0);
     assert!(agent.folder.join("copied").exists(), "{}", agent.log());
 }
