@@ -24,6 +24,7 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
+pub(crate) use self::keeper::EarlierSnapshot;
 pub use self::keeper::Keeper;
 use self::snapshot::{Position, SNAPSHOT, modified, position};
 use crate::link::field;

@@ -24,6 +24,7 @@ use crate::settings::Server;
 use crate::stage::dial;
 
 pub(crate) mod kept;
+pub(crate) mod orphan;
 pub(crate) mod tls;
 
 /// The agent's name, at the server and at the Dukes.

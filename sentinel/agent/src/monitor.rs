@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use duke_resp::Frame;
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::info;
 
-use crate::link::{Link, LinkError, field};
+use crate::link::{Link, LinkError, field, orphan};
 use crate::readiness::{Answer, Contact, Knowledge, Replication, Role};
 use crate::settings::Server;
 
@@ -124,7 +124,11 @@ impl Monitor {
         };
         let (mut asked, mut has_run_id) = (begun, false);
         loop {
-            let answer = match ask(&mut link, &[&["PING"], &["ROLE"]]).await?.as_slice() {
+            let answer = match self
+                .ask(&mut link, &[&["PING"], &["ROLE"]])
+                .await?
+                .as_slice()
+            {
                 [ping, role] => Answer::read(ping, role),
                 _ => Answer::Refused("it answered something else".to_owned()),
             };
@@ -134,7 +138,7 @@ impl Monitor {
             self.tell(|knowledge| knowledge.learn(asked, answer));
             // Only a master's end is reported.
             if !has_run_id && self.knowledge.borrow().is_master() {
-                let run_id = read_run_id(&ask(&mut link, &[&["INFO", "server"]]).await?);
+                let run_id = read_run_id(&self.ask(&mut link, &[&["INFO", "server"]]).await?);
                 has_run_id = run_id.is_some();
                 self.tell(|knowledge| knowledge.run_id = run_id);
             }
@@ -152,6 +156,15 @@ impl Monitor {
         }
     }
 
+    async fn ask(&self, link: &mut Link, questions: &[&[&str]]) -> Result<Vec<Frame>, Ended> {
+        tokio::select! {
+            biased;
+            replies = link.ask(questions) => replies.map_err(|error| ended(&error)),
+            _ = orphan::replacement(&self.server, &self.users) => Err(ended(&LinkError::Closed)),
+            () = sleep(ANSWER_PATIENCE) => Err(lost("the server does not answer")),
+        }
+    }
+
     /// Changes what is known; logs when the verdict changes with it.
     fn tell(&self, change: impl FnOnce(&mut Knowledge)) {
         self.knowledge.send_modify(|knowledge| {
@@ -166,13 +179,6 @@ impl Monitor {
                 _ => {}
             }
         });
-    }
-}
-
-async fn ask(link: &mut Link, questions: &[&[&str]]) -> Result<Vec<Frame>, Ended> {
-    match timeout(ANSWER_PATIENCE, link.ask(questions)).await {
-        Ok(replies) => replies.map_err(|error| ended(&error)),
-        Err(_) => Err(lost("the server does not answer")),
     }
 }
 
@@ -238,7 +244,7 @@ mod tests {
         let server = Server::start(MASTER);
         let monitor = watched(&server).await;
         let before = server.asked();
-        tokio::time::sleep(Duration::from_mins(1)).await;
+        sleep(Duration::from_mins(1)).await;
         let asked = server.asked() - before;
         assert!((58..=61).contains(&asked), "{asked} times a minute");
         assert_eq!(
@@ -252,7 +258,7 @@ mod tests {
     async fn whoever_needs_a_newer_answer_gets_it_and_all_get_the_same() {
         let server = Server::start(IN_SYNC);
         let monitor = watched(&server).await;
-        tokio::time::sleep(Duration::from_millis(300)).await;
+        sleep(Duration::from_millis(300)).await;
         let before = server.asked();
         server.become_role(MASTER);
         let looks = (0..50).map(|_| {
@@ -271,7 +277,7 @@ mod tests {
     async fn a_connection_that_is_cut_is_made_again_before_anybody_notices() {
         let server = Server::start(MASTER);
         let monitor = watched(&server).await;
-        tokio::time::sleep(Duration::from_secs(5)).await;
+        sleep(Duration::from_secs(5)).await;
         server.become_role(IN_SYNC);
         server.cut();
         let knowledge = monitor.look(Duration::ZERO, SOON).await;
@@ -283,12 +289,12 @@ mod tests {
     async fn a_server_that_dies_slowly_is_known_to_be_gone_within_milliseconds() {
         let server = Server::start(MASTER);
         let monitor = watched(&server).await;
-        tokio::time::sleep(SOON).await;
+        sleep(SOON).await;
         server.begin_to_die();
-        tokio::time::sleep(Duration::from_millis(3)).await;
+        sleep(Duration::from_millis(3)).await;
         assert!(!monitor.knowledge().is_deposed());
         server.stop();
-        tokio::time::sleep(Duration::from_millis(6)).await;
+        sleep(Duration::from_millis(6)).await;
         assert!(monitor.knowledge().is_deposed());
     }
 
@@ -296,7 +302,7 @@ mod tests {
     async fn a_server_that_goes_is_known_to_be_gone() {
         let server = Server::start(MASTER);
         let monitor = watched(&server).await;
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        sleep(Duration::from_millis(10)).await;
         server.stop();
         let knowledge = monitor.look(Duration::ZERO, SOON).await;
         assert_eq!(knowledge.contact, Contact::Absent);
@@ -313,7 +319,7 @@ mod tests {
             "{knowledge:?}"
         );
         std::fs::write(server.users.join("agent"), "other\n").unwrap();
-        tokio::time::sleep(REFUSED_RETRY).await;
+        sleep(REFUSED_RETRY).await;
         let knowledge = monitor.look(Duration::ZERO, SOON).await;
         assert_eq!(knowledge.role(), Some(Role::Master { replicas: 1 }));
     }
@@ -335,15 +341,16 @@ mod tests {
     async fn a_server_that_is_held_up_keeps_its_connection_for_ten_seconds() {
         let server = Server::start(MASTER);
         let monitor = watched(&server).await;
+        // A new connection would not be let in.
+        server.set_password("other");
         server.hold(true);
         let knowledge = monitor.look(Duration::ZERO, SOON).await;
         assert_eq!(knowledge.readiness(Instant::now()), Ok("master"));
-        tokio::time::sleep(Duration::from_secs(7)).await;
+        sleep(Duration::from_secs(7)).await;
         assert!(monitor.knowledge().readiness(Instant::now()).is_err());
         server.hold(false);
-        tokio::time::sleep(Duration::from_millis(50)).await;
+        sleep(Duration::from_millis(50)).await;
         let knowledge = monitor.look(SOON, SOON).await;
         assert_eq!(knowledge.readiness(Instant::now()), Ok("master"));
-        assert_eq!(server.connected(), 1);
     }
 }

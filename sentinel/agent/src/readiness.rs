@@ -128,7 +128,7 @@ pub struct Knowledge {
     pub checked: Option<Instant>,
     /// How it can be reached.
     pub contact: Contact,
-    /// When it was asked who it is, and what it said to that.
+    /// When it was asked who it is, and what it said to that; nothing once that process is gone.
     pub answered: Option<(Instant, Said)>,
     /// When it was asked and said anything: that it is busy, too.
     pub heard: Option<Instant>,
@@ -138,6 +138,8 @@ pub struct Knowledge {
     pub run_id: Option<String>,
     /// How often it was seen to become master. Who looks seldom misses a short reign, but not this.
     pub reigns: u64,
+    /// Whether the server, there or not, said last that it is a master with replicas: one of them can succeed it.
+    pub was_followed: bool,
 }
 
 /// An answer that tells something of the server's data.
@@ -159,6 +161,7 @@ impl Default for Knowledge {
             told_role: None,
             run_id: None,
             reigns: 0,
+            was_followed: false,
         }
     }
 }
@@ -191,28 +194,24 @@ impl Knowledge {
         };
         self.heard = Some(asked);
         self.answered = Some((asked, said));
+        self.was_followed = matches!(said, Said::Role(Role::Master { replicas: 1.. }));
         self.reigns += u64::from(self.is_master() && !was_master);
     }
 
     /// Takes in that an attempt begun at `begun` told nothing of the data.
     pub fn fail(&mut self, begun: Instant, contact: Contact) {
         self.checked = self.checked.max(Some(begun));
+        self.answered = self.answered.filter(|_| contact != Contact::Absent);
         self.contact = contact;
     }
 
     /// Who the server is, as far as is known; nothing while it is not there.
     #[must_use]
     pub fn role(&self) -> Option<Role> {
-        match (&self.contact, self.answered) {
-            (Contact::Absent, _) | (_, None | Some((_, Said::Loading))) => None,
-            (_, Some((_, Said::Role(role)))) => Some(role),
+        match self.answered? {
+            (_, Said::Loading) => None,
+            (_, Said::Role(role)) => Some(role),
         }
-    }
-
-    /// Whether the server, there or not, said last that it is a master with replicas: one of them can succeed it.
-    pub(crate) fn was_followed(&self) -> bool {
-        let said = self.answered.map(|(_, said)| said);
-        matches!(said, Some(Said::Role(Role::Master { replicas: 1.. })))
     }
 
     /// Whether the server is master, as far as is known.
@@ -438,6 +437,15 @@ mod tests {
         let (begin, knowledge) = known(&[(0, MASTER), (0, Answer::Refused("NOPERM".to_owned()))]);
         let refused = knowledge.readiness(begin).unwrap_err();
         assert_eq!(refused, "the server refuses the agent: NOPERM");
+    }
+
+    #[test]
+    fn the_next_process_does_not_inherit_a_role_before_it_has_answered() {
+        let (begin, mut knowledge) = known(&[(0, MASTER)]);
+        knowledge.fail(begin, Contact::Absent);
+        knowledge.fail(begin, Contact::Lost("the connection was closed".to_owned()));
+        assert!(!knowledge.is_master() && knowledge.readiness(begin).is_err());
+        assert!(knowledge.was_followed, "its end may still be reported");
     }
 
     #[test]

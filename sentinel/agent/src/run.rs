@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tracing::{info, warn};
 
 use self::pre_stop::PreStop;
@@ -22,7 +22,8 @@ use crate::dukes::Dukes;
 use crate::handover::{Handover, Outcome};
 use crate::http::{Endpoints, passwords::Passwords, serve};
 use crate::lease::Lease;
-use crate::lineage::Keeper;
+use crate::lineage::{EarlierSnapshot, Keeper};
+use crate::link::LinkError;
 use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
@@ -36,6 +37,8 @@ mod users;
 
 /// How long the last look at the server may take.
 const LOOK_PATIENCE: Duration = Duration::from_millis(500);
+/// From one look for a new snapshot to the next, once the server is to be stopped.
+const SNAPSHOT_LOOK: Duration = Duration::from_millis(50);
 /// How long an order to become master may take that a Duke had decided on just before the server renounced that.
 const PROMOTION_PATIENCE: Duration = Duration::from_millis(50);
 /// How long the disk may take for the note of where the server has stopped.
@@ -92,21 +95,29 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
         code = agent.keep_running() => return Ok(agent.end(code?).await),
     };
     info!("was told to stop");
-    let time_up = async {
-        signals.next().await;
-        // The kubelet signals at once when a hook fails, however much time is left.
-        if hook.as_ref().is_some_and(pre_stop::has_failed) {
+    let preparation = async {
+        let time_up = async {
             signals.next().await;
+            // The kubelet signals at once when a hook fails, however much time is left.
+            if hook.as_ref().is_some_and(pre_stop::has_failed) {
+                signals.next().await;
+            }
+        };
+        tokio::select! {
+            () = time_up => warn!("stops the server before it is ready for that, since no time is left"),
+            () = agent.prepare_to_stop() => if let Some(hook) = hook {
+                drop(hook);
+                drop(timeout(SIGNAL_PATIENCE, signals.next()).await);
+            },
         }
     };
+    let mut earlier = None;
     tokio::select! {
-        () = time_up => warn!("stops the server before it is ready for that, since no time is left"),
-        () = agent.prepare_to_stop() => if let Some(hook) = hook {
-            drop(hook);
-            drop(timeout(SIGNAL_PATIENCE, signals.next()).await);
-        },
+        biased;
+        never = agent.follow_snapshots(&mut earlier) => never,
+        () = preparation => {}
     }
-    let code = agent.stop_server().await;
+    let code = agent.stop_server(earlier).await;
     Ok(agent.end(code).await)
 }
 
@@ -184,7 +195,7 @@ impl Agent {
                 lineage.after_crash();
             }
             // The clients of a master whom another node can succeed come first.
-            if known.was_followed() {
+            if known.was_followed {
                 let relay = self.wait_for_relay(Instant::now() + relay::TIME);
                 tokio::join!(self.report_exit(), relay);
             }
@@ -251,20 +262,46 @@ impl Agent {
         let is_due = self.relay.as_deref().is_some_and(Relay::is_due);
         if outcome == Outcome::HandedOver || (outcome == Outcome::NotMaster && is_due) {
             self.wait_for_relay(until).await;
-        } else if outcome == Outcome::Gone && self.monitor.knowledge().was_followed() {
+        } else if outcome == Outcome::Gone && self.monitor.knowledge().was_followed {
             tokio::join!(self.report_exit(), self.wait_for_relay(until));
         }
         outcome
     }
 
+    /// The snapshot that is beside the server now.
+    async fn find_snapshot(&self) -> Option<EarlierSnapshot> {
+        let find = self.lineage.as_ref()?.before_stop();
+        timeout(LOOK_PATIENCE, find).await.ok()?
+    }
+
+    /// Keeps track of the last snapshot behind which the server went on. A node that shuts down signals the server as well as
+    /// the agent, so that it may save and end before the agent tells it to.
+    async fn follow_snapshots(&self, earlier: &mut Option<EarlierSnapshot>) -> ! {
+        *earlier = self.find_snapshot().await;
+        loop {
+            sleep(SNAPSHOT_LOOK).await;
+            let present = self.find_snapshot().await;
+            if present != *earlier {
+                let answer = self.link.order(&["PING"]).await;
+                if !matches!(answer, Err(LinkError::Closed | LinkError::Io(_))) {
+                    info!("the server went on behind a snapshot, which is not its last one");
+                    *earlier = present;
+                }
+            }
+        }
+    }
+
     /// Stops the server, and tells the Dukes and the note beside its data. Returns its exit code.
-    async fn stop_server(&self) -> u8 {
-        let mut earlier = None;
+    ///
+    /// One that has ended by itself has saved as it did if its snapshot is another than the `earlier` one.
+    async fn stop_server(&self, mut earlier: Option<EarlierSnapshot>) -> u8 {
         if let Some(lineage) = &self.lineage {
-            let find = timeout(LOOK_PATIENCE, lineage.before_stop());
             // What the server writes last is judged by this.
             let look = timeout(LOOK_PATIENCE, lineage.look_and_note());
-            earlier = tokio::join!(find, look).0.ok().flatten();
+            let (present, _) = tokio::join!(self.find_snapshot(), look);
+            if self.supervisor.has_server() {
+                earlier = present;
+            }
         }
         let code = self.supervisor.stop(&self.monitor).await;
         self.report_exit().await;
@@ -277,7 +314,7 @@ impl Agent {
     /// Tells the Dukes that the server has ended, if it was a master whom another node can succeed.
     async fn report_exit(&self) {
         let known = self.monitor.knowledge();
-        if let Some(run_id) = known.run_id.as_ref().filter(|_| known.was_followed()) {
+        if let Some(run_id) = known.run_id.as_ref().filter(|_| known.was_followed) {
             let dukes = self.dukes.report_exit(run_id).await;
             info!(dukes, "reported the master's end");
         }

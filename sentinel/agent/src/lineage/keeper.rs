@@ -22,7 +22,7 @@ use crate::settings::Settings;
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// When the snapshot was written that was there before the server was told to stop, if there was one.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct EarlierSnapshot(Option<SystemTime>);
 
 /// Keeps the note.

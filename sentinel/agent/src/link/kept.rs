@@ -7,7 +7,7 @@ use duke_resp::Frame;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use crate::link::{Link, LinkError};
+use crate::link::{Link, LinkError, orphan};
 use crate::settings::Server;
 
 /// How long the server may take to answer, also if it has to be connected to first.
@@ -35,13 +35,21 @@ impl KeptLink {
     pub(crate) async fn order(&self, words: &[&str]) -> Result<Frame, LinkError> {
         let obeyed = timeout(PATIENCE, async {
             let mut kept = self.link.lock().await;
-            if let Some(link) = kept.as_mut()
-                && let reply @ (Ok(_) | Err(LinkError::Refused(_))) = link.order(words).await
-            {
-                return reply;
+            let mut next = None;
+            if let Some(link) = kept.as_mut() {
+                tokio::select! {
+                    biased;
+                    reply = link.order(words) => if let Ok(_) | Err(LinkError::Refused(_)) = reply {
+                        return reply;
+                    },
+                    link = orphan::replacement(&self.server, &self.users) => next = Some(link),
+                }
             }
             *kept = None;
-            let link = Link::enter(&self.server, &self.users).await?;
+            let link = match next {
+                Some(link) => link,
+                None => Link::enter(&self.server, &self.users).await?,
+            };
             kept.insert(link).order(words).await
         });
         obeyed.await.unwrap_or(Err(LinkError::Closed))
@@ -61,6 +69,8 @@ mod tests {
         link.order(&["PING"]).await.unwrap();
         let refused = link.order(&["FLUSHALL"]).await;
         assert!(matches!(refused, Err(LinkError::Refused(_))));
+        // A new connection would not be let in.
+        server.set_password("other");
         server.hold(true);
         for _ in 0..3 {
             assert!(link.order(&["ROLE"]).await.is_err());
@@ -68,7 +78,6 @@ mod tests {
         server.hold(false);
         let reply = link.order(&["INFO", "replication"]).await.unwrap();
         assert_eq!(reply, Frame::bulk("news"));
-        assert_eq!(server.connected(), 1);
         assert_eq!(server.asked(), 1, "requests do not pile up");
     }
 }

@@ -19,11 +19,12 @@ mod responder;
 mod supervision;
 
 use std::thread;
+use std::time::{Duration, Instant};
 
 use duke_agent::readiness::Answer;
 
 use crate::port::free_port;
-use crate::process::{Pod, Process, wait_for};
+use crate::process::{Pod, Process, send, wait_for};
 
 /// What the server says to PING and ROLE.
 fn answer(server: &Process) -> Option<Answer> {
@@ -159,4 +160,71 @@ fn connections_cut_by_a_change_of_roles_do_not_make_a_master_unready() {
         agent.ask(&["CLIENT", "KILL", "TYPE", "normal"]);
         assert_eq!(agent.get("/ready"), (200, "master".to_owned()));
     }
+}
+
+#[test]
+fn a_server_that_its_node_stops_beside_the_agent_is_intact_if_it_saves_then() {
+    for (name, saves) in [("reboot-save", true), ("reboot-nosave", false)] {
+        let mut agent = Pod {
+            lines: if saves { "save 3600 1\n" } else { "save ''\n" },
+            options: &["--data", "."],
+            ..Pod::named(name)
+        }
+        .start();
+        agent.becomes(200, "master");
+        let following = format!("replicaof 127.0.0.1 {}\n", agent.server.port());
+        let _replica = Process::server(&format!("{name}-replica"), free_port(), &following);
+        let says = |words: &[&str]| format!("{:?}", agent.ask(words));
+        wait_for("its replica", || says(&["INFO"]).contains("state=online"));
+        fill(&agent, 10);
+        let lineage = agent.with_ticket("/lineage");
+        wait_for("its note", || agent.get(&lineage).0 == 200);
+        agent.signal("TERM");
+        wait_for("the hand-over", || agent.log().contains("asked the Dukes"));
+        agent.ask(&["SAVE"]);
+        wait_for("it to be seen", || agent.log().contains("went on behind"));
+        fill(&agent, 20);
+        send("TERM", agent.children()[0]);
+        agent.ends_with(0);
+        let is_intact = agent.folder.join("stopped").exists();
+        assert_eq!(is_intact, saves, "{}", agent.log());
+    }
+}
+
+#[test]
+fn a_change_of_roles_is_seen_while_the_server_writes_a_snapshot() {
+    let agent = Pod {
+        options: &["--data", "."],
+        ..Pod::named("forked")
+    }
+    .start();
+    agent.becomes(200, "master");
+    fill(&agent, 100);
+    let lineage = agent.with_ticket("/lineage");
+    let is_noted_as = |role: &str| agent.get(&lineage).1.starts_with(role);
+    let port = free_port();
+    let _replica = Process::server(
+        "forked-replica",
+        port,
+        &format!("replicaof 127.0.0.1 {}\n", agent.server.port()),
+    );
+    wait_for("its note", || is_noted_as("master"));
+    let says = |words: &[&str]| format!("{:?}", agent.ask(words));
+    wait_for("its replica", || says(&["INFO"]).contains("state=online"));
+    agent.ask(&["CONFIG", "SET", "rdb-key-save-delay", "1000000"]);
+    wait_for("it to fork", || says(&["BGSAVE"]).contains("started"));
+    let cut = Instant::now();
+    agent.ask(&["CLIENT", "KILL", "USER", "agent"]);
+    agent.ask(&["REPLICAOF", "127.0.0.1", "1"]);
+    agent.becomes(503, "no Duke has given");
+    assert!(cut.elapsed() < Duration::from_secs(5), "{}", agent.log());
+    agent.ask(&["REPLICAOF", "NO", "ONE"]);
+    let info = says(&["INFO", "replication"]);
+    let (_, history) = info.split_once("master_replid:").unwrap();
+    wait_for("its next note", || {
+        agent.get(&lineage).1.contains(&history[..40])
+    });
+    assert!(says(&["INFO"]).contains("rdb_bgsave_in_progress:1"));
+    agent.kill_server();
+    wait_for("its child's end", || agent.log().contains("has ended"));
 }
