@@ -262,6 +262,15 @@ fn resolve_data(
         hard_anti_affinity,
     } = spec;
     let image = image.clone().unwrap_or_else(|| image::REDIS.to_owned());
+    if command
+        .iter()
+        .any(|word| word.eq_ignore_ascii_case("--appendonly"))
+    {
+        problems.add(
+            "spec.pipeline.command",
+            "with --appendonly a server that finds only a snapshot starts empty; set it in customConfig instead",
+        );
+    }
     let command = if command.is_empty() {
         vec![
             image::server_program(&image).to_owned(),

@@ -106,6 +106,13 @@ fn writes_that_outlive_all_pods_are_logged_on_volumes() {
 }
 
 #[test]
+fn a_command_may_not_say_which_file_a_server_reads() {
+    let command = ["redis-server", SERVER_CONFIG, "--AppendOnly", "yes"];
+    let said = problems(json!({ "pipeline": { "command": command } }));
+    assert!(said[0].contains("set it in customConfig"), "{said:?}");
+}
+
+#[test]
 fn the_program_and_the_duke_image_follow_image_and_environment() {
     let spec = json!({ "pipeline": { "image": "docker.io/valkey/valkey:8.1" } });
     let defaults = Defaults {
