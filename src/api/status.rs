@@ -10,6 +10,8 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::Durability;
+
 /// How many changes of master a status keeps.
 const FAILOVERS_MAX: usize = 10;
 
@@ -138,6 +140,12 @@ pub struct PipelineStatus {
     /// without a word.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub had_data: Option<bool>,
+
+    /// The class of `spec.durability` under which the master took writes when it was last seen. One that is set later promises
+    /// nothing of those.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub durability: Option<Durability>,
 
     /// Whether the Dukes have run on three nodes since the spec was last changed: then there is room to spread them again after drains.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -2453,6 +2453,12 @@ spec:
                 description: Dukes ready and wanted, for the column, as `3/3`.
                 nullable: true
                 type: string
+              durability:
+                description: |-
+                  The class of `spec.durability` under which the master took writes when it was last seen. One that is set later promises
+                  nothing of those.
+                nullable: true
+                type: string
               epoch:
                 description: The epoch in which the present master was elected.
                 format: int64

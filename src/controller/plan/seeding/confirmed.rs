@@ -102,7 +102,8 @@ pub(super) fn complete_log<'c, 'a>(
     // Also a process that is no witness may have more.
     let has_followed = |one: &Candidate<'_>| one.provenance == Provenance::InTouch;
     let is_newest = at_once || !candidates.iter().any(has_followed);
-    if now.wanted.durability != Durability::AckedDurable || !is_newest {
+    let then = now.seen.status.durability.unwrap_or(now.wanted.durability);
+    if [then, now.wanted.durability] != [Durability::AckedDurable; 2] || !is_newest {
         return None;
     }
     let is_synced = |one: &Candidate<'_>| {

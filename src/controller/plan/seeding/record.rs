@@ -66,6 +66,7 @@ pub(in crate::controller::plan) fn keep(
     else {
         return;
     };
+    status.durability = Some(now.durability());
     // Who does not answer was seen last some other time, and is of record as it was then.
     for pod in now
         .seen

@@ -138,6 +138,15 @@ fn a_log_of_all_confirmed_writes_goes_on_while_the_dukes_remember_whose_it_is() 
 }
 
 #[test]
+fn a_class_that_is_raised_in_an_outage_says_nothing_of_the_writes_before() {
+    let mut healthy = Scene::settled(3, 3);
+    healthy.wanted.durability = Durability::Acked;
+    let mut scene = back_with_its_log(Durability::AckedDurable, "always");
+    scene.seen.status.durability = healthy.plan().status.durability;
+    assert_eq!(after_patience(&mut scene, None), Ok(()));
+}
+
+#[test]
 fn what_was_not_read_from_a_log_that_was_kept_has_not_all_confirmed_writes() {
     let mut scene = back_with_its_log(Durability::AckedDurable, "always");
     scene.pod(0).lineage = noted("master snapshots a");
