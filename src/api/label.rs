@@ -98,12 +98,7 @@ pub fn selector(pipeline: &str, component: Component) -> BTreeMap<String, String
 
 /// The labels that select the pods of one role.
 #[must_use]
-pub fn role_selector(pipeline: &str, role: &str) -> BTreeMap<String, String> {
-    let component = if role == ROLE_DUKE {
-        Component::Duke
-    } else {
-        Component::Data
-    };
+pub fn role_selector(pipeline: &str, component: Component, role: &str) -> BTreeMap<String, String> {
     let mut labels = selector(pipeline, component);
     labels.insert(ROLE.to_owned(), role.to_owned());
     labels
@@ -151,7 +146,7 @@ mod tests {
     #[test]
     fn a_query_is_what_the_api_reads() {
         assert_eq!(
-            query(&role_selector("shop", ROLE_MASTER)),
+            query(&role_selector("shop", Component::Data, ROLE_MASTER)),
             "kubernetes.lol/component=pipeline,kubernetes.lol/pipeline=shop,kubernetes.lol/role=master"
         );
     }

@@ -21,6 +21,8 @@ mod known_node;
 /// The name under which clients know the group's master.
 pub const MASTER_NAME: &str = "mymaster";
 
+/// Where a member's row says whether the Duke finds it `up` or `down`.
+const MEMBER_STATE: usize = 3;
 /// Where a member's row says why the Duke's login is refused there. Older Dukes' rows end before.
 const MEMBER_REFUSAL: usize = 5;
 
@@ -442,10 +444,8 @@ fn read_member(row: &[String]) -> Result<Member, String> {
 
 /// A member's address, if the Duke finds it down.
 fn lost(row: &[String]) -> Option<SocketAddr> {
-    let [_, ip, port, state, ..] = row else {
-        return None;
-    };
-    address(ip, port).ok().filter(|_| state == "down")
+    let member = read_member(row).ok()?;
+    (row.get(MEMBER_STATE)? == "down").then_some(member.address)
 }
 
 /// A member's id and why it refuses the Duke's login, if it does and the Duke says so.

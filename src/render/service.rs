@@ -7,8 +7,6 @@
 //! leaves this port out of the slices it makes. The ports of the Dukes and the exporters have
 //! targets that no pod has, so that they lead only where our own slices say ([`self::slice`]).
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::{
     api::core::v1::{Service, ServicePort, ServiceSpec},
     apimachinery::pkg::util::intstr::IntOrString,
@@ -60,7 +58,11 @@ pub fn data(resolved: &Resolved) -> Service {
         resolved.names.data(),
         ServiceSpec {
             ports: Some(ports),
-            selector: Some(label::role_selector(&resolved.name, label::ROLE_MASTER)),
+            selector: Some(label::role_selector(
+                &resolved.name,
+                Component::Data,
+                label::ROLE_MASTER,
+            )),
             ..ServiceSpec::default()
         },
     )
@@ -69,20 +71,15 @@ pub fn data(resolved: &Resolved) -> Service {
 /// The replicas, by their role label. One that is not in sync is not ready, and left out.
 #[must_use]
 pub fn replicas(resolved: &Resolved) -> Service {
-    let selector = label::role_selector(&resolved.name, label::ROLE_REPLICA);
-    by_label(
-        resolved,
-        Component::Data,
-        resolved.names.replicas_service(),
-        selector,
-    )
+    let name = resolved.names.replicas_service();
+    by_role(resolved, Component::Data, name, label::ROLE_REPLICA)
 }
 
 /// The Dukes. Those without memory of their group are not ready and left out, as are those that the group has lost.
 #[must_use]
 pub fn duke(resolved: &Resolved) -> Service {
-    let selector = label::role_selector(&resolved.name, label::ROLE_DUKE);
-    by_label(resolved, Component::Duke, resolved.names.duke(), selector)
+    let name = resolved.names.duke();
+    by_role(resolved, Component::Duke, name, label::ROLE_DUKE)
 }
 
 /// The data pods' own names, ready or not: a peer is found by its name before it is ready.
@@ -113,12 +110,7 @@ fn data_ports(resolved: &Resolved) -> Vec<ServicePort> {
         .collect()
 }
 
-fn by_label(
-    resolved: &Resolved,
-    component: Component,
-    name: String,
-    selector: BTreeMap<String, String>,
-) -> Service {
+fn by_role(resolved: &Resolved, component: Component, name: String, role: &str) -> Service {
     let ports = match component {
         Component::Data => data_ports(resolved),
         Component::Duke => vec![port(DUKE, DUKE_PORT)],
@@ -129,7 +121,7 @@ fn by_label(
         name,
         ServiceSpec {
             ports: Some(ports),
-            selector: Some(selector),
+            selector: Some(label::role_selector(&resolved.name, component, role)),
             ..ServiceSpec::default()
         },
     )
