@@ -266,7 +266,7 @@ fn is_proven(now: &Situation<'_>, present: &Files) -> bool {
         let runs =
             |master: &DataPod| master.facts.main == MainContainer::Running && !now.master_is_down();
         let is_without_copy = !now.master_answers() && !now.master.is_some_and(runs);
-        let has_data = is_master || now.is_in_sync(pod) || is_without_copy;
+        let has_data = is_master || now.says_in_sync(pod) || is_without_copy;
         pod.facts.name == tried.pod
             && has_read
             && has_data

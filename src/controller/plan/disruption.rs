@@ -45,7 +45,7 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
         return Ok(());
     }
     let gets_none = is_newcomer(now, pod) || (is_empty(pod) && now.why_unreadable(pod).is_some());
-    let has_no_copy = !pod.facts.ready && gets_none && !now.is_in_sync(pod);
+    let has_no_copy = !pod.facts.ready && gets_none && !now.says_in_sync(pod);
     let is_no_copy = is_down(pod) || has_no_copy;
     if is_no_copy && !is_master(now, pod) && now.wanted.data > 1 {
         // Once it is back it takes over what the master has, as its successor does.
@@ -57,14 +57,7 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     if is_master(now, pod) {
         return Err(format!("{} is master", pod.facts.name));
     }
-    the_dukes_hold(now)?;
-    each_who_stays(now, Some(pod), |other| {
-        if waits_for_its_sidecar(now, other) {
-            has_all_data(now, other)
-        } else {
-            holds(now, other)
-        }
-    })
+    each_who_stays(now, Some(pod), keeps_a_copy)
 }
 
 /// How a pod is replaced that [`may_lose`] lets go.
@@ -96,7 +89,7 @@ pub fn may_leave(now: &Situation<'_>, ordinal: u16) -> Result<(), String> {
     if let Some(master) = pod.filter(|pod| is_master(now, pod)) {
         return Err(format!("{} is master", master.facts.name));
     }
-    everybody_else_holds(now, pod)
+    each_who_stays(now, pod, keeps_a_copy)
 }
 
 /// Whether the master may be moved away from its pod, so that the pod can go afterwards.
@@ -105,7 +98,7 @@ pub fn may_leave(now: &Situation<'_>, ordinal: u16) -> Result<(), String> {
 /// Why it has to stay where it is, as a sentence for the status.
 pub fn may_hand_over(now: &Situation<'_>, master: &DataPod) -> Result<(), String> {
     nobody_else_leaves(now, Some(master))?;
-    everybody_else_holds(now, Some(master))
+    each_who_stays(now, Some(master), holds)
 }
 
 /// Whether the master may be moved to a pod, whatever becomes of the others.
@@ -156,7 +149,7 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
 /// # Errors
 /// Why not, as a sentence for the status.
 pub fn those_who_stay_hold(now: &Situation<'_>) -> Result<(), String> {
-    everybody_else_holds(now, None)
+    each_who_stays(now, None, keeps_a_copy)
 }
 
 /// Whether a pod's server is down, so that all it has is on a volume that stays.
@@ -301,13 +294,14 @@ fn is_master(now: &Situation<'_>, pod: &DataPod) -> bool {
         .is_some_and(|master| master.facts.uid == pod.facts.uid)
 }
 
-/// Whether no pod but this one is on its way out.
+/// Whether no pod but this one is on its way out. One on a dead node may be for hours, and is not waited for.
 fn nobody_else_leaves(now: &Situation<'_>, pod: Option<&DataPod>) -> Result<(), String> {
     let uid = pod.map(|pod| pod.facts.uid.as_str());
     let kept = now.live_data().unwrap_or(u16::MAX);
     let others = now.seen.data.iter().filter(|other| {
         let is_leaving = other.facts.terminating || other.ordinal >= kept;
-        is_leaving && !other.facts.is_over() && Some(other.facts.uid.as_str()) != uid
+        let is_past = other.facts.is_over() || other.facts.is_overdue(now.seen.time);
+        is_leaving && !is_past && Some(other.facts.uid.as_str()) != uid
     });
     match others.into_iter().next() {
         Some(other) => Err(format!("{} is being deleted", other.facts.name)),
@@ -332,27 +326,31 @@ fn the_dukes_hold(now: &Situation<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether everybody but `pod` who is to stay has all the data.
-fn everybody_else_holds(now: &Situation<'_>, pod: Option<&DataPod>) -> Result<(), String> {
-    the_dukes_hold(now)?;
-    each_who_stays(now, pod, |other| holds(now, other))
-}
-
-/// Whether everybody but `pod` who is to stay is there, and passes a check.
+/// Whether the Dukes hold, and everybody but `pod` who is to stay is there and passes a check.
 fn each_who_stays(
     now: &Situation<'_>,
     pod: Option<&DataPod>,
-    check: impl Fn(&DataPod) -> Result<(), String>,
+    check: fn(&Situation<'_>, &DataPod) -> Result<(), String>,
 ) -> Result<(), String> {
+    the_dukes_hold(now)?;
     let gone = pod.map(|pod| pod.ordinal);
     for ordinal in (0..now.wanted.data).filter(|ordinal| Some(*ordinal) != gone) {
         let stays = now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
         let Some(pod) = stays else {
             return Err(format!("{} does not exist", now.wanted.names.pod(ordinal)));
         };
-        check(pod)?;
+        check(now, pod)?;
     }
     Ok(())
+}
+
+/// Whether one pod has all the data, and is ready unless the roll is yet to mend its sidecar.
+fn keeps_a_copy(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+    if waits_for_its_sidecar(now, pod) {
+        has_all_data(now, pod)
+    } else {
+        holds(now, pod)
+    }
 }
 
 /// Whether one pod is ready, and has all the data.

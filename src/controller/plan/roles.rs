@@ -200,15 +200,14 @@ fn role_beside_master(now: &Situation<'_>, pod: &DataPod) -> Option<&'static str
 /// and the pods of a dead node stay ready for most of a minute.
 fn is_cut_off(now: &Situation<'_>, pod: &DataPod) -> bool {
     let has_master = !now.master_is_down() && !now.is_failing_over();
-    let is_lost = has_master && now.most_find(pod, |node| !node.up);
+    let is_down = |node: &KnownNode| !node.up;
+    let is_lost = has_master && now.most_find(pod, is_down);
     match &pod.answer {
-        Answer::Given(own) => is_lost || (now.is_in_sync(pod) && another_hears_more(now, own)),
+        Answer::Given(own) => is_lost || (now.says_in_sync(pod) && another_hears_more(now, own)),
         Answer::Missing(_) => is_lost,
         // Right after a switch only the Duke that made it is heard.
         Answer::NotAsked => {
-            let is_it = |node: &KnownNode| Some(node.address) == pod.address() && !node.up;
-            let mut nodes = now.agreeing_reports().flat_map(|report| &report.nodes);
-            pod.facts.role.as_deref() == Some(ROLE_MASTER) && nodes.any(is_it)
+            pod.facts.role.as_deref() == Some(ROLE_MASTER) && now.how_many_find(pod, is_down) > 0
         }
     }
 }

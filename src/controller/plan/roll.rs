@@ -152,7 +152,7 @@ fn may_replace(
     may_lose(now, pod)?;
     let is_on_trial = |other: &&DataPod| {
         // Whoever has to go itself shows nothing.
-        let has_to_go = restarts.contains(&other.facts.uid);
+        let has_to_go = other.facts.terminating || restarts.contains(&other.facts.uid);
         // Nor does one that no node has room for.
         let is_starting = other.answer.given().is_none() && other.facts.node.is_some();
         other.facts.revision == revision && is_starting && !has_to_go
@@ -219,13 +219,15 @@ fn hand_over_calmly(now: &Situation<'_>, master: &DataPod, memory: &Memory, why:
 /// A replica that stays and has all data; the one that has been ready longest, if any is.
 fn heir<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
     let staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
-    staying.filter(|pod| now.is_in_sync(pod)).min_by_key(|pod| {
-        (
-            !now.keeps_up(pod),
-            !pod.facts.ready,
-            pod.facts.readiness_since,
-        )
-    })
+    staying
+        .filter(|pod| now.says_in_sync(pod))
+        .min_by_key(|pod| {
+            (
+                !now.keeps_up(pod),
+                !pod.facts.ready,
+                pod.facts.readiness_since,
+            )
+        })
 }
 
 fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {

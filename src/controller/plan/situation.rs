@@ -294,9 +294,9 @@ impl<'a> Situation<'a> {
         })
     }
 
-    /// Whether a data pod follows the agreed master with nothing left to copy.
+    /// Whether a data pod says that it follows the agreed master with nothing left to copy.
     #[must_use]
-    pub fn is_in_sync(&self, pod: &DataPod) -> bool {
+    pub fn says_in_sync(&self, pod: &DataPod) -> bool {
         let Some(agreed) = self.agreed else {
             return false;
         };
@@ -309,16 +309,23 @@ impl<'a> Situation<'a> {
     #[must_use]
     pub fn keeps_up(&self, pod: &DataPod) -> bool {
         let is_silent = pod.answer.given().is_some_and(NodeReport::is_link_silent);
-        self.is_in_sync(pod) && !is_silent
+        self.says_in_sync(pod) && !is_silent
     }
 
-    /// Whether a majority of the Dukes finds a data pod like this.
+    /// How many Dukes find a data pod like this.
     #[must_use]
-    pub fn most_find(&self, pod: &DataPod, is_like: impl Fn(&KnownNode) -> bool) -> bool {
+    pub fn how_many_find(&self, pod: &DataPod, is_like: impl Fn(&KnownNode) -> bool) -> usize {
         let is_it = |node: &KnownNode| Some(node.address) == pod.address() && is_like(node);
         let reports = self.agreeing_reports();
-        let finding = reports.filter(|report| report.nodes.iter().any(is_it));
-        finding.count() >= self.majority()
+        reports
+            .filter(|report| report.nodes.iter().any(is_it))
+            .count()
+    }
+
+    /// Whether a majority of them does.
+    #[must_use]
+    pub fn most_find(&self, pod: &DataPod, is_like: impl Fn(&KnownNode) -> bool) -> bool {
+        self.how_many_find(pod, is_like) >= self.majority()
     }
 }
 
@@ -401,11 +408,12 @@ fn pod_of(seen: &Observation, master: AgreedMaster) -> Option<&DataPod> {
         last.filter(|last| last.address == address && positive(status.epoch) == master.epoch);
     // A status that has not heard of the last failover still knows whose the address was.
     let mut nodes = status.data_nodes.iter();
-    let node = nodes
-        .find(|node| node.address == address)
-        .map(|node| &node.pod);
-    let recorded = last.map(|last| &last.pod).or(node);
-    let is_another = recorded.is_some_and(|name| *name != pod.facts.name);
+    let node = nodes.find(|node| node.address == address);
+    let recorded = last.map(|last| &last.pod).or_else(|| Some(&node?.pod));
+    // Some networks give a pod the address of its predecessor.
+    let is_successor = node.is_some_and(|node| node.uid != pod.facts.uid);
+    let is_another = recorded.is_some_and(|name| *name != pod.facts.name)
+        || (is_successor && pod.facts.main == MainContainer::NeverRan);
     let takes_writes = pod.answer.given().is_some_and(|it| it.role == Role::Master);
     (takes_writes || !is_another).then_some(pod)
 }

@@ -75,7 +75,7 @@ pub(in crate::controller::plan) fn keep(
         .filter(|pod| pod.answer.given().is_some())
     {
         let is_master = pod.facts.uid == master.facts.uid;
-        let in_sync = is_master || now.is_in_sync(pod);
+        let in_sync = is_master || now.says_in_sync(pod);
         note_node(status, now, pod, in_sync);
         note_caught_up(status, now, pod);
     }

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use jiff::SignedDuration;
+
 use super::scene::{Scene, blank, data_pod, follower, master, node};
 use crate::controller::{
     memory::{AcceptedMove, Attempt, Setting},
@@ -9,6 +11,7 @@ use crate::controller::{
     plan::{
         disruption::may_be_evicted,
         roll::hand_over,
+        scale,
         situation::Situation,
         step::{Action, Removal},
     },
@@ -123,6 +126,49 @@ fn broken_exporters_do_not_hold_up_the_roll_that_mends_them() {
             "{broken:?}"
         );
     }
+}
+
+#[test]
+fn a_broken_exporter_does_not_hold_up_the_scaling_in_that_its_repair_waits_for() {
+    let mut scene = stale();
+    scene.wanted.data = 1;
+    break_exporter(&mut scene, 0, true);
+    assert_eq!(
+        scale::of_record(&Situation::of(&scene.wanted, &scene.seen)),
+        1
+    );
+    for index in 0..3 {
+        scene.report(index).nodes.truncate(1);
+    }
+    assert_eq!(
+        scale::data_now(&Situation::of(&scene.wanted, &scene.seen)),
+        2
+    );
+}
+
+#[test]
+fn a_pod_on_a_dead_node_holds_up_the_roll_but_not_the_repair_of_one_that_is_down() {
+    for revision in ["r1", "r2"] {
+        let mut scene = stale();
+        let long_ago = scene.seen.time - SignedDuration::from_hours(1);
+        scene.mute_data(2);
+        let facts = &mut scene.pod(2).facts;
+        (facts.terminating, facts.gone_by) = (true, Some(long_ago));
+        revision.clone_into(&mut facts.revision);
+        assert_eq!(scene.deleted(), [""; 0], "{revision}");
+        scene.crash(1);
+        assert_eq!(scene.deleted(), ["pipeline-tea-1"], "{revision}");
+    }
+}
+
+#[test]
+fn a_pod_that_never_ran_at_the_address_of_the_only_master_is_replaced() {
+    let mut scene = Scene::settled(1, 3);
+    scene.live(1, "r2", 3);
+    scene.strand(0);
+    scene.pod(0).facts.uid = "later".to_owned();
+    assert_eq!(scene.deleted(), ["pipeline-tea-0"]);
+    assert!(!scene.steps().iter().any(|it| it.starts_with("LabelPod")));
 }
 
 #[test]
