@@ -127,7 +127,7 @@ pub fn objects(
         pods_service: hash::stamp(service::pods(resolved)),
         duke_service: hash::stamp(service::duke(resolved)),
         data_budget: hash::stamp(budget::data(resolved, None)),
-        duke_budget: hash::stamp(budget::duke(resolved)),
+        duke_budget: hash::stamp(budget::duke(resolved, None)),
         data_policy: access.map(|access| hash::stamp(network_policy::data(resolved, access))),
         duke_policy: access.map(|access| hash::stamp(network_policy::duke(resolved, access))),
         stateful_set: hash::stamp(stateful_set::stateful_set(resolved)),

@@ -104,10 +104,13 @@ pub struct Requirements {
 }
 
 impl Requirements {
-    /// The quorum for a group of `size` Dukes.
+    /// The quorum for a group of `size` Dukes. Those that are yet to come do not raise it above a majority.
     #[must_use]
     pub fn quorum_of(&self, size: u32) -> u32 {
-        self.quorum.unwrap_or(size / 2 + 1).clamp(1, size.max(1))
+        let (majority, missing) = (size / 2 + 1, self.dukes.saturating_sub(size));
+        let wanted = self.quorum.unwrap_or(majority);
+        let most = wanted.saturating_sub(missing).max(majority);
+        wanted.min(most).clamp(1, size.max(1))
     }
 }
 
@@ -141,6 +144,8 @@ pub struct RenderInput {
     pub durability: Durability,
     /// Why no data pod may be evicted now, if so.
     pub budget_closed: Option<&'static str>,
+    /// The same of the Dukes.
+    pub duke_budget_closed: Option<&'static str>,
     /// What the data pods start with.
     pub files: Files,
     /// What the pods need to speak TLS.
@@ -165,6 +170,8 @@ pub trait RenderSlices {
 pub struct Kept {
     /// Why no data pod may be evicted now, if so; nothing if that cannot be told without the spec.
     pub budget: Option<Result<(), &'static str>>,
+    /// Why no Duke may be evicted now, if so.
+    pub duke_budget_closed: Option<&'static str>,
     /// The certificate that pods have, or the next one.
     pub tls: Option<Bundle>,
 }
@@ -217,6 +224,7 @@ pub fn plan(
         has_blank_dukes: now.is_fresh() || now.cannot_be_seeded(),
         durability: now.durability(),
         budget_closed: disruption::may_be_evicted(&now).err(),
+        duke_budget_closed: membership::may_be_evicted(&now).err(),
         files: config_file::decide(&now, &settings, rolled.next(&now)),
         tls: settings::encryption::decide(&now),
         users: users.in_file.clone(),

@@ -1,8 +1,8 @@
 //! Disruption budgets: an eviction never takes two pods of a kind at once.
 //!
 //! A data pod is ready when it is in sync, so that whoever drains nodes one after the other waits
-//! for the copies. Besides, the budget of the data pods is closed while the operator sees that no
-//! pod may be lost. Pods that are not ready are evicted only while the rest is complete, which is
+//! for the copies. Besides, a budget is closed while the operator sees that no
+//! pod of its kind may be lost. Pods that are not ready are evicted only while the rest is complete, which is
 //! what Kubernetes does unless told otherwise: one that is not in sync may still have what others
 //! lack.
 
@@ -20,29 +20,28 @@ use crate::api::{
 /// The budget of the data pods; `closed` says why nobody may be evicted now, if so.
 #[must_use]
 pub fn data(resolved: &Resolved, closed: Option<&str>) -> PodDisruptionBudget {
-    let allowed = i32::from(closed.is_none());
-    let mut budget = budget(resolved, Component::Data, resolved.names.data(), allowed);
-    budget.metadata.annotations =
-        closed.map(|why| [(label::CLOSED_BECAUSE.to_owned(), why.to_owned())].into());
-    budget
+    budget(resolved, Component::Data, resolved.names.data(), closed)
 }
 
-/// The budget of the Dukes.
+/// The same of the Dukes.
 #[must_use]
-pub fn duke(resolved: &Resolved) -> PodDisruptionBudget {
-    budget(resolved, Component::Duke, resolved.names.duke(), 1)
+pub fn duke(resolved: &Resolved, closed: Option<&str>) -> PodDisruptionBudget {
+    budget(resolved, Component::Duke, resolved.names.duke(), closed)
 }
 
 fn budget(
     resolved: &Resolved,
     component: Component,
     name: String,
-    allowed: i32,
+    closed: Option<&str>,
 ) -> PodDisruptionBudget {
+    let mut metadata = metadata(resolved, component, name);
+    metadata.annotations =
+        closed.map(|why| [(label::CLOSED_BECAUSE.to_owned(), why.to_owned())].into());
     PodDisruptionBudget {
-        metadata: metadata(resolved, component, name),
+        metadata,
         spec: Some(PodDisruptionBudgetSpec {
-            max_unavailable: Some(IntOrString::Int(allowed)),
+            max_unavailable: Some(IntOrString::Int(closed.is_none().into())),
             selector: Some(LabelSelector {
                 match_labels: Some(label::selector(&resolved.name, component)),
                 ..LabelSelector::default()

@@ -92,6 +92,10 @@ impl Render for DesiredState {
             let budget = render::budget::data(&self.resolved, input.budget_closed);
             objects.data_budget = hash::stamp(budget);
         }
+        if input.duke_budget_closed.is_some() {
+            let budget = render::budget::duke(&self.resolved, input.duke_budget_closed);
+            objects.duke_budget = hash::stamp(budget);
+        }
         if let Some(bundle) = &input.tls {
             self.add_tls(&mut objects, bundle);
         }
@@ -136,10 +140,13 @@ impl RenderSlices for InvalidSpec {
 }
 
 fn render_kept(resolved: &Resolved, kept: &Kept, lost: Option<&Secret>) -> Vec<Object> {
-    let budget = kept.budget.map(|open| {
-        let budget = hash::stamp(render::budget::data(resolved, open.err()));
-        Object::DisruptionBudget(Arc::new(budget))
-    });
+    let data = kept
+        .budget
+        .map(|open| render::budget::data(resolved, open.err()));
+    let budgets = data
+        .into_iter()
+        .chain([render::budget::duke(resolved, kept.duke_budget_closed)])
+        .map(|budget| Object::DisruptionBudget(Arc::new(hash::stamp(budget))));
     let tls = kept.tls.as_ref().map(|bundle| {
         let secret = hash::stamp(bundle.secret(resolved));
         Object::Secret(Arc::new(secret))
@@ -148,7 +155,7 @@ fn render_kept(resolved: &Resolved, kept: &Kept, lost: Option<&Secret>) -> Vec<O
         let secret = hash::stamp(render::user::secret_again(resolved, secret));
         Object::Secret(Arc::new(secret))
     });
-    users.into_iter().chain(budget).chain(tls).collect()
+    users.into_iter().chain(budgets).chain(tls).collect()
 }
 
 fn render_slices(

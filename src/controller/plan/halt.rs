@@ -2,7 +2,7 @@
 
 use super::{
     Kept, LATER, Plan, RenderSlices, Requirements, SOON, disruption,
-    membership::Membership,
+    membership::{self, Membership},
     objects, order, roles, seeding, settings,
     situation::Situation,
     status::{self, figures::Figures},
@@ -63,6 +63,7 @@ pub fn halt(
     let kept = renderer.render_kept(&Kept {
         // What the only pod of a group keeps is in its spec.
         budget: (wanted.data > 1).then(|| disruption::may_be_evicted(&now)),
+        duke_budget_closed: membership::may_be_evicted(&now).err(),
         tls: settings::encryption::decide(&now),
     });
     // A Secret that pods mount is put back.

@@ -105,19 +105,19 @@ impl Membership {
         roster(now, &version, &next)
     }
 
-    /// Who is on it. Deleted Dukes that run on, for want of a kubelet, keep the group from being seeded, and may be the only ones
+    /// Who is on it; the same, while too few of those who would stay are there to tell newcomers the group's past.
+    ///
+    /// Deleted Dukes that run on, for want of a kubelet, keep the group from being seeded, and may be the only ones
     /// who remember it: they stay until those who come in their place have learnt from them.
     fn next_members(&self, now: &Situation<'_>, newest: &DukeReport) -> Vec<Member> {
         let (listed, mut wanted) = (&newest.members, self.members.clone());
-        let lingering = lingering(now);
-        let lingers = !lingering.is_empty();
         if !wanted.iter().any(|one| is_among(listed, one)) {
-            wanted.extend(lingering);
+            wanted.extend(lingering(now));
         }
         let next = successors(&wanted, listed);
         let stays = |(_, report): &(_, &DukeReport)| next.iter().any(|one| one.id == report.id);
         let remembering = now.remembering().filter(stays).count();
-        if lingers && remembering < tellers(next.len()).max(1) {
+        if remembering < tellers(next.len()).max(1) {
             return listed.clone();
         }
         next
@@ -238,7 +238,24 @@ pub fn dukes_now(now: &Situation<'_>) -> u32 {
         .answering()
         .filter(|(pod, _)| !pod.facts.is_overdue(now.seen.time));
     let settled = present.all(|(_, report)| is_up_to_date(now, report)) && now.has_majority();
-    size.saturating_sub(u32::from(settled))
+    // The Deployment would give up any one, since it takes all of them for alive.
+    let is_lost =
+        |pod: &DukePod| pod.facts.ready && pod.facts.is_living() && pod.answer.given().is_none();
+    size.saturating_sub(u32::from(settled && !now.seen.dukes.iter().any(is_lost)))
+}
+
+/// Whether somebody who drains a node may take a Duke away now, as far as their readiness does not tell.
+///
+/// # Errors
+/// Why not: a sentence for the budget's annotation.
+pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
+    let is_lost = |pod: &DukePod| pod.facts.is_ready_in_vain() && pod.facts.is_living();
+    if now.seen.dukes.iter().any(is_lost) {
+        return Err(
+            "a Duke that counts as ready has lost its group; delete the pod that is labelled out-of-sync if that lasts",
+        );
+    }
+    Ok(())
 }
 
 /// The Dukes on the newest list that should be gone by now, and remember the group.
@@ -287,7 +304,7 @@ fn members(now: &Situation<'_>) -> Vec<Member> {
     members.dedup_by(|one, other| one.id == other.id);
     let wanted = usize::try_from(now.wanted.dukes).unwrap_or(usize::MAX);
     for gone in listed {
-        if members.len() < wanted && !is_among(&members, gone) {
+        if members.len() < wanted.min(listed.len()) && !is_among(&members, gone) {
             members.push(gone.clone());
         }
     }

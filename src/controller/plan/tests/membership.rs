@@ -325,3 +325,35 @@ fn a_duke_of_an_older_generation_is_brought_to_the_present_one() {
     scene.report(2).version = version(3, 6);
     assert_eq!(scene.steps(), ["TellRoster 10.0.1.3 4.1: 2 of id0 id1 id2"]);
 }
+
+#[test]
+fn dukes_are_not_scaled_in_while_a_silent_one_counts_as_ready() {
+    let mut scene = Scene::settled(3, 3);
+    scene.wanted.dukes = 1;
+    scene.mute_duke(2);
+    scene.duke(2).facts.ready = true;
+    assert_eq!(dukes_now(&Situation::of(&scene.wanted, &scene.seen)), 3);
+    scene.duke(2).facts.ready = false;
+    assert_eq!(dukes_now(&Situation::of(&scene.wanted, &scene.seen)), 2);
+}
+
+/// Two that remember could not tell two more, and would be no majority of the five.
+#[test]
+fn no_more_dukes_are_listed_while_one_is_silent() {
+    let mut scene = Scene::settled(3, 3);
+    scene.wanted.dukes = 5;
+    scene.seen.dukes.extend([duke_pod(3), duke_pod(4)]);
+    scene.mute_duke(2);
+    assert_eq!(told(&mut scene, "TellRoster"), [""; 0]);
+}
+
+#[test]
+fn dukes_that_no_node_has_room_for_change_neither_the_quorum_nor_a_replacement() {
+    let mut scene = Scene::settled(3, 3);
+    (scene.wanted.dukes, scene.wanted.quorum) = (5, Some(3));
+    assert_eq!(told(&mut scene, "TellRoster"), [""; 0]);
+    scene.seen.dukes.remove(2);
+    scene.seen.dukes.push(duke_pod(3));
+    let steps = told(&mut scene, "TellRoster");
+    assert_eq!(steps[0], "TellRoster 10.0.1.1 1.2: 2 of id0 id1 id3");
+}

@@ -58,6 +58,10 @@ async fn cut_off(bed: &Bed, group: Group<'_>) -> Result<()> {
             for pod in pods.iter().filter(|pod| pod.node == master.node) {
                 ensure!(pod.role == "out-of-sync" || !pod.ready, "{pod:?}");
             }
+            let budget = ["-n", &group.scene.namespace, "get", "pdb/duke-demo", "-o"];
+            let left = "jsonpath={.status.disruptionsAllowed}";
+            let left = bed.kubectl(&[&budget[..], &[left]].concat()).await?;
+            ensure!(left == "0", "{left} more of the Dukes may be evicted");
             Ok(())
         };
         patiently("no Service leads to that node", UNNOTICED, has_no_clients).await?;

@@ -5,7 +5,7 @@ use crate::{
     api::condition::ConditionType,
     controller::{
         observe::Answer,
-        plan::{roles, situation::Situation},
+        plan::{membership, roles, situation::Situation},
     },
 };
 
@@ -121,6 +121,19 @@ fn a_duke_on_a_dead_node_has_no_clients_until_somebody_hears_it() {
     assert_eq!(labels(&mut scene), ["LabelPod duke-tea-2 duke"]);
     scene.duke(2).answer = Answer::NotAsked;
     assert_eq!(labels(&mut scene), [""; 0], "nothing new is known");
+}
+
+#[test]
+fn no_duke_is_evicted_while_one_that_is_lost_counts_as_ready() {
+    let is_open = |scene: &Scene| {
+        membership::may_be_evicted(&Situation::of(&scene.wanted, &scene.seen)).is_ok()
+    };
+    let mut scene = Scene::settled(3, 3);
+    assert!(is_open(&scene));
+    scene.duke(2).facts.role = Some("out-of-sync".to_owned());
+    assert!(!is_open(&scene));
+    scene.duke(2).facts.ready = false;
+    assert!(is_open(&scene), "its own readiness counts against it");
 }
 
 #[test]
