@@ -7,8 +7,8 @@ use std::{fmt::Write as _, time::Duration};
 use anyhow::{Context, Result, bail, ensure};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
-    net::TcpStream,
-    time::timeout,
+    net::{TcpStream, lookup_host},
+    time::{Instant, timeout, timeout_at},
 };
 
 /// The longest a single attempt may take: connection, answer.
@@ -34,12 +34,19 @@ pub(crate) fn encode(words: &[&str]) -> Result<String> {
 impl Wire {
     /// Connects, within [`ATTEMPT`].
     pub(crate) async fn open(address: &str) -> Result<Self> {
-        timeout(ATTEMPT, Self::open_patiently(address)).await?
+        let deadline = Instant::now() + ATTEMPT;
+        let found = timeout_at(deadline, lookup_host(address)).await;
+        let found: Vec<_> = found.context("looking the name up")??.collect();
+        let stream = timeout_at(deadline, TcpStream::connect(found.as_slice())).await;
+        Self::on(stream.context("connecting")??, address)
     }
 
     /// Connects, however long it takes.
     pub(crate) async fn open_patiently(address: &str) -> Result<Self> {
-        let stream = TcpStream::connect(address).await?;
+        Self::on(TcpStream::connect(address).await?, address)
+    }
+
+    fn on(stream: TcpStream, address: &str) -> Result<Self> {
         stream.set_nodelay(true)?;
         Ok(Self {
             stream: BufReader::new(stream),
@@ -53,7 +60,8 @@ impl Wire {
             self.send(&encode(words)?).await?;
             self.next().await
         })
-        .await?
+        .await
+        .context("waiting for the answer")?
     }
 
     /// Sends [`encode`]d commands, without waiting for their answers.
