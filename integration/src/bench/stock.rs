@@ -7,7 +7,8 @@
 use serde_json::{Value, json};
 
 /// Sets `$master` to the address of whom the Sentinels name, once that takes writes; without Sentinels to the first server's.
-/// A name would lead to the next pod that has it, while the master still runs.
+/// A name would lead to the next pod that has it, while the master still runs. That pod waits for the failover: behind its own
+/// predecessor, whom it knows by the `pidfile`, the Sentinels would never find it.
 const FIND_MASTER: &str = r#"
 ask_sentinels() {
   for attempt in 1 2 3; do
@@ -21,11 +22,13 @@ find_master() {
     master=${1:-$master}
     [ "$master" != "$HOSTNAME.stock" ]
   do
-    said=$(printf 'role\nclient info\n' | timeout 1 redis-cli -h "$master")
-    case $said in master*laddr=*)
-      master=${said#*laddr=}
-      master=${master%%:*}
-      return
+    said=$(printf 'role\nconfig get pidfile\nclient info\n' | timeout 1 redis-cli -h "$master")
+    case $said in
+      *"/$HOSTNAME.pid"*) ;;
+      master*laddr=*)
+        master=${said#*laddr=}
+        master=${master%%:*}
+        return
     esac
     sleep 0.1
   done
@@ -35,7 +38,7 @@ find_master() {
 const SERVER: &str = r#"
 if [ ! -f /data/redis.conf ]; then
   find_master
-  printf '%s\n' 'port 6379' 'protected-mode no' 'dir /data' 'repl-diskless-sync yes' \
+  printf '%s\n' 'port 6379' 'protected-mode no' 'dir /data' "pidfile /data/$HOSTNAME.pid" 'repl-diskless-sync yes' \
     'repl-diskless-sync-delay 0' 'repl-ping-replica-period 1' 'save 900 1 300 10' > /data/redis.conf
   if [ "$master" != "$HOSTNAME.stock" ]; then
     echo "replicaof $master 6379" >> /data/redis.conf
