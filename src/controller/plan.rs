@@ -257,10 +257,8 @@ pub fn plan(
     status::failover::remember(&now, memory);
 
     let renewals = objects::renewal::steps(&now, &changes, memory);
-    let mut steps = changes.slices;
-    steps.extend(roles::label(&now));
-    steps.extend(changes.others);
-    steps.extend(surplus);
+    let writes = [changes.slices, roles::label(&now), changes.others, surplus];
+    let mut steps: Vec<Step> = writes.into_iter().flatten().collect();
     let mut report = Vec::new();
     instruct_dukes(&now, seeding, &mut steps, &mut report);
     steps.extend(settings.steps);

@@ -55,7 +55,7 @@ pub(super) fn data_folder(storage: &Storage) -> VolumeMount {
 pub struct Files {
     /// The text with which servers are known to start.
     pub proven: String,
-    /// The names of the custom directives in it that running servers take.
+    /// The names of the custom directives that running servers were given.
     pub live: String,
     /// The pod that tries another text.
     pub candidate: Option<Candidate>,

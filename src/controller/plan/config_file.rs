@@ -192,6 +192,8 @@ pub fn decide(now: &Situation<'_>, settings: &Settings, next: Option<&DataPod>) 
     if let Some(line) = logging(now, settings, &files.proven) {
         files.proven.push_str(line);
     }
+    // Running servers are given what they take, whatever becomes of the other lines.
+    files.live = live(now, settings, &present);
     (files.pods, files.is_bounded) = (pods, is_bounded);
     files.outdated = outdated(now, &present, &files);
     files
@@ -206,7 +208,6 @@ fn choose(
     let text = readable_text(now, present);
     let taken = || Files {
         proven: text.clone(),
-        live: live(now, settings, present),
         candidate: None,
         ..present.clone()
     };

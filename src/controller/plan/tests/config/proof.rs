@@ -38,3 +38,15 @@ fn a_server_is_not_told_the_default_of_a_setting_that_it_does_not_have() {
     assert_eq!(scene.steps(), [""; 0]);
     assert_eq!(applied(&mut scene).0, "AsWanted");
 }
+
+/// Otherwise the master would go on evicting keys when the whole edit is taken back.
+#[test]
+fn what_running_servers_took_is_remembered_although_another_line_fails() {
+    let mut scene = asked_for(&format!("maxmemory 1mb\n{CHANGED}"));
+    scene.wanted.file.live = "maxmemory".to_owned();
+    scene.write_files();
+    fail(&mut scene, 2);
+    scene.write_files();
+    assert_eq!(scene.files().proven, FORMER);
+    assert_eq!(scene.files().live, "maxmemory");
+}
