@@ -33,11 +33,16 @@ pub(crate) const USER: &str = "agent";
 const TEXT_MAX: usize = 200;
 /// Bytes that are read at a time.
 const CHUNK: usize = 4096;
-/// Enough for a ROLE of a master with hundreds of replicas.
+/// Of what anybody in the network may say.
 const LIMIT: ReplyLimit = ReplyLimit {
     depth: 4,
     values: 4096,
     reply_bytes: 64 * 1024,
+};
+/// Of the agent's own server: enough for the rules of as many users as a Pipeline may have.
+const SERVER_LIMIT: ReplyLimit = ReplyLimit {
+    reply_bytes: 2 * 1024 * 1024,
+    ..LIMIT
 };
 
 /// Why a connection is of no more use.
@@ -112,6 +117,7 @@ impl Link {
     /// Connects to the server, and logs in there.
     pub(crate) async fn enter(server: &Server, users: &Path) -> Result<Self, LinkError> {
         let mut link = Self::connect(&server.to_string()).await?;
+        link.decoder = ReplyDecoder::new(SERVER_LIMIT);
         let mut refusal = LinkError::Refused("the agent has no password".to_owned());
         // A server that was started with files of another time may know only one of them.
         for password in passwords(users)? {

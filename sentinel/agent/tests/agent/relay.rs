@@ -156,7 +156,8 @@ fn clients_are_passed_on_again_after_the_server_was_master_for_a_moment() {
 #[test]
 fn clients_with_users_of_their_own_come_again_while_they_are_passed_on() {
     let scene = scene("users", &[]);
-    let user = ["ACL", "SETUSER", "shop", "on", ">secret"];
+    let keys = format!("~{}", "k".repeat(70_000));
+    let user = ["ACL", "SETUSER", "shop", "on", ">secret", &keys];
     assert_eq!(scene.agent.ask(&user), Some(Frame::ok()));
     let mut client = TcpStream::connect(scene.agent.server).unwrap();
     let login = ["AUTH", "shop", "secret"];
