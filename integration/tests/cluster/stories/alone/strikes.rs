@@ -17,6 +17,7 @@ use crate::{
 };
 
 mod blow;
+mod forked;
 mod nemesis;
 mod stock;
 
