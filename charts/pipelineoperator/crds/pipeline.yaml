@@ -2046,7 +2046,7 @@ spec:
                         type: object
                       keepAfterDeletion:
                         default: true
-                        description: Whether the volumes outlive the Pipeline. They do unless this is `false`.
+                        description: "Whether the volumes outlive the Pipeline. They do unless this is `false`: then they also go when the StatefulSet is deleted."
                         type: boolean
                       persistentVolumeClaim:
                         description: |-

@@ -15,7 +15,7 @@ use crate::api::rule;
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rule::one_storage())]
 pub struct StorageSpec {
-    /// Whether the volumes outlive the Pipeline. They do unless this is `false`.
+    /// Whether the volumes outlive the Pipeline. They do unless this is `false`: then they also go when the StatefulSet is deleted.
     #[serde(default = "yes")]
     pub keep_after_deletion: bool,
 
