@@ -374,17 +374,17 @@ impl Switchover {
         }
         // Whose connection ended has read everything there was.
         let drained = target.is_some_and(|target| !target.role.is_in_touch());
-        match self.hold.is_some() {
-            false if drained || now >= until => {
-                let lacks = end.saturating_sub(target.map_or(0, |target| target.offset));
+        match target {
+            Some(target) if self.hold.is_none() && (drained || now >= until) => {
+                let lacks = end.saturating_sub(target.offset);
                 tracing::warn!(
                     lacks,
                     "the master could not hold writes: its last bytes may be lost"
                 );
                 Next::Promote
             }
-            true if now >= until => Next::GiveBack,
-            true | false => Next::Wait,
+            Some(_) | None if now >= until => Next::GiveBack,
+            Some(_) | None => Next::Wait,
         }
     }
 

@@ -187,6 +187,21 @@ fn a_master_that_does_not_hold_writes_is_demoted_first_all_the_same() {
 }
 
 #[test]
+fn a_target_that_is_not_heard_is_not_promoted_although_no_writes_were_held() {
+    let (near, old) = (replica(9, "up"), away(12));
+    let mut plan = holding(Cause::Order);
+    plan.refused_to_hold(at(2), Some(&near));
+    assert_eq!(advance(&mut plan, 3, Some(&old), &near), Next::Wait);
+    let pair = Pair {
+        master: Some(&old),
+        master_down: false,
+        target: None,
+        careless: false,
+    };
+    assert_eq!(plan.advance(plan.deadline(), pair), Next::GiveBack);
+}
+
+#[test]
 fn a_master_whose_writes_were_confirmed_makes_way_only_while_it_holds_others() {
     let (near, mut old) = (replica(9, "up"), master(9));
     old.hands_over = false;
