@@ -182,6 +182,8 @@ pub fn decide(now: &Situation<'_>, settings: &Settings, next: Option<&DataPod>) 
         };
     };
     let mut files = choose(now, settings, next, &present);
+    // Running servers are given what they take, whatever becomes of the other lines.
+    files.live = live(now, settings, &present, &files.proven);
     // Pods with certificates never become ready without this line, whatever becomes of the user's.
     if speaks_tls(&wish.text) {
         files.proven = with_tls(&files.proven);
@@ -192,8 +194,6 @@ pub fn decide(now: &Situation<'_>, settings: &Settings, next: Option<&DataPod>) 
     if let Some(line) = logging(now, settings, &files.proven) {
         files.proven.push_str(line);
     }
-    // Running servers are given what they take, whatever becomes of the other lines.
-    files.live = live(now, settings, &present);
     (files.pods, files.is_bounded) = (pods, is_bounded);
     files.outdated = outdated(now, &present, &files);
     files
@@ -233,10 +233,10 @@ fn choose(
 }
 
 /// The names of directives that running servers were given. One that was taken out of the spec stays among them until every
-/// server has answered that it went back to its default.
-fn live(now: &Situation<'_>, settings: &Settings, present: &Files) -> String {
+/// server has answered that it went back to its default, and the `proven` text would not give it to the next one that starts.
+fn live(now: &Situation<'_>, settings: &Settings, present: &Files, proven: &str) -> String {
     let wish = &now.wanted.file.live;
-    if silent(now).next().is_none() && !settings.differs {
+    if silent(now).next().is_none() && !settings.differs && proven == readable_text(now, present) {
         return wish.clone();
     }
     let wanted: BTreeSet<&str> = wish.split(' ').collect();

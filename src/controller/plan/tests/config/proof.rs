@@ -50,3 +50,15 @@ fn what_running_servers_took_is_remembered_although_another_line_fails() {
     assert_eq!(scene.files().proven, FORMER);
     assert_eq!(scene.files().live, "maxmemory");
 }
+
+/// A server that is restarted meanwhile reads it from the former text again.
+#[test]
+fn a_directive_that_was_taken_out_is_remembered_until_the_text_without_it_is_proven() {
+    let mut scene = asked_for(CHANGED);
+    scene.wanted.file.live = "maxmemory".to_owned();
+    scene.write_files();
+    scene.wanted.file.live.clear();
+    scene.write_files();
+    assert_eq!(scene.files().proven, FORMER);
+    assert_eq!(scene.files().live, "maxmemory");
+}
