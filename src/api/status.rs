@@ -147,6 +147,10 @@ pub struct PipelineStatus {
     #[schemars(with = "Option<String>")]
     pub durability: Option<Durability>,
 
+    /// How soon that master wrote its log to its disk (`appendfsync`), where the class is `AckedDurable`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub append_fsync: Option<String>,
+
     /// Whether the Dukes have run on three nodes since the spec was last changed: then there is room to spread them again after drains.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub was_spread: Option<bool>,

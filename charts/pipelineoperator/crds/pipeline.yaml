@@ -2357,6 +2357,12 @@ spec:
             description: The observed state of a Pipeline.
             nullable: true
             properties:
+              appendFsync:
+                description: >-
+                  How soon that master wrote its log to its disk (`appendfsync`), where the class
+                  is `AckedDurable`.
+                nullable: true
+                type: string
               binding:
                 description: >-
                   The Secret that tells applications how to reach the group, where the Service

@@ -98,7 +98,9 @@ pub(super) fn complete_log<'c, 'a>(
     now: &Situation<'_>,
     candidates: &'c [Candidate<'a>],
 ) -> Option<&'c Candidate<'a>> {
-    let at_once = now.wanted.live.get("appendfsync").map(String::as_str) == Some("always");
+    let is_always = |value: &String| value == "always";
+    let at_once = now.wanted.live.get("appendfsync").is_some_and(is_always)
+        && now.seen.status.append_fsync.as_ref().is_none_or(is_always);
     // Also a process that is no witness may have more.
     let has_followed = |one: &Candidate<'_>| one.provenance == Provenance::InTouch;
     let is_newest = at_once || !candidates.iter().any(has_followed);

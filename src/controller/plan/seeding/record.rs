@@ -6,7 +6,7 @@
 //! happens: no offsets, no times.
 
 use crate::{
-    api::{DataNode, PipelineStatus},
+    api::{DataNode, Durability, PipelineStatus},
     controller::{
         memory::{Departure, Memory},
         observe::DataPod,
@@ -66,7 +66,7 @@ pub(in crate::controller::plan) fn keep(
     else {
         return;
     };
-    status.durability = Some(now.durability());
+    note_durability(status, now, master);
     // Who does not answer was seen last some other time, and is of record as it was then.
     for pod in now
         .seen
@@ -141,6 +141,18 @@ fn note_node(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod, in
         }
         Some(_) | None => {}
     }
+}
+
+/// What the master's log is worth, whatever the spec says when it is needed.
+fn note_durability(status: &mut PipelineStatus, now: &Situation<'_>, master: &DataPod) {
+    let durability = now.durability();
+    let said = master
+        .answer
+        .given()
+        .and_then(|it| it.config.get("appendfsync"));
+    let last = said.cloned().or_else(|| status.append_fsync.take());
+    status.append_fsync = last.filter(|_| durability == Durability::AckedDurable);
+    status.durability = Some(durability);
 }
 
 /// A link is up a moment before the replica has caught up. The Dukes see when it has.

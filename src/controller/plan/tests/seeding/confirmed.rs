@@ -147,6 +147,21 @@ fn a_class_that_is_raised_in_an_outage_says_nothing_of_the_writes_before() {
 }
 
 #[test]
+fn a_log_that_was_synced_once_a_second_is_not_made_complete_by_a_later_spec() {
+    for (then, chosen) in [("everysec", None), ("always", Some(0))] {
+        let (mut healthy, mut report) = (Scene::settled(3, 3), master(100));
+        healthy.wanted.durability = Durability::AckedDurable;
+        report
+            .config
+            .insert("appendfsync".to_owned(), then.to_owned());
+        healthy.data(0, report);
+        let mut scene = back_with_its_log(Durability::AckedDurable, "always");
+        scene.seen.status.append_fsync = healthy.plan().status.append_fsync;
+        assert_eq!(after_patience(&mut scene, chosen), Ok(()), "{then}");
+    }
+}
+
+#[test]
 fn what_was_not_read_from_a_log_that_was_kept_has_not_all_confirmed_writes() {
     let mut scene = back_with_its_log(Durability::AckedDurable, "always");
     scene.pod(0).lineage = noted("master snapshots a");
