@@ -73,6 +73,14 @@ pub(crate) enum LinkError {
     },
 }
 
+impl LinkError {
+    /// Whether nobody listens there.
+    pub(crate) fn is_absence(&self) -> bool {
+        let absent = [io::ErrorKind::ConnectionRefused, io::ErrorKind::NotFound];
+        matches!(self, Self::Io(error) if absent.contains(&error.kind()))
+    }
+}
+
 /// What carries bytes both ways.
 pub(crate) trait Transport: AsyncRead + AsyncWrite + Debug + Send + Unpin {}
 

@@ -190,17 +190,10 @@ fn read_run_id(replies: &[Frame]) -> Option<String> {
 
 fn ended(error: &LinkError) -> Ended {
     match error {
-        LinkError::Io(error)
-            if matches!(
-                error.kind(),
-                ErrorKind::ConnectionRefused | ErrorKind::NotFound
-            ) =>
-        {
-            Ended {
-                contact: Contact::Absent,
-                pause: RETRY,
-            }
-        }
+        LinkError::Io(_) if error.is_absence() => Ended {
+            contact: Contact::Absent,
+            pause: RETRY,
+        },
         LinkError::Refused(_) | LinkError::Unreadable { .. } => refused(error.to_string()),
         LinkError::Closed | LinkError::Io(_) | LinkError::Protocol(_) | LinkError::Unasked(_) => {
             lost(&error.to_string())

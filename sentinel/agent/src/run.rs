@@ -299,7 +299,7 @@ impl Agent {
             // What the server writes last is judged by this.
             let look = timeout(LOOK_PATIENCE, lineage.look_and_note());
             let (present, _) = tokio::join!(self.find_snapshot(), look);
-            if self.supervisor.has_server() {
+            if present != earlier && self.may_take_writes().await {
                 earlier = present;
             }
         }
@@ -309,6 +309,16 @@ impl Agent {
             drop(timeout(NOTE_PATIENCE, lineage.after_stop(earlier)).await);
         }
         code
+    }
+
+    /// Whether the server may take another write. One that is ending closes its port first, and a shell around it may live on.
+    async fn may_take_writes(&self) -> bool {
+        self.supervisor.has_server()
+            && !self
+                .link
+                .order(&["PING"])
+                .await
+                .is_err_and(|it| it.is_absence())
     }
 
     /// Tells the Dukes that the server has ended, if it was a master whom another node can succeed.

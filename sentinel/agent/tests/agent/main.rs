@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 use duke_agent::readiness::Answer;
 
 use crate::port::free_port;
-use crate::process::{Pod, Process, send, wait_for};
+use crate::process::{Pod, Process, wait_for};
 
 /// What the server says to PING and ROLE.
 fn answer(server: &Process) -> Option<Answer> {
@@ -164,8 +164,17 @@ fn connections_cut_by_a_change_of_roles_do_not_make_a_master_unready() {
 
 #[test]
 fn a_server_that_its_node_stops_beside_the_agent_is_intact_if_it_saves_then() {
-    for (name, saves) in [("reboot-save", true), ("reboot-nosave", false)] {
+    let plain = Pod::named("").command;
+    // It outlives its server until the agent tells it to stop.
+    let script =
+        "trap 'exit 0' TERM; setpriv --pdeathsig KILL redis-server it.conf; sleep 60 & wait";
+    for (name, saves, command) in [
+        ("reboot-save", true, plain),
+        ("reboot-nosave", false, plain),
+        ("reboot-shell", true, &["sh", "-c", script]),
+    ] {
         let mut agent = Pod {
+            command,
             lines: if saves { "save 3600 1\n" } else { "save ''\n" },
             options: &["--data", "."],
             ..Pod::named(name)
@@ -184,7 +193,7 @@ fn a_server_that_its_node_stops_beside_the_agent_is_intact_if_it_saves_then() {
         agent.ask(&["SAVE"]);
         wait_for("it to be seen", || agent.log().contains("went on behind"));
         fill(&agent, 20);
-        send("TERM", agent.children()[0]);
+        agent.ask(&["SHUTDOWN"]);
         agent.ends_with(0);
         let is_intact = agent.folder.join("stopped").exists();
         assert_eq!(is_intact, saves, "{}", agent.log());
