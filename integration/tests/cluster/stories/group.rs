@@ -104,6 +104,16 @@ impl<'a> Group<'a> {
         self.scene.pods("demo", "duke").await
     }
 
+    /// Whether the budget of a part, `pipeline` or `duke`, lets one of its ready pods go.
+    pub(super) async fn may_evict(&self, part: &str) -> Result<bool> {
+        let (budget, left) = (
+            format!("pdb/{part}-demo"),
+            "jsonpath={.status.disruptionsAllowed}",
+        );
+        let words = ["-n", &self.scene.namespace, "get", &budget, "-o", left];
+        Ok(self.bed.kubectl(&words).await?.parse::<u32>()? > 0)
+    }
+
     /// What `kubectl pipeline` prints when it is asked about this namespace.
     pub(super) async fn plugin(&self, words: &[&str]) -> Result<String> {
         let programs = image::operator().await?;

@@ -80,4 +80,18 @@ mod tests {
         assert_eq!(reply, Frame::bulk("news"));
         assert_eq!(server.asked(), 1, "requests do not pile up");
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_order_to_a_server_that_only_stands_still_is_carried_out_once() {
+        let server = Server::start(MASTER);
+        let link = KeptLink::new(server.address(), server.users.clone());
+        link.order(&["PING"]).await.unwrap();
+        server.hold(true);
+        let thaw = async {
+            tokio::time::sleep(PATIENCE / 2).await;
+            server.hold(false);
+        };
+        tokio::join!(link.order(&["ROLE"]), thaw).0.unwrap();
+        assert_eq!((server.connected(), server.asked()), (2, 1));
+    }
 }

@@ -54,14 +54,17 @@ async fn cut_off(bed: &Bed, group: Group<'_>) -> Result<()> {
     let outcome = async {
         group.has_another_master(&master.name).await?;
         let has_no_clients = async || {
-            let pods = [group.data().await?, group.dukes().await?].concat();
+            let dukes = group.dukes().await?;
+            // The scheduler only prefers to spread them.
+            let may_go = dukes.iter().all(|duke| duke.node != master.node);
+            let pods = [group.data().await?, dukes].concat();
             for pod in pods.iter().filter(|pod| pod.node == master.node) {
                 ensure!(pod.role == "out-of-sync" || !pod.ready, "{pod:?}");
             }
-            let budget = ["-n", &group.scene.namespace, "get", "pdb/duke-demo", "-o"];
-            let left = "jsonpath={.status.disruptionsAllowed}";
-            let left = bed.kubectl(&[&budget[..], &[left]].concat()).await?;
-            ensure!(left == "0", "{left} more of the Dukes may be evicted");
+            ensure!(
+                group.may_evict("duke").await? == may_go,
+                "the Dukes' budget is wrong"
+            );
             Ok(())
         };
         patiently("no Service leads to that node", UNNOTICED, has_no_clients).await?;

@@ -30,11 +30,18 @@ async fn a_master_that_is_moved_amid_snapshots_stays_where_it_is_put() -> Result
         ensure!(said.contains("started"), "{said}");
         group.set(&pod.name, ("rdb-key-save-delay", "0")).await?;
     }
+    let (epoch, since) = (
+        group.scene.view("demo").await?.epoch,
+        ready_since(&group).await?,
+    );
     Blow::Order.move_master(&group, &master.name).await?;
-    let epoch = group.scene.view("demo").await?.epoch;
     bed.lease_is_renewed(3).await?;
     let later = group.scene.view("demo").await?.epoch;
-    ensure!(later == epoch, "the new master was replaced");
+    ensure!(later == epoch + 1, "the new master was replaced");
+    ensure!(
+        ready_since(&group).await? == since,
+        "a pod was unready meanwhile"
+    );
     for pod in group.data().await? {
         let info = group
             .scene
@@ -49,4 +56,11 @@ async fn a_master_that_is_moved_amid_snapshots_stays_where_it_is_put() -> Result
         nothing_lost(by, &report)?;
     }
     group.end().await
+}
+
+/// When the readiness of each pod changed last.
+async fn ready_since(group: &Group<'_>) -> Result<String> {
+    let times = r#"jsonpath={.items[*].status.conditions[?(@.type=="Ready")].lastTransitionTime}"#;
+    let words = ["-n", &group.scene.namespace, "get", "pods", "-o", times];
+    group.bed.kubectl(&words).await
 }
