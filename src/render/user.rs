@@ -64,7 +64,7 @@ const EXPORTER_RIGHTS: &str = "+info +config|get +client|setname +slowlog|get \
 /// The rights of the agent: seeing whether its server is there, who it is and who follows it; when that was deposed,
 /// having it leave its address to the agent for a while, and its clients come again; and holding the writes of a
 /// master that nobody stands by any more; finding Dukes to whom no Service leads among the clients; asking whether it
-/// encrypts, to do the same; and passing changed passwords on.
+/// encrypts, to do the same, and how often its master is to be heard; and passing changed passwords on.
 const AGENT_RIGHTS: &str = "+ping +info +role +config|get +config|set +client|kill +client|list +client|pause \
      +acl|list +acl|setuser";
 

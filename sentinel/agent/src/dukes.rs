@@ -258,11 +258,6 @@ impl Dukes {
         Opinion::read(&replies, self.announced)
     }
 
-    /// Ends the connections that wait for the next question.
-    pub(crate) fn hang_up(&self) {
-        self.kept().clear();
-    }
-
     fn kept(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Lines>>> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -136,10 +136,7 @@ impl Lease {
                 mandate.send_if_modified(|mandate| mandate.renew(consent));
                 pause = REST;
             }
-            // Not at once: the relay of a master that was just deposed asks on the same connections.
-            sleep(PATIENCE).await;
-            self.dukes.hang_up();
-            sleep(pause.saturating_sub(PATIENCE)).await;
+            sleep(pause).await;
             pause = (pause * 2).min(REST);
         }
     }

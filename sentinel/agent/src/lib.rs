@@ -2,7 +2,7 @@
 //! handed over before it is stopped.
 //!
 //! It elects nobody and gives no server a role: it starts the server (`supervisor`), asks it who it is ([`monitor`]),
-//! judges by that whether the server may be counted on ([`readiness`]), and, once it is told to stop,
+//! judges by that and by the Dukes' word whether the server may be counted on ([`readiness`]), and, once it is told to stop,
 //! asks the Dukes to move the master elsewhere ([`handover`]). What others may ask of it ([`http`])
 //! changes nothing. While the server is not there it passes clients on to the new master (`relay`), and a master
 //! that nobody stands by any more has its clients' writes wait (`lease`). It also says which passwords its pod goes by

@@ -4,8 +4,9 @@
 //! One question is under way at a time, however many wait for its answer, so that nobody can have the server asked without end.
 //! A connection that was lost is made again at once, since every change of roles cuts all of them.
 
+pub(crate) mod upstream;
+
 use std::convert::Infallible;
-use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::info;
 
 use crate::link::{Link, LinkError, field, orphan};
-use crate::readiness::{Answer, Contact, Knowledge, Replication, Role};
+use crate::readiness::{Answer, Astray, Contact, Knowledge, Replication, Role};
 use crate::settings::Server;
 
 /// From one question to the next, if nobody needs an answer sooner.
@@ -95,6 +96,11 @@ impl Monitor {
     pub(crate) async fn wait_until(&self, is_like: impl Fn(&Knowledge) -> bool) {
         // The other end is this monitor's own.
         drop(self.knowledge.subscribe().wait_for(is_like).await);
+    }
+
+    /// Takes in what speaks against the server's own word, or that nothing does.
+    fn find_astray(&self, astray: Option<Astray>) {
+        self.tell(|knowledge| knowledge.astray = astray);
     }
 
     /// Asks the server for ever.

@@ -1,14 +1,16 @@
 //! Whether a server may be counted on, by what it last said and how long ago: pure.
 //!
-//! A pod is ready while its server is a master, or a replica whose copy follows a master. The two are
+//! A pod is ready while its server is a master, or a replica whose copy follows a master, and is not [`Astray`]. The two are
 //! not treated alike when nothing new is heard. A replica whose state is not known is unready soon,
 //! since whoever takes another pod away counts on its copy. A master stays ready through a stall: the
 //! Service leads to it by its readiness, and taking it out would turn a stall of seconds into an
 //! outage. Whether a silent master is to be replaced is for the Dukes to decide.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use duke_resp::Frame;
+use thiserror::Error;
 use tokio::time::Instant;
 
 use crate::link::shown;
@@ -121,6 +123,22 @@ pub enum Contact {
     Lost(String),
 }
 
+/// Why a server lacks the group's writes, although it says that it is master or in sync.
+#[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
+pub enum Astray {
+    /// It is or follows a master that has been replaced.
+    #[error("the server takes {former} for the master, and the Dukes name {named}")]
+    Replaced {
+        /// Where that is.
+        former: IpAddr,
+        /// Where its successor is.
+        named: IpAddr,
+    },
+    /// Nothing comes by its link.
+    #[error("the replica does not hear its master")]
+    Unheard,
+}
+
 /// Everything that is known of the server.
 #[derive(Clone, Debug)]
 pub struct Knowledge {
@@ -140,6 +158,8 @@ pub struct Knowledge {
     pub reigns: u64,
     /// Whether the server, there or not, said last that it is a master with replicas: one of them can succeed it.
     pub was_followed: bool,
+    /// What has been found against its own word, in its present role.
+    pub astray: Option<Astray>,
 }
 
 /// An answer that tells something of the server's data.
@@ -162,6 +182,7 @@ impl Default for Knowledge {
             run_id: None,
             reigns: 0,
             was_followed: false,
+            astray: None,
         }
     }
 }
@@ -196,6 +217,7 @@ impl Knowledge {
         self.answered = Some((asked, said));
         self.was_followed = matches!(said, Said::Role(Role::Master { replicas: 1.. }));
         self.reigns += u64::from(self.is_master() && !was_master);
+        self.astray = self.astray.filter(|_| self.is_master() == was_master);
     }
 
     /// Takes in that an attempt begun at `begun` told nothing of the data.
@@ -269,7 +291,8 @@ impl Knowledge {
             let silence = format!("the server last answered {} ms ago", age.as_millis());
             return Err(self.silence(&silence));
         }
-        Ok(ready)
+        self.astray
+            .map_or(Ok(ready), |astray| Err(astray.to_string()))
     }
 
     fn silence(&self, text: &str) -> String {

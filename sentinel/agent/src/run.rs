@@ -26,7 +26,7 @@ use crate::lineage::{EarlierSnapshot, Keeper};
 use crate::link::LinkError;
 use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
-use crate::monitor::Monitor;
+use crate::monitor::{Monitor, upstream::Upstream};
 use crate::readiness::{Knowledge, Replication, Role};
 use crate::relay::{self, LateClients, Relay};
 use crate::settings::Settings;
@@ -141,8 +141,10 @@ impl Agent {
         let asking = Arc::clone(&monitor);
         tokio::spawn(async move { asking.run().await });
         let dukes = Dukes::new(&settings);
-        let link = KeptLink::new(server.clone(), users.clone());
-        tokio::spawn(dukes.clone().encrypt_like(link));
+        let link = || KeptLink::new(server.clone(), users.clone());
+        tokio::spawn(dukes.clone().encrypt_like(link()));
+        let (upstream, told) = (Upstream::new(link(), dukes.clone()), Arc::clone(&monitor));
+        tokio::spawn(async move { upstream.run(&told).await });
         tokio::spawn(Users::new(&settings).run());
         let passwords = Arc::new(Passwords::new(users.clone()));
         let lineage = Keeper::new(&settings).map(Arc::new);
@@ -175,7 +177,7 @@ impl Agent {
         let asking = Arc::clone(&monitor);
         tokio::spawn(async move { lease.run(&asking).await });
         Ok(Self {
-            link: KeptLink::new(server.clone(), users.clone()),
+            link: link(),
             settings,
             supervisor,
             monitor,

@@ -66,6 +66,9 @@ pub(crate) const IN_SYNC: Role = &["slave", "10.0.0.2", "6379", "connected"];
 /// A former master that is to follow nobody yet.
 pub(crate) const DEMOTED: Role = &["slave", "127.0.0.1", "1", "connect"];
 
+/// From one heartbeat of a master to the next.
+pub(crate) const HEARTBEAT_SECONDS: u64 = 10;
+
 /// The password of the user `agent`, unless a test changes it.
 const PASSWORD: &str = "secret";
 
@@ -274,6 +277,9 @@ fn answer(state: &mut State, words: &[String]) -> Frame {
             state.clients.lines().count()
         )),
         ["CLIENT", "LIST", ..] => Frame::bulk(state.clients.clone()),
+        ["CONFIG", "GET", name @ "repl-ping-replica-period"] => {
+            Frame::command([(*name).to_owned(), HEARTBEAT_SECONDS.to_string()].map(Bytes::from))
+        }
         ["CONFIG", "SET", "bind", _] if state.deaf_to_bind > 0 => {
             state.deaf_to_bind -= 1;
             state.listens_on.clear();

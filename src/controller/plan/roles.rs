@@ -196,7 +196,7 @@ fn role_beside_master(now: &Situation<'_>, pod: &DataPod) -> Option<&'static str
 
 /// Whether a pod that does not keep up has lost the group, while the master has not.
 ///
-/// Its readiness does not tell. A master that was replaced behind a cut is master to itself, a replica takes its link for alive,
+/// Its readiness tells late, or never. An agent takes up to twenty seconds, one behind a cut does not hear that its master was replaced,
 /// and the pods of a dead node stay ready for most of a minute.
 fn is_cut_off(now: &Situation<'_>, pod: &DataPod) -> bool {
     let has_master = !now.master_is_down() && !now.is_failing_over();

@@ -63,6 +63,26 @@ fn a_replica_is_ready_once_it_has_its_copy() {
 }
 
 #[test]
+fn a_replica_whose_link_is_up_and_silent_is_not_ready() {
+    let (port, heartbeat) = (
+        free_port(),
+        "repl-ping-replica-period 1\nrepl-diskless-sync-delay 0\n",
+    );
+    let master = Process::server("silent-master", port, heartbeat);
+    let lines = &format!("{heartbeat}replicaof 127.0.0.1 {port}\n");
+    let agent = Pod {
+        lines,
+        ..Pod::named("silent-link")
+    }
+    .start();
+    agent.becomes(200, "replica in sync");
+    master.signal("STOP");
+    agent.becomes(503, "the replica does not hear its master");
+    master.signal("CONT");
+    agent.becomes(200, "replica in sync");
+}
+
+#[test]
 fn a_server_that_has_no_port_is_reached_by_its_socket() {
     let socket = process::folder("socket").join("socket");
     let socket = socket.to_str().unwrap();
