@@ -1,10 +1,11 @@
 //! `cargo testbed bench`: how fast it is on a real cluster, stock Sentinel beside ours in one run.
 //!
-//! Measures three things: a new Pipeline until it is Ready; the time without writes after the master's
+//! Measures three things: a new Pipeline until it is Ready, beside as many bare pods; the time without writes after the master's
 //! process is killed, with stock Sentinel in pods of the same images on the same nodes, turn by turn;
 //! and how long after Duke's `+switch-master` the new master stands in labels, slices and status. Besides, what agents take at rest.
 //! Prints tables, which `cargo verify --record` keeps in `docs/measurements.md`.
 
+mod floor;
 mod footprint;
 mod group;
 mod record;
@@ -108,37 +109,38 @@ async fn compare(cluster: &Cluster, plan: &Plan, commit: &str) -> Result<()> {
 
 /// Measures the operator that is installed.
 async fn measure(cluster: &Cluster, plan: &Plan, found: &mut Findings) -> Result<()> {
-    let volumes = json!({ "pipeline": { "storage": scene::volumes("512Mi") } });
-    for (spec, sample) in [json!({}), volumes].iter().zip(&mut found.created) {
-        creation(cluster, spec, plan.rounds, sample).await?;
+    let storages = [None, Some(scene::volumes("512Mi"))];
+    for (storage, samples) in storages.iter().zip(&mut found.created) {
+        for round in 1..=plan.rounds {
+            let times = creation(cluster, storage.as_ref()).await?;
+            progress::say(&format!(
+                "creation {round} of {}, and of bare pods: {times:.1?}",
+                plan.rounds
+            ));
+            for (sample, time) in samples.iter_mut().zip(times) {
+                sample.add(time)?;
+            }
+        }
     }
     kills(cluster, plan, found).await
 }
 
-/// From the creation of a Pipeline until it is Ready.
-async fn creation(
-    cluster: &Cluster,
-    spec: &Value,
-    rounds: usize,
-    sample: &mut Sample,
-) -> Result<()> {
-    for round in 1..=rounds {
-        let scene = Scene::open(cluster, "bench-create").await?;
-        let took = scene.time_creation("demo", spec.clone(), PATIENCE).await?;
-        sample.add(took)?;
-        progress::say(&format!(
-            "creation {round} of {rounds}: {} ms",
-            took.as_millis()
-        ));
-        scene.removed().await?;
-    }
-    Ok(())
+/// From the creation of a Pipeline until it is Ready, and the same of as many bare pods.
+async fn creation(cluster: &Cluster, storage: Option<&Value>) -> Result<[Duration; 2]> {
+    let spec = storage.map_or_else(|| json!({}), |it| json!({ "pipeline": { "storage": it } }));
+    let scene = Scene::open(cluster, "bench-create").await?;
+    let pipeline = scene.time_creation("demo", spec, PATIENCE).await?;
+    scene.removed().await?;
+    let scene = Scene::open(cluster, "bench-create").await?;
+    let bare = Box::pin(floor::time_creation(&scene, storage)).await?;
+    scene.removed().await?;
+    Ok([pipeline, bare])
 }
 
 /// What was measured of one operator.
 struct Findings {
-    /// Without volumes, and with them.
-    created: [Sample; 2],
+    /// Without volumes, and with them; each of Pipelines, and of bare pods.
+    created: [[Sample; 2]; 2],
     duke: Outages,
     stock: Outages,
     record: Recorded,
@@ -199,7 +201,14 @@ impl Findings {
     fn new(plan: &Plan) -> Self {
         let strike = if plan.freeze { "SIGSTOP" } else { "kill −9" };
         Self {
-            created: ["created → Ready", "the same with volumes"].map(Sample::new),
+            created: [
+                ["created → Ready", "six bare pods, without an operator"].map(Sample::new),
+                [
+                    "created → Ready, with volumes",
+                    "six bare pods, three with volumes",
+                ]
+                .map(Sample::new),
+            ],
             duke: Outages::new(&format!("{strike} of the master → next write, Duke")),
             stock: Outages::new("the same, stock Sentinel at down-after 1 s"),
             record: Recorded {
@@ -213,7 +222,7 @@ impl Findings {
 
     fn print(&self) {
         progress::print(&table::head());
-        self.created.iter().for_each(Sample::print);
+        self.created.iter().flatten().for_each(Sample::print);
         for sample in [&self.record.label, &self.record.slice, &self.record.status] {
             sample.print();
         }

@@ -97,7 +97,8 @@ pub(super) fn servers(port: u16, script: &str, certificate: Option<&str>) -> Str
     format!("{names}\n---\n{pods}")
 }
 
-fn stateful_set(
+/// Three pods that run a script, and are Ready when they listen.
+pub(super) fn stateful_set(
     name: &str,
     (container, port): (&str, u16),
     script: &str,
