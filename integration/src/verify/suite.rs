@@ -133,10 +133,15 @@ const fn cluster(name: &'static str, longest_minutes: u64, arguments: &'static s
     }
 }
 
+/// The same in their long form.
+const fn long_stories(name: &'static str, longest_minutes: u64, arguments: &'static str) -> Suite {
+    cluster(name, longest_minutes, arguments)
+        .long()
+        .with(&[("STORIES_LONG", "1")])
+}
+
 /// What measures on that cluster.
 const CLUSTER_BENCH: &str = "testbed --cluster verify bench";
-/// What has stories told in their long form.
-const STORIES_LONG: &[(&str, &str)] = &[("STORIES_LONG", "1")];
 
 /// A measurement on a real cluster.
 const fn cluster_bench(name: &'static str, longest_minutes: u64, arguments: &'static str) -> Suite {
@@ -294,23 +299,28 @@ pub(super) const SUITES: &[Suite] = &[
         "test --package integration --features cluster --locked --test cluster --no-run",
     ),
     cluster("cluster", 37, "--test-threads=2"),
-    cluster(
+    long_stories(
         "stories-long",
         240,
-        "--test-threads=2 --include-ignored --skip strikes::",
-    )
-    .long()
-    .with(STORIES_LONG),
-    cluster(
-        "strikes",
-        120,
-        "--test-threads=1 --include-ignored strikes:: --skip nemesis:: --skip stock::",
-    )
-    .long()
-    .with(STORIES_LONG),
-    cluster("beside-stock", 45, "--include-ignored strikes::stock::")
-        .long()
-        .with(STORIES_LONG),
+        "--test-threads=2 --include-ignored --skip strikes:: --skip new_dukes::",
+    ),
+    long_stories("new-dukes", 10, "--include-ignored new_dukes::"),
+    long_stories(
+        "pod-moves",
+        20,
+        "--test-threads=1 --include-ignored strikes::moves:: strikes::forked::",
+    ),
+    long_stories(
+        "pod-kills",
+        45,
+        "--test-threads=1 --include-ignored strikes::kills::",
+    ),
+    long_stories(
+        "pod-deletions",
+        90,
+        "--test-threads=1 --include-ignored strikes::deletions::",
+    ),
+    long_stories("beside-stock", 45, "--include-ignored strikes::stock::"),
     cluster("nemesis-pods", 90, "--include-ignored strikes::nemesis::")
         .long()
         .with(&[("NEMESIS_SEED", "200"), ("NEMESIS_RUNS", "28")]),

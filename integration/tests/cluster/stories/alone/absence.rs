@@ -1,24 +1,22 @@
 //! Those who look after a group are away: all Dukes, the API server, a kubelet, or the operator.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use integration::{
-    process,
-    scene::{PodView, eventually, patiently},
-};
+use integration::scene::{PodView, patiently};
 use serde_json::json;
 use tokio::time::sleep;
 
 use crate::{
     bed::{Bed, SETTLE},
-    stories::{Group, MASTERLESS, SOME, figure, group::CLIENTS, nothing_lost},
+    stories::{Group, MASTERLESS, SOME, figure, nothing_lost},
 };
+
+mod astray;
+mod new_dukes;
 
 /// What a busy machine may cost a client that nothing happens to, in milliseconds.
 const PAUSE: u64 = 1_000;
-/// How long a tick of the kernel's clock is, in which it tells of processes.
-const TICK_MS: u64 = 10;
 /// All that there are.
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 
@@ -50,59 +48,6 @@ async fn clients_write_on_while_there_is_no_duke() -> Result<()> {
     ensure!(report.gap_ms < PAUSE, "no write for {} ms", report.gap_ms);
     nothing_lost("a client of the Service", &report)?;
     group.end().await
-}
-
-/// Timed from when the processes of a majority of them were started.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn new_dukes_soon_name_the_master() -> Result<()> {
-    let bed = Bed::alone().await?;
-    let group = Group::whole(&bed, "new-dukes", &json!({})).await?;
-    let mut times = Vec::new();
-    for _ in 0..10 {
-        bed.cordoned(&NODES, async || {
-            for duke in group.dukes().await? {
-                let process = bed.server(&group.scene, &duke.name).await?;
-                group.scene.delete_pod(&duke.name, true).await?;
-                process.end().await?;
-            }
-            Ok(())
-        })
-        .await?;
-        eventually("the Dukes name a master", MASTERLESS, async || {
-            discover(&group).await
-        })
-        .await?;
-        let named = ticks_now()?;
-        group.settled().await?;
-        let mut starts = Vec::new();
-        for duke in group.dukes().await? {
-            starts.push(bed.server(&group.scene, &duke.name).await?.start);
-        }
-        starts.sort_unstable();
-        times.push(named.saturating_sub(starts[1]) * TICK_MS);
-    }
-    times.sort_unstable();
-    figure("new Dukes name the master after, ms", format!("{times:?}"));
-    group.end().await
-}
-
-/// Asks the Dukes' Service for the master once, and does not wait for a packet that was lost.
-async fn discover(group: &Group<'_>) -> Result<()> {
-    let dukes = format!("redis://{}", group.host("duke", 26379));
-    let mut command = group.bed.program_on(CLIENTS, "timeout")?;
-    command.args(["0.2", "redis-cli", "-u", &dukes]);
-    let said =
-        process::run(command.args(["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"])).await?;
-    ensure!(said.contains("6379"), "{said}");
-    Ok(())
-}
-
-/// Since the machine's start, as the starts of processes are told.
-fn ticks_now() -> Result<u64> {
-    let uptime = fs::read_to_string("/proc/uptime")?;
-    let (seconds, _) = uptime.split_once(' ').context("it has two numbers")?;
-    Ok(seconds.replace('.', "").parse()?)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -17,16 +17,16 @@ use crate::{
 };
 
 mod blow;
+mod deletions;
 mod forked;
+mod kills;
+mod moves;
 mod nemesis;
 mod stock;
 
 /// The longest that writes may take at one and the same master: Dukes and agents hold them for longer if they do so in
 /// vain, and a busy machine for less.
 const PAUSE: u64 = 1_000;
-/// The longest that clients of the Service may wait where no agent is left to pass them on: for kube-proxy, which writes
-/// its rules once a second.
-const UNRELAYED: u64 = 1_400;
 /// From so many values on 95 of 100 can be told from the greatest.
 const MANY: usize = 20;
 /// The first lines of the table.
@@ -42,136 +42,6 @@ struct Strike {
     sentinel_p95: u64,
     /// Of clients of the Service `pipeline-<NAME>`.
     service_p95: u64,
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_masters_pod_hands_over_without_losing_a_write() -> Result<()> {
-    let strike = Strike {
-        name: "deletions",
-        blow: Blow::Deletion,
-        sentinel_p95: 100,
-        service_p95: 200,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn a_master_and_a_replica_that_are_deleted_at_once_lose_no_write() -> Result<()> {
-    let strike = Strike {
-        name: "deletions-of-two",
-        blow: Blow::DeletionOfTwo,
-        sentinel_p95: 100,
-        service_p95: 200,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn masters_that_are_moved_by_order_lose_no_write() -> Result<()> {
-    let strike = Strike {
-        name: "orders",
-        blow: Blow::Order,
-        sentinel_p95: 50,
-        service_p95: 200,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn an_evicted_masters_pod_hands_over_without_losing_a_write() -> Result<()> {
-    let strike = Strike {
-        name: "evictions",
-        blow: Blow::Eviction,
-        sentinel_p95: 100,
-        service_p95: 200,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn a_master_whose_node_is_drained_hands_over_without_losing_a_write() -> Result<()> {
-    let strike = Strike {
-        name: "drained-masters",
-        blow: Blow::Drain,
-        sentinel_p95: 100,
-        service_p95: 200,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn a_rolling_update_hands_over_without_losing_a_write() -> Result<()> {
-    let strike = Strike {
-        name: "rolling-updates",
-        blow: Blow::Roll,
-        sentinel_p95: 100,
-        service_p95: 200,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn clients_of_a_killed_master_write_on_at_the_next_one() -> Result<()> {
-    let strike = Strike {
-        name: "kills",
-        blow: Blow::Kill,
-        sentinel_p95: 300,
-        service_p95: 500,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn clients_of_a_master_that_is_deleted_by_force_write_on_at_the_next_one() -> Result<()> {
-    let strike = Strike {
-        name: "forced-deletions",
-        blow: Blow::ForcedDeletion,
-        sentinel_p95: 500,
-        service_p95: 500,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn a_master_that_comes_back_empty_takes_no_key_with_it() -> Result<()> {
-    let strike = Strike {
-        name: "losses",
-        blow: Blow::Loss,
-        sentinel_p95: 300,
-        service_p95: 500,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn clients_of_a_master_whose_agent_dies_write_on_at_the_next_one() -> Result<()> {
-    let strike = Strike {
-        name: "kills-of-agents",
-        blow: Blow::KillOfAgent,
-        sentinel_p95: 300,
-        service_p95: UNRELAYED,
-    };
-    strike.again_and_again().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
-async fn clients_of_a_master_whose_container_is_killed_write_on_at_the_next_one() -> Result<()> {
-    let strike = Strike {
-        name: "kills-of-containers",
-        blow: Blow::KillOfContainer,
-        sentinel_p95: 300,
-        service_p95: UNRELAYED,
-    };
-    strike.again_and_again().await
 }
 
 impl Strike {
