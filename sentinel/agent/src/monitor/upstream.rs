@@ -54,14 +54,14 @@ impl Upstream {
         Self { server, dukes }
     }
 
-    /// Tells the `monitor` of each finding that lasts, and of its end.
+    /// Tells the `monitor` of each finding that lasts, and when there is none any more. One stands until the next has lasted.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
         loop {
             sleep(PERIOD).await;
             while let Some(Look::Astray(astray)) = self.look().await {
                 self.follow(astray, monitor).await;
-                monitor.find_astray(None);
             }
+            monitor.find_astray(None);
         }
     }
 

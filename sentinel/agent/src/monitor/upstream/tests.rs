@@ -149,3 +149,16 @@ async fn a_replica_that_is_promoted_is_ready_before_the_dukes_name_it() {
     );
     pod.stays_ready(CONFIRMATION).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_pod_is_not_ready_between_one_finding_and_the_next() {
+    let pod = Pod::replica();
+    pod.electorate.name(&[Some(OTHER); 3]);
+    pod.readiness_after(FOUND).await.unwrap_err();
+    let cleared = || timeout(FOUND, pod.monitor.wait_until(|it| it.astray.is_none()));
+    pod.electorate.name(&[Some("10.0.0.4:6379"); 3]);
+    assert!(cleared().await.is_err(), "after another failover");
+    pod.heard_its_master(30);
+    assert!(cleared().await.is_err(), "when its link falls silent");
+    assert_eq!(pod.monitor.knowledge().astray, Some(Astray::Unheard));
+}
