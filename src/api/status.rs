@@ -147,7 +147,7 @@ pub struct PipelineStatus {
     #[schemars(with = "Option<String>")]
     pub durability: Option<Durability>,
 
-    /// How soon that master wrote its log to its disk (`appendfsync`), where the class is `AckedDurable`.
+    /// The `appendfsync` of the master when it was last seen, where the class is `AckedDurable`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub append_fsync: Option<String>,
 

@@ -2359,8 +2359,8 @@ spec:
             properties:
               appendFsync:
                 description: >-
-                  How soon that master wrote its log to its disk (`appendfsync`), where the class
-                  is `AckedDurable`.
+                  The `appendfsync` of the master when it was last seen, where the class is
+                  `AckedDurable`.
                 nullable: true
                 type: string
               binding:
