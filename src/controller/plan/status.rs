@@ -41,6 +41,7 @@ pub mod figures;
 mod nodes;
 pub mod phase;
 mod pods;
+mod replicas;
 pub mod spread;
 
 /// What was decided, as far as the status speaks of it.
@@ -102,7 +103,7 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
         credentials::verdict(now, decisions.users, decisions.rotation),
         master(now, decisions),
         agreement(now),
-        replicas(now),
+        replicas::in_sync(now),
         configuration(now, decisions.settings),
         pods::updated(now, decisions),
     ];
@@ -248,7 +249,7 @@ pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineSt
     } else {
         master_of_dukes(now)
     };
-    let group = [available, agreement(now), replicas(now)];
+    let group = [available, agreement(now), replicas::in_sync(now)];
     let unknown = |kind: ConditionType| Verdict {
         kind,
         truth: ConditionStatus::Unknown,
@@ -427,49 +428,6 @@ fn agreement(now: &Situation<'_>) -> Verdict {
         Reason::AsWanted,
         "a majority of the Dukes names the same master",
     )
-}
-
-fn replicas(now: &Situation<'_>) -> Verdict {
-    let kind = ConditionType::ReplicasInSync;
-    let wanted = usize::from(now.wanted.data.saturating_sub(1));
-    if figures::replicas_in_sync(now) >= wanted {
-        return verdict(
-            kind,
-            true,
-            Reason::AsWanted,
-            format!("{wanted} replicas follow the master"),
-        );
-    }
-    let lagging: Vec<String> = now
-        .others()
-        .filter(|pod| !now.keeps_up(pod))
-        .map(|pod| match now.why_unreadable(pod) {
-            Some(why) => format!("{} {} ({why})", pod.facts.name, lag(pod)),
-            None => format!("{} {}", pod.facts.name, lag(pod)),
-        })
-        .collect();
-    if lagging.is_empty() {
-        let message = format!("fewer than {wanted} replicas run");
-        return verdict(kind, false, Reason::PodsStarting, message);
-    }
-    let message = format!("not in sync with the master: {}", lagging.join(", "));
-    verdict(kind, false, Reason::Syncing, message)
-}
-
-/// What keeps a replica from being in sync, a clause.
-fn lag(pod: &DataPod) -> &'static str {
-    let Some(report) = pod.answer.given() else {
-        return "does not answer the operator";
-    };
-    match &report.role {
-        _ if report.loading => "loads its data",
-        _ if report.is_blank() => "has not been told yet whom to follow",
-        Role::Master => "takes itself for a master",
-        Role::Replica { syncing: true, .. } => "is copying the data",
-        Role::Replica { link_up: false, .. } => "has no link to its master",
-        _ if report.is_link_silent() => "hears nothing of its master",
-        Role::Replica { .. } => "follows another one",
-    }
 }
 
 fn configuration(now: &Situation<'_>, settings: &Settings) -> Verdict {

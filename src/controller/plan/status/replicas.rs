@@ -1,0 +1,52 @@
+//! The verdict on replicas: whether as many follow the master as are wanted, and if not, what keeps each.
+
+use super::{figures, verdict};
+use crate::{
+    api::condition::{ConditionType, Reason, Verdict},
+    controller::{observe::DataPod, plan::situation::Situation},
+    redis_client::node::Role,
+};
+
+/// The verdict.
+pub(super) fn in_sync(now: &Situation<'_>) -> Verdict {
+    let kind = ConditionType::ReplicasInSync;
+    let wanted = usize::from(now.wanted.data.saturating_sub(1));
+    if figures::replicas_in_sync(now) >= wanted {
+        return verdict(
+            kind,
+            true,
+            Reason::AsWanted,
+            format!("{wanted} replicas follow the master"),
+        );
+    }
+    let lagging: Vec<String> = now
+        .others()
+        .filter(|pod| !now.keeps_up(pod))
+        .map(|pod| match now.why_unreadable(pod) {
+            Some(why) => format!("{} {} ({why})", pod.facts.name, lag(pod)),
+            None => format!("{} {}", pod.facts.name, lag(pod)),
+        })
+        .collect();
+    if lagging.is_empty() {
+        let message = format!("fewer than {wanted} replicas run");
+        return verdict(kind, false, Reason::PodsStarting, message);
+    }
+    let message = format!("not in sync with the master: {}", lagging.join(", "));
+    verdict(kind, false, Reason::Syncing, message)
+}
+
+/// What keeps a replica from being in sync, a clause.
+fn lag(pod: &DataPod) -> &'static str {
+    let Some(report) = pod.answer.given() else {
+        return "does not answer the operator";
+    };
+    match &report.role {
+        _ if report.loading => "loads its data",
+        _ if report.is_blank() => "has not been told yet whom to follow",
+        Role::Master => "takes itself for a master",
+        Role::Replica { syncing: true, .. } => "is copying the data",
+        Role::Replica { link_up: false, .. } => "has no link to its master",
+        _ if report.is_link_silent() => "hears nothing of its master",
+        Role::Replica { .. } => "follows another one",
+    }
+}
