@@ -58,15 +58,16 @@ impl Upstream {
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
         loop {
             sleep(PERIOD).await;
-            while let Some(Look::Astray(astray)) = self.look().await {
-                self.follow(astray, monitor).await;
+            let mut look = self.look().await;
+            while let Some(Look::Astray(astray)) = look {
+                look = self.follow(astray, monitor).await;
             }
             monitor.find_astray(None);
         }
     }
 
-    /// Looks again and again, until something else is found or nothing has been for long.
-    async fn follow(&self, astray: Astray, monitor: &Monitor) {
+    /// Looks again and again until something else is found, and returns that. Nothing if no look has told for long.
+    async fn follow(&self, astray: Astray, monitor: &Monitor) -> Option<Look> {
         let first = Instant::now();
         let mut last = first;
         let is_about =
@@ -76,13 +77,14 @@ impl Upstream {
             match self.look().await {
                 Some(Look::Astray(found)) if found == astray => last = Instant::now(),
                 Some(Look::Undecided(master)) if is_about(master) => continue,
-                Some(_) => return,
+                other @ Some(_) => return other,
                 None => continue,
             }
             if last - first >= CONFIRMATION {
                 monitor.find_astray(Some(astray));
             }
         }
+        None
     }
 
     /// Nothing if the server does not tell.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::time::timeout;
 
 use super::*;
-use crate::stage::{Electorate, HEARTBEAT_SECONDS, IN_SYNC, MASTER, Role, Server};
+use crate::stage::{Cable, Electorate, HEARTBEAT_SECONDS, IN_SYNC, MASTER, Role, Server};
 
 const OWN: &str = "10.0.0.1:6379";
 const FOLLOWED: &str = "10.0.0.2:6379";
@@ -161,4 +161,22 @@ async fn a_pod_is_not_ready_between_one_finding_and_the_next() {
     pod.heard_its_master(30);
     assert!(cleared().await.is_err(), "when its link falls silent");
     assert_eq!(pod.monitor.knowledge().astray, Some(Astray::Unheard));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_stalls_between_one_finding_and_the_next_stays_unready() {
+    let delay = Duration::from_millis(20);
+    for step in 0..20 {
+        let pod = Pod::replica();
+        for duke in &pod.electorate.addresses {
+            Cable::Whole(delay).lay(&duke.to_string());
+        }
+        pod.electorate.name(&[Some(OTHER); 3]);
+        pod.readiness_after(2 * FOUND).await.unwrap_err();
+        pod.electorate.name(&[Some("10.0.0.4:6379"); 3]);
+        sleep(delay * step).await;
+        pod.server.hold(true);
+        let cleared = timeout(FOUND, pod.monitor.wait_until(|it| it.astray.is_none()));
+        assert!(cleared.await.is_err(), "stalled after {step} delays");
+    }
 }
