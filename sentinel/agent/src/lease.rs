@@ -130,6 +130,10 @@ impl Lease {
     /// Learns now and then where the Dukes are, and which replicas it has to have as master: when the server becomes master
     /// their name may not be found. Dukes of a new group may not know either yet, and are soon asked again.
     async fn look_around(&self, mandate: &watch::Sender<Mandate>) -> ! {
+        if mandate.borrow().is_heard() {
+            // A reign has just ended. The report of the server's end and the relay need the same connections, and clients wait for them.
+            sleep(PATIENCE).await;
+        }
         let mut pause = PATIENCE;
         loop {
             if let Some(consent) = self.dukes.consult_known().await {
@@ -232,7 +236,12 @@ impl Lease {
     async fn call_followers(&self, replicas: &Replicas, lately: Duration) -> Option<Duration> {
         let info = self.link.order(&["INFO", "replication"]).await.ok()?;
         let in_sync = info.as_text().map(|text| followers::read(text, lately));
-        let in_sync = in_sync.unwrap_or_default();
+        let mut in_sync = in_sync.unwrap_or_default();
+        if !replicas.hosts.is_empty() {
+            // Whoever else follows cannot be made master, and need not be in reach.
+            let own = self.dukes.announced.ip();
+            in_sync.retain(|replica| replica.ip() == own || replicas.hosts.contains(&replica.ip()));
+        }
         // One that is on its way out of the group may still follow, and stands in for nobody.
         let follows = |host: &IpAddr| in_sync.iter().any(|replica| replica.ip() == *host);
         if in_sync.len() < replicas.count || !replicas.hosts.iter().all(follows) {

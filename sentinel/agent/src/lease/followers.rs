@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 /// Where the replicas are that have their copy, and were surely heard `within` this time. Other lines are skipped.
@@ -31,7 +32,9 @@ fn read_replica(fields: &str, within: Duration) -> Option<SocketAddr> {
     let lag: i64 = field("lag")?.parse().ok()?;
     let is_heard = u64::try_from(lag).unwrap_or(0) < within.as_secs();
     let ip: IpAddr = field("ip").filter(|_| is_whole && is_heard)?.parse().ok()?;
-    Some(SocketAddr::new(ip, field("port")?.parse().ok()?))
+    // Tools that follow a master tell no port.
+    let port: NonZeroU16 = field("port")?.parse().ok()?;
+    Some(SocketAddr::new(ip, port.get()))
 }
 
 #[cfg(test)]

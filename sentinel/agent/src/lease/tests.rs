@@ -112,6 +112,35 @@ async fn an_outage_of_the_dukes_alone_stops_nobodys_writes() {
     assert_eq!(scene.server.holds(), 0);
 }
 
+/// As a tool does that copies the data elsewhere. It tells no port, or one at which nobody listens.
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_is_no_data_node_need_not_be_in_reach() {
+    for (nodes, stranger) in [
+        ("127.0.0.1:1 127.0.0.1:2 127.0.0.1:3", "ip=127.0.0.1,port=0"),
+        (
+            "10.0.0.1:6379 127.0.0.1:2 127.0.0.1:3",
+            "ip=10.9.9.9,port=6379",
+        ),
+    ] {
+        let scene = Scene::begin(Electorate::start(3, 2));
+        scene.agent.abort();
+        let own = nodes.split(' ').next().unwrap();
+        scene.dukes.give_nodes(nodes);
+        scene.dukes.give_durability("bounded");
+        scene.dukes.name(&[Some(own); 3]);
+        let line = format!("slave2:{stranger},state=online,offset=7,lag=0\r\n");
+        scene.server.say_in_info(scene.server.info() + &line);
+        let agent = start_with(&scene.server, scene.dukes.seen_by(own));
+        sleep(LONG).await;
+        scene.dukes.name(&[None; 3]);
+        sleep(LONG).await;
+        assert_eq!(scene.server.holds(), 0, "{stranger}");
+        scene.replicas[1].stop();
+        assert!(scene.is_held(BOUND).await, "it stands in for nobody");
+        agent.abort();
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_replica_that_is_away_for_a_moment_in_an_outage_of_the_dukes_stops_nobody() {
     let scene = Scene::new("bounded").await;
@@ -352,6 +381,19 @@ async fn a_master_that_gets_its_role_back_behind_a_cut_is_held_in_time() {
         assert!(scene.is_held(BOUND).await, "{offset:?}");
         scene.agent.abort();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_lease_of_a_deposed_master_leaves_the_dukes_alone_while_its_clients_move() {
+    let scene = Scene::new("bounded").await;
+    sleep(RENEWAL / 2).await;
+    let before = scene.dukes.asked();
+    scene.server.become_role(DEMOTED);
+    scene.server.cut();
+    sleep(PATIENCE / 2).await;
+    assert_eq!(scene.dukes.asked(), before);
+    sleep(PATIENCE).await;
+    assert_eq!(scene.dukes.asked(), before + 3);
 }
 
 #[tokio::test(start_paused = true)]

@@ -34,10 +34,12 @@ struct State {
     nodes: String,
     are_former: bool,
     are_one: bool,
+    asked: usize,
 }
 
 impl State {
-    fn answer(&self, duke: usize, others: &[SocketAddr], words: &[String]) -> Frame {
+    fn answer(&mut self, duke: usize, others: &[SocketAddr], words: &[String]) -> Frame {
+        self.asked += 1;
         let named = self.named[duke].as_deref();
         match words[1].as_str() {
             "GROUP" if self.are_former => Frame::error("NOPERM this user has no permissions"),
@@ -85,6 +87,7 @@ impl Electorate {
             nodes: vec!["127.0.0.1:6379"; replicas + 1].join(" "),
             are_former: false,
             are_one: false,
+            asked: 0,
         }));
         let stall = Arc::new(Notify::new());
         let mut services = Vec::new();
@@ -115,6 +118,11 @@ impl Electorate {
             state,
             stall,
         }
+    }
+
+    /// How many questions they have answered, all together.
+    pub(crate) fn asked(&self) -> usize {
+        self.state.lock().unwrap().asked
     }
 
     /// They do not know `DUKE GROUP` from now on.
