@@ -116,7 +116,7 @@ impl Endpoints {
     }
 
     async fn ready(&self) -> Page {
-        if self.relay.as_deref().is_some_and(Relay::is_lingering) {
+        if self.relay.as_deref().is_some_and(Relay::is_lingering_open) {
             return Page::line(StatusCode::OK, "passes clients on to the master");
         }
         let begun = Instant::now();

@@ -61,6 +61,10 @@ const ASK_SOON: Duration = Duration::from_millis(5);
 /// How long the server's address is tried for. The server may be dying or starting just now, and a child that it has forked
 /// holds its port for a moment.
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);
+/// How long the address is kept for a login at the server, when it is due to be given back.
+const LOGIN_PATIENCE: Duration = Duration::from_millis(20);
+/// The same for a server that is master again. Dukes bear with one that stands still, and replace one at whose address they are refused.
+const STALL_PATIENCE: Duration = Duration::from_secs(3);
 
 /// How far a relay is.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -123,6 +127,11 @@ impl Relay {
     /// Whether it stands in for a server that is being stopped.
     pub(crate) fn is_lingering(&self) -> bool {
         self.phase.borrow().has_clients() && self.lingers_until.get().is_some()
+    }
+
+    /// The same, as long as it takes new clients. Its last ones may have to wait for a server that saves its data.
+    pub(crate) fn is_lingering_open(&self) -> bool {
+        *self.phase.borrow() == Phase::StandsIn && self.is_lingering()
     }
 
     /// Whether clients may take the server for the master, and would not be passed on.
@@ -194,9 +203,16 @@ impl Relay {
         }
         self.phase.send_replace(Phase::Ending);
         listener.end_last_round();
+        let is_master = *leads_to.borrow() == self.address.announced
+            || monitor.knowledge().has_reigned_since(reigns);
+        let patience = if is_master {
+            STALL_PATIENCE
+        } else {
+            LOGIN_PATIENCE
+        };
         let link = tokio::select! {
             never = listener.serve(&self.metrics) => never,
-            link = self.address.prepare_return() => link,
+            link = self.address.prepare_return(patience) => link,
         };
         let tunnels = listener.close();
         // Not before: the server may be waiting for its port.

@@ -22,8 +22,6 @@ use crate::supervisor::Supervisor;
 const EVERYWHERE: &str = "* -::*";
 /// How long a login may take, or sending clients away.
 const ORDER_PATIENCE: Duration = Duration::from_secs(1);
-/// How long the address is kept for a login at the server, when it is due to be given back.
-const LOGIN_PATIENCE: Duration = Duration::from_millis(20);
 /// From one attempt to the next.
 const RETRY: Duration = Duration::from_millis(10);
 /// The same, when the server refused.
@@ -109,9 +107,10 @@ impl Address {
         self.listen_on(&loopback, None).await.map(Claim::Living)
     }
 
-    /// A connection on which the address can be [given back](Self::give_back) at once. Nobody listens there until that is done.
-    pub(super) async fn prepare_return(&self) -> Option<Link> {
-        let entered = timeout(LOGIN_PATIENCE, Link::enter(&self.server, &self.users));
+    /// A connection on which the address can be [given back](Self::give_back) at once, if the server lets the agent in with so much
+    /// `patience`. Nobody listens there until that is done.
+    pub(super) async fn prepare_return(&self, patience: Duration) -> Option<Link> {
+        let entered = timeout(patience, Link::enter(&self.server, &self.users));
         entered.await.ok()?.ok()
     }
 
@@ -208,7 +207,7 @@ mod tests {
     async fn a_server_that_fails_late_to_take_its_new_address_gets_its_old_one_again() {
         let server = Stage::start(DEMOTED);
         let address = address(&server);
-        let link = address.prepare_return().await;
+        let link = address.prepare_return(ORDER_PATIENCE).await;
         server.refuse_to_listen(1);
         server.hold(true);
         let fork = async {

@@ -1,8 +1,8 @@
 //! A Duke that does as it is told.
 
 use std::io::{BufRead as _, BufReader, Read, Write};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
@@ -15,7 +15,7 @@ use crate::responder::Responder;
 pub(crate) struct Duke {
     pub(crate) port: u16,
     server: u16,
-    successor: Arc<AtomicU16>,
+    successor: Arc<Mutex<SocketAddr>>,
     orders: Arc<AtomicUsize>,
     refusals: Arc<AtomicUsize>,
     has_moved: Arc<AtomicBool>,
@@ -30,7 +30,7 @@ impl Duke {
         let duke = Self {
             port: listener.local_addr().unwrap().port(),
             server,
-            successor: Arc::new(successor.into()),
+            successor: Arc::new(Mutex::new((Ipv4Addr::LOCALHOST, successor).into())),
             orders: Arc::new(AtomicUsize::new(0)),
             refusals: Arc::new(refusals.into()),
             has_moved: Arc::new(AtomicBool::new(false)),
@@ -40,13 +40,13 @@ impl Duke {
         let (orders, has_moved) = (Arc::clone(&duke.orders), Arc::clone(&duke.has_moved));
         let (asked, exited) = (Arc::clone(&duke.asked), Arc::clone(&duke.exited));
         let (successor, refusals) = (Arc::clone(&duke.successor), Arc::clone(&duke.refusals));
-        let successor = move || successor.load(Ordering::Relaxed);
+        let successor = move || *successor.lock().unwrap();
         let answer = move |words: &[&str]| match words {
             ["DUKE", "GROUP"] => {
                 asked.store(true, Ordering::Relaxed);
                 let master = has_moved
                     .load(Ordering::Relaxed)
-                    .then(|| format!("127.0.0.1:{}", successor()));
+                    .then(|| successor().to_string());
                 let nodes = "127.0.0.1:1 127.0.0.1:2 127.0.0.1:3";
                 Frame::command(
                     [&master.unwrap_or_default(), "", nodes, "bounded", "duke"]
@@ -58,7 +58,7 @@ impl Duke {
                 if orders.fetch_add(1, Ordering::Relaxed) < refusals.load(Ordering::Relaxed) {
                     return Frame::error("INPROG another failover");
                 }
-                follow(server, successor());
+                follow(server, successor().port());
                 has_moved.store(true, Ordering::Relaxed);
                 Frame::ok()
             }
@@ -89,7 +89,7 @@ impl Duke {
 
     /// Has the server follow its successor, as somebody orders it to.
     pub(crate) fn move_master(&self) {
-        follow(self.server, self.successor.load(Ordering::Relaxed));
+        follow(self.server, self.successor.lock().unwrap().port());
         self.fail_over();
     }
 
@@ -108,9 +108,9 @@ impl Duke {
         self.exited.lock().unwrap().clone()
     }
 
-    /// Has the server at this port for the successor from now on.
-    pub(crate) fn replace_successor(&self, port: u16) {
-        self.successor.store(port, Ordering::Relaxed);
+    /// Has the server at this address for the successor from now on.
+    pub(crate) fn replace_successor(&self, address: impl Into<SocketAddr>) {
+        *self.successor.lock().unwrap() = address.into();
     }
 
     /// Names nobody any more.

@@ -190,7 +190,7 @@ fn nobody_is_led_to_a_master_that_was_replaced_while_the_port_was_waited_for() {
     let attempts = || scene.agent.log().matches("in use").count();
     wait_for("the agent to try", || attempts() > 0);
     let next = free_port();
-    scene.duke.replace_successor(next);
+    scene.duke.replace_successor((Ipv4Addr::LOCALHOST, next));
     let before = attempts();
     wait_for("it to try again", || attempts() > before + 1);
     drop(holder);
@@ -248,6 +248,46 @@ fn nobody_is_passed_on_for_longer_because_the_former_master_stands_still() {
     send("CONT", server);
     assert_eq!(read.unwrap(), 0, "it is to come again");
     has_its_address_back(&scene);
+}
+
+/// Dukes take a master for dead whose connections end while new ones are refused.
+#[test]
+fn nobody_is_refused_at_a_server_that_is_master_again_and_stands_still() {
+    let scene = scene("returned", &[]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.move_master();
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    let mut client = TcpStream::connect(scene.agent.server).unwrap();
+    assert_eq!(ask(&mut client, &["SET", "b", "1"]), Some(Frame::ok()));
+    let server = scene.agent.children()[0];
+    send("STOP", server);
+    scene.duke.replace_successor(scene.agent.server);
+    assert_eq!(client.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
+    // Each of these says nothing, and is cut off after a tenth of a second.
+    let is_taken = |_| {
+        let read = TcpStream::connect(scene.agent.server).and_then(|mut it| it.read(&mut [0; 8]));
+        read.is_ok()
+    };
+    let are_taken = (0..3).all(is_taken);
+    send("CONT", server);
+    assert!(are_taken, "{}", scene.agent.log());
+    has_its_address_back(&scene);
+}
+
+#[test]
+fn a_pod_that_is_stopped_is_not_ready_beyond_its_relay_while_its_server_stands_still() {
+    let script = "until [ -e go ]; do sleep 0.01; done";
+    fs::write(folder("saving").join("script"), script).unwrap();
+    let mut scene = scene("saving", &["--shutdown", "script"]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.agent.signal("TERM");
+    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    let server = scene.agent.children()[0];
+    send("STOP", server);
+    scene.agent.becomes(503, "");
+    send("CONT", server);
+    fs::write(scene.agent.folder.join("go"), "").unwrap();
+    scene.agent.ends_with(0);
 }
 
 #[test]
