@@ -45,6 +45,8 @@ const PROMOTION_PATIENCE: Duration = Duration::from_millis(50);
 const NOTE_PATIENCE: Duration = Duration::from_secs(2);
 /// How long the signal may take that follows the hook. An agent that ends before the hook does makes that fail.
 const SIGNAL_PATIENCE: Duration = Duration::from_secs(2);
+/// What the kubelet leaves behind that signal in any case.
+const LAST_GRACE: Duration = Duration::from_secs(2);
 
 /// The signals that say stop.
 struct Signals {
@@ -105,9 +107,12 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
         };
         tokio::select! {
             () = time_up => warn!("stops the server before it is ready for that, since no time is left"),
-            () = agent.prepare_to_stop() => if let Some(hook) = hook {
+            is_replica = agent.prepare_to_stop() => if let Some(hook) = hook {
                 drop(hook);
                 drop(timeout(SIGNAL_PATIENCE, signals.next()).await);
+                if is_replica {
+                    agent.make_way_if_promoted().await;
+                }
             },
         }
     };
@@ -205,8 +210,8 @@ impl Agent {
         self.supervisor.keep_running(&self.monitor, after_end).await
     }
 
-    /// Has another server made master, and the user's script run.
-    async fn prepare_to_stop(&self) {
+    /// Has another server made master, and the user's script run. Says whether the server is a replica then.
+    async fn prepare_to_stop(&self) -> bool {
         let mut handover = Handover::new(&self.monitor, &self.dukes, self.settings.grace_period);
         let deadline = handover.deadline();
         if let Some(relay) = &self.relay {
@@ -233,11 +238,22 @@ impl Agent {
                 }
                 let known = self.monitor.look(Duration::ZERO, LOOK_PATIENCE).await;
                 if is_last && !known.is_master() {
-                    break;
+                    return true;
                 }
             }
+            false
         };
-        tokio::join!(succession, script);
+        tokio::join!(succession, script).0
+    }
+
+    /// Hands the role over once more if the server has got it since the hook ended, as one may that has not renounced it.
+    async fn make_way_if_promoted(&self) {
+        // Its time includes the look, and leaves half for the server to save its data.
+        let mut handover = Handover::new(&self.monitor, &self.dukes, LAST_GRACE);
+        let known = self.monitor.look(Duration::ZERO, LOOK_PATIENCE).await;
+        if known.is_master() {
+            self.make_way(&mut handover).await;
+        }
     }
 
     /// Sees that a living master is not moved to this server, which is about to stop: it would take writes, and stop with

@@ -9,6 +9,7 @@ mod duke;
 mod encryption;
 #[path = "../../src/stage/hello.rs"]
 mod hello;
+mod late_promotion;
 mod lease;
 #[path = "../../../tests/group/port.rs"]
 mod port;

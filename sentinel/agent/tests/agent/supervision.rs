@@ -144,7 +144,7 @@ fn master(name: &str, successor: &Process, refusals: usize) -> (Process, Duke) {
 }
 
 /// Starts the hook of an agent's container.
-fn hook(agent: &Process) -> Child {
+pub(crate) fn hook(agent: &Process) -> Child {
     let mut hook = Command::new(env!("CARGO_BIN_EXE_duke-agent"));
     let hook = hook.arg("pre-stop").arg(agent.folder.join("hook"));
     hook.spawn().unwrap()
