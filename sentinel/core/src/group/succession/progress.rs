@@ -401,12 +401,12 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         let State::HandingOver(it) = &mut self.state else {
             return;
         };
-        if it.epoch == in_epoch && reply.as_error().is_some() {
+        if let Some(error) = reply.as_error().filter(|_| it.epoch == in_epoch) {
             tracing::warn!(
                 ?reply,
-                "the master does not hold its clients' writes: grant +client|pause +client|unpause"
+                "the master does not hold its clients' writes; if it may not, grant +client|pause +client|unpause"
             );
-            let next = it.plan.refused_to_hold(now, group.fresh(&it.target));
+            let next = it.plan.refused_to_hold(now, error, group.fresh(&it.target));
             self.take(now, group, next);
         }
     }

@@ -388,13 +388,20 @@ impl Switchover {
         }
     }
 
-    /// The master answered that it does not hold writes: nothing of it was done.
-    pub(super) fn refused_to_hold(&mut self, now: Time, target: Option<&Info>) -> Next {
+    /// The master answered with this `error` that it does not hold writes: nothing of it was done.
+    pub(super) fn refused_to_hold(
+        &mut self,
+        now: Time,
+        error: &[u8],
+        target: Option<&Info>,
+    ) -> Next {
         if !matches!(self.step, Step::Holding { .. }) {
             return Next::Wait;
         }
         self.hold = None;
-        if self.holds {
+        // A script ends, and may have written more than the target reads in the time that a move without a pause gives it.
+        let is_passing = error.starts_with(b"BUSY") && !self.insists;
+        if self.holds || is_passing {
             return Next::Abandon(Why::Master);
         }
         self.demote(now, target.map_or(0, |target| target.offset), false)

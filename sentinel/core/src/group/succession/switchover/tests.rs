@@ -174,23 +174,30 @@ fn a_master_that_does_not_hold_writes_is_demoted_first_all_the_same() {
         held: false,
         unpause: false,
     };
-    assert_eq!(plan.refused_to_hold(at(2), Some(&near)), demote);
+    assert_eq!(plan.refused_to_hold(at(2), b"NOPERM", Some(&near)), demote);
     assert!(!plan.may_hold());
     assert_eq!(advance(&mut plan, 3, Some(&away(12)), &near), Next::Wait);
     let next = advance(&mut plan, 4, Some(&away(12)), &replica(11, "down"));
     assert_eq!(next, Next::Promote, "it has read everything there was");
     let mut plan = holding(Cause::Coordination);
     assert_eq!(
-        plan.refused_to_hold(at(2), Some(&near)),
+        plan.refused_to_hold(at(2), b"NOPERM", Some(&near)),
         Next::Abandon(Why::Master)
     );
+}
+
+#[test]
+fn a_master_that_is_only_too_busy_to_hold_writes_stays_master() {
+    let error = b"BUSY Redis is busy running a script";
+    let next = holding(Cause::Order).refused_to_hold(at(2), error, Some(&replica(9, "up")));
+    assert_eq!(next, Next::Abandon(Why::Master));
 }
 
 #[test]
 fn a_target_that_is_not_heard_is_not_promoted_although_no_writes_were_held() {
     let (near, old) = (replica(9, "up"), away(12));
     let mut plan = holding(Cause::Order);
-    plan.refused_to_hold(at(2), Some(&near));
+    plan.refused_to_hold(at(2), b"NOPERM", Some(&near));
     assert_eq!(advance(&mut plan, 3, Some(&old), &near), Next::Wait);
     let pair = Pair {
         master: Some(&old),
