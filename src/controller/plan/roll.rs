@@ -152,7 +152,8 @@ fn may_replace(
     may_lose(now, pod)?;
     let is_on_trial = |other: &&DataPod| {
         // Whoever has to go itself shows nothing.
-        let has_to_go = other.facts.terminating || restarts.contains(&other.facts.uid);
+        let is_extra = other.ordinal >= now.wanted.data && pod.ordinal < now.wanted.data;
+        let has_to_go = is_extra || other.facts.terminating || restarts.contains(&other.facts.uid);
         // Nor does one that no node has room for.
         let is_starting = other.answer.given().is_none() && other.facts.node.is_some();
         other.facts.revision == revision && is_starting && !has_to_go

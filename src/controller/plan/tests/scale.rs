@@ -324,3 +324,14 @@ fn a_pod_that_may_not_leave_yet_finds_its_file_when_it_is_made_anew() {
     scene.live(2, "r2", 3);
     assert_eq!(files(&scene).pods, 2);
 }
+
+#[test]
+fn a_pod_that_is_to_leave_and_does_not_start_keeps_no_other_from_being_mended() {
+    let mut scene = Scene::settled(3, 3);
+    scene.wanted.data = 2;
+    scene.live(3, "r2", 3);
+    scene.crash(1);
+    scene.crash(2);
+    scene.pod(2).facts.revision = "r2".to_owned();
+    assert_eq!(scene.deleted(), ["pipeline-tea-1"]);
+}
