@@ -88,6 +88,8 @@ pub struct PodFacts {
     pub main: MainContainer,
     /// The claim of its volume, by name, if it has one of its own, which stays when the pod goes.
     pub claim: Option<String>,
+    /// Since when it has no node because that claim has no volume yet.
+    pub claim_awaited_since: Option<Timestamp>,
     /// When its kubelet was last asked to renew its files.
     pub files_requested: Option<Timestamp>,
     /// Whether its kubelet probes it by TLS. The agents of pods that earlier versions made speak none at their port.
@@ -141,6 +143,7 @@ impl PodFacts {
             image: main_spec(pod).and_then(|main| main.image.clone()),
             main,
             claim: claim(pod),
+            claim_awaited_since: trouble::claim_awaited_since(pod),
             files_requested: requested.and_then(|time| time.parse().ok()),
             is_probed_by_tls: is_probed_by_tls(pod),
         })

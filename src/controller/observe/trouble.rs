@@ -3,6 +3,7 @@
 //! Says the same for as long as the trouble is the same: no counters, no times, no pauses of the
 //! kubelet's, so that a status that quotes it does not change while nothing changes.
 
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
 
 /// How much is quoted of what a process said last.
@@ -16,10 +17,7 @@ const AGENT_LINE: &str = "{\"timestamp\":";
 #[must_use]
 pub(super) fn of(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
-    let conditions = status.conditions.iter().flatten();
-    let mut unscheduled = conditions
-        .filter(|condition| condition.type_ == "PodScheduled" && condition.status == "False");
-    if let Some(condition) = unscheduled.next() {
+    if let Some(condition) = unscheduled(pod) {
         let message = condition.message.as_deref().unwrap_or("no node fits");
         return Some(format!("it cannot be scheduled: {message}"));
     }
@@ -35,6 +33,18 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
     init.chain(containers)
         .filter(|container| !container.ready)
         .find_map(of_container)
+}
+
+/// Since when the scheduler has waited for a pod's claim: for it to be seen, or to be given a volume.
+pub(super) fn claim_awaited_since(pod: &Pod) -> Option<Timestamp> {
+    let condition = unscheduled(pod)?;
+    let message = condition.message.as_ref()?.to_lowercase();
+    let since = condition.last_transition_time.as_ref()?.0;
+    message.contains("persistentvolumeclaim").then_some(since)
+}
+
+fn unscheduled(pod: &Pod) -> Option<&PodCondition> {
+    condition(pod, "PodScheduled").filter(|scheduled| scheduled.status == "False")
 }
 
 /// A pod's condition of this type.
@@ -229,5 +239,23 @@ mod tests {
         let line = "1:M 28 Nov 2026 10:00:00.123 # Can't open the append-only file";
         assert_eq!(last_words(line), "Can't open the append-only file");
         assert_eq!(last_words("Error: no such file"), "Error: no such file");
+    }
+
+    #[test]
+    fn a_wait_for_a_claim_is_told_from_other_reasons_not_to_be_scheduled() {
+        let since: Timestamp = "2026-11-28T10:00:00Z".parse().unwrap();
+        for (reason, is_claim) in [
+            ("pod has unbound immediate PersistentVolumeClaims", true),
+            ("persistentvolumeclaim \"data-0\" not found", true),
+            ("3 Insufficient memory", false),
+        ] {
+            let condition = json!({
+                "type": "PodScheduled", "status": "False", "lastTransitionTime": since.to_string(),
+                "message": format!("0/3 nodes are available: {reason}."),
+            });
+            let pod = json!({ "metadata": {}, "status": { "conditions": [condition] } });
+            let found = claim_awaited_since(&serde_json::from_value(pod).unwrap());
+            assert_eq!(found, is_claim.then_some(since), "{reason}");
+        }
     }
 }

@@ -22,6 +22,8 @@ use crate::{
 
 /// How long a pod may still be there after its time to stop is over.
 const OVERDUE: SignedDuration = SignedDuration::from_mins(1);
+/// How long a volume may take to be made until its pod counts as stuck.
+const PROVISIONING: SignedDuration = SignedDuration::from_secs(30);
 
 /// The verdict.
 pub(super) fn updated(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
@@ -80,7 +82,8 @@ fn pods<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a PodFacts> {
 /// What keeps a pod from being made, from starting or from running on, if anything is known to.
 pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> Option<String> {
     let of_pod = |facts: &PodFacts| {
-        let trouble = facts.trouble.as_ref().filter(|_| !facts.ready)?;
+        let is_stuck = !facts.ready && !is_volume_under_way(now, facts);
+        let trouble = facts.trouble.as_ref().filter(|_| is_stuck)?;
         Some(format!("{} is not ready: {trouble}", facts.name))
     };
     let warnings = now.seen.warnings.first().cloned();
@@ -93,6 +96,12 @@ pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> O
             let failure = replica_failure(deployment?)?;
             Some(format!("Deployment/{}: {failure}", now.wanted.names.duke()))
         })
+}
+
+/// Every new pod with a claim is refused by the scheduler until its volume is made: that is nothing for a person to mend.
+fn is_volume_under_way(now: &Situation<'_>, facts: &PodFacts) -> bool {
+    let since = facts.claim_awaited_since;
+    since.is_some_and(|since| now.seen.time.duration_since(since) < PROVISIONING)
 }
 
 /// A server that cannot write its data down, a sentence.

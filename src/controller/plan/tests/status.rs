@@ -136,6 +136,21 @@ fn an_image_of_the_dukes_that_is_not_there_is_not_called_an_update() {
     assert!(message.contains("the image odd:1"), "{message}");
 }
 
+#[test]
+fn a_pod_whose_volume_is_being_made_is_stuck_only_after_half_a_minute() {
+    for (seconds, expected) in [(29, "PodsStarting"), (30, "PodsStuck")] {
+        let mut scene = Scene::settled(3, 3);
+        scene.mute_data(2);
+        let since = scene.seen.time - jiff::SignedDuration::from_secs(seconds);
+        let facts = &mut scene.pod(2).facts;
+        (facts.ready, facts.claim_awaited_since) = (false, Some(since));
+        facts.trouble = Some("it cannot be scheduled: unbound claims".to_owned());
+        let (reason, message) = condition(&mut scene, ConditionType::Updated);
+        assert_eq!(reason, expected);
+        assert!(message.contains("unbound claims"), "{message}");
+    }
+}
+
 /// Kubernetes waits for its kubelet for ever.
 #[test]
 fn a_node_that_is_gone_is_named_with_the_remedy() {

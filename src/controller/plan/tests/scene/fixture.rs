@@ -116,6 +116,7 @@ fn facts(name: String, ip: IpAddr) -> PodFacts {
         image: None,
         main: MainContainer::Running,
         claim: None,
+        claim_awaited_since: None,
         files_requested: None,
         is_probed_by_tls: false,
         grace_period: Duration::from_secs(30),
