@@ -95,7 +95,7 @@ pub enum Reason {
     UpdateAvailable,
     /// The group has no master yet and is being given one.
     Seeding,
-    /// The Dukes are replacing the master.
+    /// The Dukes are replacing the master, or moving it.
     FailingOver,
     /// Nobody is master, and nobody may be made master; the message says why.
     NoMaster,

@@ -390,7 +390,7 @@ pub enum Phase {
     FailingOver,
     /// Something is not as wanted that no ordinary change of pods or settings explains, or data was lost.
     Degraded,
-    /// Pods are being replaced or their number changed, and nothing stands in the way.
+    /// Pods are being replaced or their number changed, or the master was just moved by order, and nothing stands in the way.
     Updating,
     /// Everything is as wanted.
     Ready,

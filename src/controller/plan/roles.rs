@@ -72,12 +72,19 @@ fn says_otherwise(pod: &DataPod) -> bool {
         .is_some_and(|report| report.role != Role::Master)
 }
 
+/// Whether the master's pod has to leave the Service since its server was started anew. One that has made way in a planned move
+/// stays until its successor is named: its agent is about to pass clients on, and proxies that find no pod refuse them for a second.
+fn is_restarted(now: &Situation<'_>, master: &DataPod) -> bool {
+    let has_made_way = now.is_moving_master() && master.facts.role.as_deref() == Some(ROLE_MASTER);
+    says_otherwise(master) && !has_made_way
+}
+
 /// Who is behind the Service `pipeline-<NAME>`.
 #[must_use]
 pub fn endpoints(now: &Situation<'_>) -> Endpoints {
     // A server that was started anew at the master's address takes no writes and has no data yet.
     let master = master_pod(now)
-        .filter(|pod| !says_otherwise(pod) && is_passed_over(now, &pod.facts))
+        .filter(|pod| !is_restarted(now, pod) && is_passed_over(now, &pod.facts))
         .and_then(|pod| endpoint(&pod.facts));
     let dukes = now
         .seen
@@ -169,7 +176,7 @@ fn label_data(now: &Situation<'_>) -> Vec<Step> {
     // Nothing that may fail stands between the two labels that clients wait for.
     steps.sort_by_key(|step| !step.action.is_foundation());
     let is_labelled = master.facts.role.as_deref() == Some(ROLE_MASTER);
-    if says_otherwise(master) {
+    if is_restarted(now, master) {
         // A server that was started anew takes no writes and may have no data until it has its role
         // back, or another one has it.
         let why = format!("{name} was restarted and is not master yet");

@@ -204,6 +204,21 @@ impl<'a> Situation<'a> {
             .any(|(_, report)| report.is_failing_over())
     }
 
+    /// Whether that is the planned move of a master that lives: no Duke misses it, and its server is the process of record.
+    #[must_use]
+    pub fn is_moving_master(&self) -> bool {
+        let is_of_record = |pod: &DataPod| {
+            let mut nodes = self.seen.status.data_nodes.iter();
+            let node = nodes.find(|node| node.uid == pod.facts.uid);
+            let recorded = node.and_then(|node| node.run_id.as_ref());
+            pod.answer
+                .given()
+                .is_some_and(|it| Some(&it.run_id) == recorded)
+        };
+        let is_missed = self.remembering().any(|(_, it)| it.holds_master_down());
+        self.is_failing_over() && !is_missed && self.master.is_some_and(is_of_record)
+    }
+
     /// Whether the Dukes are replacing a lost master, as far as they say: otherwise some say why they cannot.
     #[must_use]
     pub fn is_replacing_master(&self) -> bool {

@@ -114,7 +114,13 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     condition::merge(&mut status.conditions, told.as_slice(), generation, time);
     let lost = data_lost(&status.conditions);
     let ready = phase::readiness(&verdicts, lost.as_deref());
-    status.phase = Some(phase::phase(&seen.status, &verdicts, lost.is_some()));
+    let is_moved = failover::is_freshly_moved(&status, time);
+    status.phase = Some(phase::phase(
+        &seen.status,
+        &verdicts,
+        lost.is_some(),
+        is_moved,
+    ));
     status.phase_reason = (ready.truth != ConditionStatus::True).then(|| ready.message.clone());
     condition::merge(
         &mut status.conditions,
@@ -356,8 +362,12 @@ fn master_of_dukes(now: &Situation<'_>) -> Verdict {
         None => what.to_owned(),
     };
     if now.is_failing_over() || now.master_is_down() {
-        let what = with("the Dukes are replacing the master");
-        return no(Reason::FailingOver, what);
+        let what = if now.is_moving_master() {
+            failover::IS_MOVED
+        } else {
+            "the Dukes are replacing the master"
+        };
+        return no(Reason::FailingOver, with(what));
     }
     let Some(pod) = now.master else {
         return no(Reason::FailingOver, with("the master's pod is gone"));

@@ -16,7 +16,7 @@ use crate::{
         objects::{IS_SCALED, RESTART_ORDERED},
         order::OrderAnswer,
         seeding::IS_LOST,
-        status::phase::FOR_A_PERSON,
+        status::{failover::IS_MOVED, phase::FOR_A_PERSON},
         step::{Action, Step},
     },
     render::hash,
@@ -123,16 +123,26 @@ pub fn last_pod(status: &PipelineStatus) -> &str {
     status.last_master.as_ref().map_or("", |last| &last.pod)
 }
 
+/// What a status says of its master, in a sentence.
+fn of_master(status: &PipelineStatus) -> &str {
+    find(status, ConditionType::MasterAvailable).map_or("", |known| &known.message)
+}
+
+/// Whether a status names a master, or names none only since that is being moved.
+fn has_living_master(status: &PipelineStatus) -> bool {
+    status.master.is_some() || of_master(status).starts_with(IS_MOVED)
+}
+
 /// The events that a change of status is worth.
 #[must_use]
 pub fn of_change(before: &PipelineStatus, after: &PipelineStatus) -> Vec<Event> {
     let mut events = Vec::new();
-    if let (Some(lost), None, false) =
-        (&before.master, &after.master, has_new_master(before, after))
-    {
-        let kind = ConditionType::MasterAvailable;
-        let why = find(after, kind).map_or("", |known| &known.message);
-        let note = format!("{lost} is not master any more, and nobody else is yet: {why}");
+    if has_living_master(before) && !has_living_master(after) && !has_new_master(before, after) {
+        let lost = before.master.as_deref().unwrap_or_else(|| last_pod(before));
+        let note = format!(
+            "{lost} is not master any more, and nobody else is yet: {}",
+            of_master(after)
+        );
         events.push(event(EventType::Warning, "MasterLost", &note));
     }
     if has_new_master(before, after) {

@@ -10,6 +10,8 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
+use jiff::{SignedDuration, Timestamp};
+
 use crate::{
     api::{FailoverKind, LastMaster, PipelineStatus, Timings, label},
     controller::{
@@ -22,6 +24,19 @@ use crate::{
 
 /// How long after an order was taken a change of master is its work.
 const ORDER_LIFE: Duration = Duration::from_secs(30);
+/// How long replicas may take to follow a master that was moved by order, until the group counts as degraded.
+const FOLLOWING: SignedDuration = SignedDuration::from_secs(10);
+
+/// What is said while a living master is moved: it is not lost.
+pub const IS_MOVED: &str = "the Dukes are moving the master";
+
+/// Whether the newest change of master was ordered, and is so new at this `time` that replicas may be on their way to it.
+pub(super) fn is_freshly_moved(status: &PipelineStatus, time: Timestamp) -> bool {
+    let last = status.failovers.first();
+    last.is_some_and(|last| {
+        last.kind == FailoverKind::Order && time.duration_since(last.time.0) < FOLLOWING
+    })
+}
 
 /// What the change from `former` to the pod `to` came from, and the sentence that says so.
 pub(super) fn origin(

@@ -96,8 +96,13 @@ pub fn is_at_rest(status: &PipelineStatus) -> bool {
     missing.all(|known| waits.contains(&known.reason.as_str()))
 }
 
-/// The one word: the worst of what does not hold.
-pub(super) fn phase(before: &PipelineStatus, verdicts: &[Verdict], lost: bool) -> Phase {
+/// The one word: the worst of what does not hold. That the master `is_moved` just now is a change like that of pods.
+pub(super) fn phase(
+    before: &PipelineStatus,
+    verdicts: &[Verdict],
+    lost: bool,
+    is_moved: bool,
+) -> Phase {
     let missing: Vec<&Verdict> = verdicts
         .iter()
         .filter(|verdict| verdict.truth != ConditionStatus::True)
@@ -143,7 +148,7 @@ pub(super) fn phase(before: &PipelineStatus, verdicts: &[Verdict], lost: bool) -
         ];
         kinds.contains(&verdict.kind)
     });
-    if !lost && is_changing && missing.iter().all(is_under_way) {
+    if !lost && (is_changing || is_moved) && missing.iter().all(is_under_way) {
         Phase::Updating
     } else {
         Phase::Degraded
