@@ -45,6 +45,10 @@ pub const REFUSED: &[(&str, &str)] = &[
     ("replica-announce-port", ADDRESS),
     ("replica-announced", "the Dukes know every data pod"),
     (
+        "replica-ignore-maxmemory",
+        "a replica that is full would refuse the order to become master; set maxmemory-policy",
+    ),
+    (
         "replica-read-only",
         "what is written to a replica is lost at its next synchronisation",
     ),
@@ -183,6 +187,7 @@ mod tests {
         for directive in [
             "port",
             "replicaof",
+            "replica-ignore-maxmemory",
             "user",
             "tls-port",
             "cluster-enabled",
