@@ -135,6 +135,11 @@ impl Container {
         self.held.send_modify(|held| *held = held.saturating_add(1));
     }
 
+    /// Whether it is kept from that: then it has ended, or is about to.
+    pub(super) fn is_held(&self) -> bool {
+        *self.held.borrow() > 0
+    }
+
     /// Has it started again, unless somebody else keeps it away.
     pub(super) fn release(&self) {
         self.held.send_modify(|held| *held = held.saturating_sub(1));

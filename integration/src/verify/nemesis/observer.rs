@@ -49,7 +49,8 @@ impl View {
         let homes = group.homes();
         let others = || homes.data().iter().copied().filter(|other| *other != pod);
         let is_whole = |other: &usize| {
-            let server = group.pods.get(*other).and_then(Container::child);
+            let staying = group.pods.get(*other).filter(|pod| !pod.is_held());
+            let server = staying.and_then(Container::child);
             server.is_some() && self.whole.get(*other).copied().flatten() == server
         };
         let is_near = |other: usize| self.in_touch.get(other) == Some(&true);
