@@ -71,6 +71,10 @@ pub async fn run(name: &str, plan: &Plan) -> Result<()> {
     if let Some(commit) = &plan.before {
         return compare(&cluster, plan, commit).await;
     }
+    // Without optimisation the operator alone takes a tenth of the processor time of a creation.
+    cluster
+        .load_images(&[image::ensure_optimised().await?])
+        .await?;
     operator::install(&cluster).await?;
     if plan.secured {
         return secured::measure(&cluster, plan).await;

@@ -1,7 +1,7 @@
 //! The project's own image: `/pipeline-operator`, `/duke` and `/duke-agent`.
 //!
 //! Duke and its agent are measured, so they are optimised and static, and built in a target folder of their own. The operator
-//! waits for servers all its life: unless it is to be compared, it is the one that cargo has built for the tests anyway.
+//! waits for servers all its life: unless it is to be measured, it is the one that cargo has built for the tests anyway.
 
 use std::{
     fs,
@@ -37,7 +37,7 @@ type Files = Vec<(String, Vec<u8>)>;
 pub enum Build {
     /// Without optimisation, as the profile says.
     Quick,
-    /// With a little, which takes minutes: where two versions are compared, and the larger would lose by its size alone.
+    /// With a little, which takes minutes: where its speed is measured.
     Optimised,
 }
 

@@ -253,7 +253,7 @@ pub(super) const SUITES: &[Suite] = &[
     tests(
         "nemesis-long",
         240,
-        "testbed nemesis --runs 800 --seed 1000 --beside-stock",
+        "testbed nemesis --runs 800 --seed 1000 --beside-stock --parallel 10",
     )
     .long(),
     tests(
@@ -324,5 +324,5 @@ pub(super) const SUITES: &[Suite] = &[
     cluster("nemesis-pods", 90, "--include-ignored strikes::nemesis::")
         .long()
         .with(&[("NEMESIS_SEED", "200"), ("NEMESIS_RUNS", "28")]),
-    cluster_bench("bench", 30, "--rounds 8 --kills 20"),
+    cluster_bench("bench", 40, "--rounds 8 --kills 20"),
 ];
