@@ -7,12 +7,12 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use futures::future::try_join_all;
 use pipeline_operator::{
     api::MASTER_NAME,
     redis_client::{
-        Connection, Credentials,
+        Connection, Credentials, Error,
         duke::{self, DukeReport, Member, Roster, Seed},
         node::{self, NodeReport, Role},
     },
@@ -85,7 +85,7 @@ impl Operator {
     }
 
     /// Has a group go on whose Dukes make nobody master, because too few are left that confirmed writes: the last master is
-    /// back, maybe at another address, and its log has them all.
+    /// back, maybe at another address, and its log has them all. Fails if the Dukes have gone on by themselves meanwhile.
     pub(super) async fn go_on_with_log(
         &self,
         group: &Addresses,
@@ -119,11 +119,20 @@ impl Operator {
         self.tell_servers(group).await?;
         let members = self.members(&group.dukes).await?;
         for member in &members {
-            eventually("a Duke takes the group's beginning", PATIENCE, async || {
+            let tell = async || {
                 let told = duke::seed(member.address, &self.0, seed, (QUORUM, &members), ANSWER);
-                Ok(told.await?)
-            })
-            .await?;
+                match told.await {
+                    Err(Error::Answered { message, .. }) if message.starts_with("STALE") => {
+                        Ok(Some(message))
+                    }
+                    told => Ok(told.map(|()| None)?),
+                }
+            };
+            if let Some(refusal) =
+                eventually("a Duke takes the group's beginning", PATIENCE, tell).await?
+            {
+                bail!("{} knows better: {refusal}", member.address);
+            }
         }
         Ok(())
     }

@@ -145,10 +145,10 @@ async fn settle(group: &Group, durability: Durability) -> Result<()> {
     if durability == Durability::AckedDurable && !group.is_stock() {
         sleep(PEACE).await;
         let heir = |address| group.heir(address);
-        group
-            .operator
-            .go_on_with_log(&group.addresses()?, heir)
-            .await?;
+        let addresses = group.addresses()?;
+        // The operator, too, looks again when the Dukes have overtaken its seeding.
+        let go_on = async || group.operator.go_on_with_log(&addresses, heir).await;
+        eventually("the group goes on with its log", PATIENCE, go_on).await?;
     }
     let master = group.operator.settled(&group.addresses()?).await?;
     let address = SocketAddr::from((master, REDIS_PORT)).to_string();
