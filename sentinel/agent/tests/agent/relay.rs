@@ -233,16 +233,22 @@ fn clients_do_not_wait_for_a_former_master_that_cuts_the_agent_off_and_is_busy()
     }
 }
 
-#[test]
-fn nobody_is_passed_on_for_longer_because_the_former_master_stands_still() {
-    let scene = scene("frozen", &[]);
+/// Moves the master, and has its server stand still while a client is passed on. Returns the client and the server's process.
+fn freeze_former_master(scene: &Scene) -> (TcpStream, u32) {
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
     scene.duke.move_master();
-    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    wait_for("a client to be passed on", || is_passed_on(scene, "a"));
     let mut client = TcpStream::connect(scene.agent.server).unwrap();
     assert_eq!(ask(&mut client, &["SET", "b", "1"]), Some(Frame::ok()));
     let server = scene.agent.children()[0];
     send("STOP", server);
+    (client, server)
+}
+
+#[test]
+fn nobody_is_passed_on_for_longer_because_the_former_master_stands_still() {
+    let scene = scene("frozen", &[]);
+    let (mut client, server) = freeze_former_master(&scene);
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     let read = client.read(&mut [0; 8]);
     send("CONT", server);
@@ -254,13 +260,7 @@ fn nobody_is_passed_on_for_longer_because_the_former_master_stands_still() {
 #[test]
 fn nobody_is_refused_at_a_server_that_is_master_again_and_stands_still() {
     let scene = scene("returned", &[]);
-    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
-    scene.duke.move_master();
-    wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
-    let mut client = TcpStream::connect(scene.agent.server).unwrap();
-    assert_eq!(ask(&mut client, &["SET", "b", "1"]), Some(Frame::ok()));
-    let server = scene.agent.children()[0];
-    send("STOP", server);
+    let (mut client, server) = freeze_former_master(&scene);
     scene.duke.replace_successor(scene.agent.server);
     assert_eq!(client.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
     // Each of these says nothing, and is cut off after a tenth of a second.
