@@ -42,7 +42,7 @@ const LABELS: [&str; 12] = [
 /// Names of a metric's samples may end so.
 const ENDINGS: [&str; 5] = ["_bucket", "_count", "_info", "_sum", "_total"];
 /// Where the documentation lists all metrics.
-const DOCUMENT: &str = "docs/monitoring.md";
+const DOCUMENT: &str = "docs/metrics.md";
 const LIST: &str = "\n## All metrics\n";
 
 /// Everything that the operator tells, each metric at least once.
@@ -152,13 +152,13 @@ fn the_documentation_lists_all_metrics() {
     let (before, _) = present.split_once(LIST).expect("the list has its place");
     let mut wanted = vec![format!("{before}{LIST}")];
     for (who, text) in [
-        ("The operator", of_operator()),
-        ("A Duke", of_duke()),
-        ("The agent beside a data server", of_agent()),
+        ("Operator", of_operator()),
+        ("Duke", of_duke()),
+        ("Agent", of_agent()),
     ] {
         let types = described(&text, "TYPE");
         wanted.push(format!(
-            "\n{who}, on its own page `/metrics`:\n\n| metric | what it tells |\n|---|---|\n"
+            "\n### {who}\n\n| Metric | Description |\n|---|---|\n"
         ));
         for (family, help) in described(&text, "HELP") {
             let ending = match types[family] {

@@ -20,6 +20,8 @@ use super::{assert_none, files, root};
 
 /// The pages of the book.
 const BOOK: &str = "docs";
+/// Wider tables need horizontal scrolling in the book.
+const COLUMNS_MAX: usize = 7;
 
 /// What is looked at in a file of documentation.
 #[derive(Default)]
@@ -30,6 +32,8 @@ struct Page {
     links: Vec<String>,
     /// Blocks of code by their language.
     blocks: Vec<(String, String)>,
+    /// The number of columns in the widest table.
+    columns: usize,
 }
 
 impl Page {
@@ -45,6 +49,8 @@ impl Page {
                 inside.clear();
             } else if let Event::End(TagEnd::Heading(_)) = event {
                 page.add_heading(&inside);
+            } else if let Event::Start(Tag::Table(columns)) = event {
+                page.columns = page.columns.max(columns.len());
             } else if let Event::Start(Tag::CodeBlock(kind)) = event {
                 inside.clear();
                 language = match kind {
@@ -159,6 +165,15 @@ fn every_page_is_in_the_book() {
     assert_none(&offenders, "name the page in docs/SUMMARY.md");
 }
 
+#[test]
+fn no_table_is_too_wide() {
+    let pages = pages();
+    let wide = pages.iter().filter(|(_, page)| page.columns > COLUMNS_MAX);
+    let offenders: Vec<String> = wide.map(|(path, _)| path.display().to_string()).collect();
+    let remedy = format!("keep tables to {COLUMNS_MAX} columns");
+    assert_none(&offenders, &remedy);
+}
+
 /// The texts in quotes of a source file's part that begins and ends with certain words.
 fn quoted(file: &str, begin: &str, end: &str) -> Vec<String> {
     let text = read(Path::new(file));
@@ -188,13 +203,13 @@ fn every_condition_and_reason_is_explained() {
     let file = "src/api/condition.rs";
     let kinds = quoted(file, "impl ConditionType {", "\n}\n");
     let reasons = quoted(file, "impl Reason {", "\n}\n");
-    assert_explained("docs/troubleshooting.md", &[kinds, reasons].concat());
+    assert_explained("docs/conditions.md", &[kinds, reasons].concat());
 }
 
 #[test]
 fn every_event_of_a_step_is_explained() {
     let reasons = quoted("src/controller/report/event.rs", "OF_STEPS: [", "];");
-    assert_explained("docs/monitoring.md", &reasons);
+    assert_explained("docs/conditions.md", &reasons);
 }
 
 #[test]
