@@ -1,7 +1,7 @@
-# Placement: never two data pods or two Dukes on one node, Linux nodes only, and near, if it can be,
-# to pods of a certain label. Needs as many nodes as there are data pods.
+# Scheduling: separate nodes for pods of the same kind, Linux nodes only, and a preference for nodes
+# that run a labeled pod. Needs one node per data pod.
 #
-# What stands directly under spec holds for data pods and Dukes; a section may say otherwise.
+# Fields directly under spec apply to all pods; `pipeline` and `duke` can override them.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

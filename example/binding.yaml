@@ -1,5 +1,5 @@
-# The Secret pipeline-bound-binding with two more keys, by the names that an application looks for in its environment.
-# They follow the password and the port, as the Secret's own keys do.
+# Adds two keys to the Secret pipeline-bound-binding, named like the environment variables that an
+# application expects. The operator updates them when the password or port changes.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

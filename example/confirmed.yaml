@@ -1,5 +1,5 @@
-# Writes that clients have confirmed are not lost, whoever fails: `WAIT 1 100` behind a write answers 1 when another pod
-# has it, too. With volumes and `AckedDurable` they outlive all pods at once, see docs/operations.md.
+# Acknowledged writes survive a failover. Send `WAIT 1 100` after a write: it returns at least 1
+# once a replica has the write. To survive the loss of all pods, use volumes and `AckedDurable`.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

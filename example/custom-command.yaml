@@ -1,4 +1,4 @@
-# Other commands than the images' usual ones. They must read the same configuration files.
+# Custom start commands. They must read the generated configuration files.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

@@ -1,8 +1,7 @@
 # Custom configuration.
 #
-# Data servers take redis.conf's directives. What a running server accepts is applied to it at
-# once; the rest (here: databases) by restarting the pods one by one, the master last. Dukes take
-# the options of SENTINEL SET, always at once.
+# The operator applies redis.conf directives with CONFIG SET. Start-only directives, such as
+# databases, cause a rolling update. Duke settings never need a restart.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

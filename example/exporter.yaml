@@ -1,5 +1,5 @@
-# A metrics exporter beside every data server, scraped through pipeline-metered:9121, and one beside every Duke, for
-# dashboards that were made for Redis Sentinel.
+# redis_exporter sidecars: in the data pods, at pipeline-metered:9121, and in the Duke pods, for
+# Redis Sentinel dashboards.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

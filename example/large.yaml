@@ -1,5 +1,5 @@
-# Five data pods and five Dukes: two of each may be away. Two Dukes suffice to suspect the master;
-# electing a new one takes three in any case.
+# Five data pods and five Dukes tolerate two failures of each. Two Dukes can start a failover; the
+# election still needs three.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

@@ -1,4 +1,4 @@
-# A cache whose files lie in memory: nothing is written to a node's disk.
+# A cache with its data directory on tmpfs. Nothing is written to the node's disk.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

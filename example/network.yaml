@@ -1,8 +1,5 @@
-# Only those who are meant to may connect, on clusters whose network enforces NetworkPolicies.
-#
-# Clients are the pods of this namespace with the label `app: shop`. The group's own pods and the
-# operator are let in by themselves; see docs/security.md. The Dukes ask for the password, too, before
-# they say where the master is.
+# NetworkPolicies that admit only pods labeled `app: shop` in this namespace, the group's own pods
+# and the operator. The network plugin must enforce them. The Dukes also require the password.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

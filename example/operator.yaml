@@ -61,62 +61,61 @@ spec:
             type: object
           spec:
             default: {}
-            description: What a Pipeline is to be; `{}` is three data pods and three Dukes.
+            description: The desired state of a Pipeline. `{}` runs three data pods and three Dukes.
             properties:
               auth:
                 description: |-
-                  Who may log in. `{}` has a password made for the user `default`, which ordinary clients are, in
-                  the Secret `pipeline-<NAME>-auth`; without this field they need none. Applied to running servers;
-                  connections that are open go on.
+                  Client authentication, applied without restarts. `{}` generates a password for the user
+                  `default` in the Secret `pipeline-<NAME>-auth`. Defaults to no password.
                 nullable: true
                 properties:
                   discovery:
                     description: |-
-                      Whether Dukes, too, ask clients for a password of the user `default` (`Password`), or tell anybody
-                      where the master is (`Open`, unless given). A change replaces the Dukes, one after the other.
+                      With `Password`, Dukes also require a password of the user `default`. A change restarts the
+                      Dukes one at a time. Defaults to `Open`.
                     enum:
                     - Open
                     - Password
                     type: string
                   secret:
-                    description: A Secret of yours with the passwords, instead of one that is made.
+                    description: >-
+                      Your Secret with the passwords of the user `default`. Defaults to a generated
+                      password.
                     nullable: true
                     properties:
                       keys:
                         default:
                         - password
-                        description: |-
-                          The keys that hold passwords, `password` alone unless given. Each of these passwords is valid,
-                          so that a new one can be in force before the old one is taken away.
+                        description: >-
+                          Keys that hold passwords. All are valid at once, which allows rotation without
+                          downtime.
                         items:
                           maxLength: 253
                           type: string
                         maxItems: 16
                         type: array
                       name:
-                        description: Its name.
+                        description: Name of a Secret in the Pipeline's namespace.
                         maxLength: 253
                         type: string
                     required:
                     - name
                     type: object
                     x-kubernetes-validations:
-                    - message: >-
-                        name the Secret with the passwords, and at least one key of it; leave out keys
-                        for 'password'
+                    - message: name and keys must not be empty; omit keys to use 'password'
                       rule: self.name.size() > 0 && self.keys.size() > 0
                   users:
-                    description: |-
-                      Further users, each with passwords and rights of its own. Applied to running servers; one that
-                      is taken out of the list is gone from all of them, and its connections end.
+                    description: >-
+                      Additional ACL users, applied without restarts. Removing a user closes its
+                      connections.
                     items:
-                      description: "A user of an application: its passwords and what it may do. What is not granted is denied."
+                      description: An ACL user. Anything that is not granted is denied.
                       properties:
                         channels:
-                          description: The channels it may use.
+                          description: Pub/Sub channels that the user may access.
                           properties:
                             patterns:
-                              description: Channels that may be published to and subscribed to.
+                              description: Channel patterns for publishing and subscribing.
                               items:
                                 maxLength: 256
                                 type: string
@@ -125,18 +124,18 @@ spec:
                           type: object
                         commands:
                           description: |-
-                            The commands it may use. Those with which an application could take the group over are denied
-                            to everybody, whatever is allowed here.
+                            Commands that the user may run. Those that control replication, configuration or ACLs are
+                            always denied.
                           properties:
                             allow:
-                              description: What is allowed.
+                              description: Allowed commands (`get`), subcommands (`client|list`) and categories (`@read`).
                               items:
                                 maxLength: 64
                                 type: string
                               maxItems: 64
                               type: array
                             deny:
-                              description: What of that is denied again.
+                              description: Exceptions to `allow`, in the same form.
                               items:
                                 maxLength: 64
                                 type: string
@@ -144,7 +143,7 @@ spec:
                               type: array
                           type: object
                         keys:
-                          description: The keys it may use, by patterns such as `app:*`.
+                          description: Key patterns that the user may access, such as `app:*`.
                           properties:
                             readOnly:
                               description: Keys that may be read.
@@ -169,39 +168,39 @@ spec:
                               type: array
                           type: object
                         name:
-                          description: As whom the application logs in.
+                          description: |-
+                            User name: letters, digits and `-_.:@`. Reserved: agent, client, default, duke, exporter,
+                            operator, peer, replica.
                           maxLength: 64
                           type: string
                         passwordSecret:
-                          description: The Secret with its passwords. Each of them is valid.
+                          description: The Secret with the user's passwords.
                           properties:
                             keys:
                               default:
                               - password
-                              description: |-
-                                The keys that hold passwords, `password` alone unless given. Each of these passwords is valid,
-                                so that a new one can be in force before the old one is taken away.
+                              description: >-
+                                Keys that hold passwords. All are valid at once, which allows rotation without
+                                downtime.
                               items:
                                 maxLength: 253
                                 type: string
                               maxItems: 16
                               type: array
                             name:
-                              description: Its name.
+                              description: Name of a Secret in the Pipeline's namespace.
                               maxLength: 253
                               type: string
                           required:
                           - name
                           type: object
                           x-kubernetes-validations:
-                          - message: >-
-                              name the Secret with the passwords, and at least one key of it; leave out keys
-                              for 'password'
+                          - message: name and keys must not be empty; omit keys to use 'password'
                             rule: self.name.size() > 0 && self.keys.size() > 0
                         permissions:
                           description: |-
-                            ACL rules as `ACL SETUSER` takes them, instead of `commands`, `keys` and `channels`:
-                            `+@read -keys %R~app:* &news`.
+                            Raw ACL rules, such as `+@read -keys %R~app:* &news`. Excludes `commands`, `keys` and
+                            `channels`.
                           maxLength: 2048
                           type: string
                       required:
@@ -209,17 +208,17 @@ spec:
                       - passwordSecret
                       type: object
                       x-kubernetes-validations:
-                      - message: "spec.auth.users: a name has letters, digits and -_.:@ and is none of agent, client, default, duke, exporter, operator, peer, replica, which are the group's own; choose another one"
+                      - message: "spec.auth.users: name must contain only letters, digits and -_.:@ and must not be a reserved name (agent, client, default, duke, exporter, operator, peer, replica)"
                         rule: >-
                           self.name.matches('^[A-Za-z0-9][-A-Za-z0-9_.:@]*$') && !(self.name in ['agent',
                           'client', 'default', 'duke', 'exporter', 'operator', 'peer', 'replica'])
-                      - message: "spec.auth.users: say what a user may do, by commands.allow with keys and channels, or by permissions alone; nothing is allowed by itself"
+                      - message: "spec.auth.users: set either commands.allow (with keys and channels) or permissions; a user has no permissions by default"
                         rule: "(has(self.permissions) && self.permissions != '') ? !(has(self.commands) || has(self.keys) || has(self.channels)) : (has(self.commands) && has(self.commands.allow) && self.commands.allow.size() > 0)"
-                      - message: "spec.auth.users.commands: one command (get), subcommand (client|list) or category (@read) per item, without + or -; correct the others"
+                      - message: "spec.auth.users.commands: each item must be one command (get), subcommand (client|list) or category (@read), without + or -"
                         rule: "!has(self.commands) || ((!has(self.commands.allow) || self.commands.allow.all(word, word.matches(r'^(@[-A-Za-z0-9_.]+|[-A-Za-z0-9_.]+(\\|[-A-Za-z0-9_.]+)?)$'))) && (!has(self.commands.deny) || self.commands.deny.all(word, word.matches(r'^(@[-A-Za-z0-9_.]+|[-A-Za-z0-9_.]+(\\|[-A-Za-z0-9_.]+)?)$'))))"
-                      - message: "spec.auth.users.commands.allow: acl, client|kill, client|pause, client|unpause, cluster, config, debug, failover, module, psync, replconf, replicaof, shutdown, slaveof, sync could take the group over and are denied to all applications; remove them"
+                      - message: "spec.auth.users.commands.allow: acl, client|kill, client|pause, client|unpause, cluster, config, debug, failover, module, psync, replconf, replicaof, shutdown, slaveof, sync can take control of the group and are denied to all applications; remove them"
                         rule: "!has(self.commands) || !has(self.commands.allow) || !self.commands.allow.exists(word, word.matches(r'(?i)^(acl|client\\|kill|client\\|pause|client\\|unpause|cluster|config|debug|failover|module|psync|replconf|replicaof|shutdown|slaveof|sync)(\\|[-a-z0-9_.]+)?$'))"
-                      - message: "spec.auth.users: patterns of keys and channels hold no blanks, because ACL rules are separated by them; write ? in their place"
+                      - message: "spec.auth.users: key and channel patterns must not contain whitespace; use ? to match a space"
                         rule: >-
                           (!has(self.keys) || !has(self.keys.readWrite) || self.keys.readWrite.all(text,
                           text.matches(r'^[^\pZ\p{Cc}]+$'))) && (!has(self.keys) ||
@@ -227,9 +226,9 @@ spec:
                           (!has(self.keys) || !has(self.keys.writeOnly) || self.keys.writeOnly.all(text,
                           text.matches(r'^[^\pZ\p{Cc}]+$'))) && (!has(self.channels) || !has(self.channels.patterns)
                           || self.channels.patterns.all(text, text.matches(r'^[^\pZ\p{Cc}]+$')))
-                      - message: "spec.auth.users.permissions: only rules for commands (+get -@admin), keys (~a %R~b) and channels (&c); passwords belong into the Secret, and instead of a selector write another user"
+                      - message: "spec.auth.users.permissions: must contain only rules for commands (+get -@admin), keys (~a %R~b) and channels (&c); put passwords in the Secret, and use another user instead of a selector"
                         rule: "!has(self.permissions) || self.permissions.matches(r'^\\s*(([-+](@[-A-Za-z0-9_.]+|[-A-Za-z0-9_.]+(\\|[-A-Za-z0-9_.]+)?)|(~|&|%R~|%W~|%RW~)[^\\pZ\\p{Cc}]+|allchannels|allcommands|allkeys|nocommands|resetchannels|resetkeys)(\\s+|$))*$')"
-                      - message: "spec.auth.users.permissions: acl, client|kill, client|pause, client|unpause, cluster, config, debug, failover, module, psync, replconf, replicaof, shutdown, slaveof, sync could take the group over and are denied to all applications; remove them"
+                      - message: "spec.auth.users.permissions: acl, client|kill, client|pause, client|unpause, cluster, config, debug, failover, module, psync, replconf, replicaof, shutdown, slaveof, sync can take control of the group and are denied to all applications; remove them"
                         rule: "!has(self.permissions) || !self.permissions.matches(r'(?i)(^|\\s)\\+(acl|client\\|kill|client\\|pause|client\\|unpause|cluster|config|debug|failover|module|psync|replconf|replicaof|shutdown|slaveof|sync)(\\|[-a-z0-9_.]+)?(\\s|$)')"
                     maxItems: 32
                     type: array
@@ -238,27 +237,31 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               binding:
-                description: The Secret that tells applications how to reach the group.
+                description: >-
+                  The Secret `pipeline-<NAME>-binding`, with connection details in Service
+                  Binding format.
                 properties:
                   enabled:
                     default: true
-                    description: Whether there is one. Switched off it is deleted.
+                    description: Create the Secret. `false` deletes it.
                     type: boolean
                   template:
                     additionalProperties:
                       type: string
                     description: |-
-                      Further keys, for applications that want other names or shapes, as `REDIS_URL: $(uri)/2`. `$(KEY)` stands for
-                      one of the Secret's own keys, and for nothing while the group has no such thing, as a password.
+                      Additional keys, such as `REDIS_URL: $(uri)/2`. `$(KEY)` expands to a built-in key of the
+                      Secret, or to an empty string if the group has no such value.
                     type: object
                 type: object
               duke:
                 default:
                   replicas: 3
-                description: The Dukes, which watch the data pods and replace a dead master.
+                description: "The Dukes: sentinels that monitor the master and perform failover."
                 properties:
                   affinity:
-                    description: Placement of the Dukes; its parts replace ours as they do for data pods.
+                    description: >-
+                      Affinity of the Dukes. `podAntiAffinity` replaces the preference for separate
+                      nodes.
                     nullable: true
                     properties:
                       nodeAffinity:
@@ -647,51 +650,55 @@ spec:
                     type: object
                   command:
                     description: |-
-                      The command that starts a Duke, instead of `/duke /etc/duke/duke.conf --sentinel announce-ip
-                      $(POD_IP)`. It must read that file.
+                      Custom command that starts a Duke. It must read the generated configuration, as
+                      `/duke /etc/duke/duke.conf --sentinel announce-ip $(POD_IP)` does.
                     items:
                       type: string
                     type: array
                   customConfig:
                     description: |-
-                      Settings of `SENTINEL SET mymaster`, one `option value` per line, applied without a restart:
-                      `down-after-milliseconds` (a master that has long answered at once is missed up to a quarter
-                      sooner), `failover-timeout`, `parallel-syncs`.
+                      `SENTINEL SET` options as `option value` lines, applied without restarts:
+                      `down-after-milliseconds`, `failover-timeout` and `parallel-syncs`.
                     items:
                       maxLength: 256
                       type: string
                     maxItems: 32
                     type: array
                     x-kubernetes-validations:
-                    - message: "spec.duke.customConfig: one directive per item, its name unquoted, then its values; split items with line breaks"
+                    - message: "spec.duke.customConfig: each item must be one line: an unquoted directive name, then its values"
                       rule: >-
                         self.all(line, !line.matches(r'[\r\n]') &&
                         line.matches(r'^\s*($|#|[A-Za-z][-_A-Za-z0-9]*($|\s))'))
-                    - message: "spec.duke.customConfig: 'option number' with an option of down-after-milliseconds, failover-timeout, parallel-syncs; remove other lines"
+                    - message: "spec.duke.customConfig: each line must be 'option number', where option is one of down-after-milliseconds, failover-timeout, parallel-syncs"
                       rule: >-
                         self.all(line,
                         line.matches(r'(?i)^\s*($|#|(down-after-milliseconds|failover-timeout|parallel-syncs)\s+[0-9]+\s*$)'))
                   exporter:
                     description: |-
-                      An exporter beside every Duke, for dashboards that were made for Redis Sentinel (`redis_sentinel_*`); Dukes tell
-                      metrics of their own without one. It has no password: not with `auth.discovery: Password`.
+                      A `redis_exporter` sidecar in each Duke pod, for Redis Sentinel dashboards
+                      (`redis_sentinel_*`). Dukes serve their own metrics without it. Incompatible with
+                      `auth.discovery: Password`.
                     nullable: true
                     properties:
                       disableProbes:
-                        description: Leaves its probes out, for an exporter under a load that makes them fail.
+                        description: >-
+                          Omit the exporter's liveness probe, which can fail under heavy load. Defaults
+                          to `false`.
                         type: boolean
                       enabled:
                         default: false
-                        description: Whether there is one.
+                        description: Run the exporter.
                         type: boolean
                       image:
-                        description: Its image, with tag or digest.
+                        description: |-
+                          Exporter image. Defaults to `docker.io/oliver006/redis_exporter:v1.69.0`, or the operator's
+                          `--exporter-image`.
                         maxLength: 512
                         minLength: 1
                         nullable: true
                         type: string
                       imagePullPolicy:
-                        description: When the kubelet pulls an image; `IfNotPresent` unless given.
+                        description: Image pull policy. Defaults to `IfNotPresent`.
                         enum:
                         - Always
                         - IfNotPresent
@@ -699,7 +706,7 @@ spec:
                         nullable: true
                         type: string
                       resources:
-                        description: Requests and limits of its container; small requests and no limits unless given.
+                        description: Resources of the exporter container. Defaults to requests of 10m CPU and 24Mi.
                         nullable: true
                         properties:
                           claims:
@@ -800,17 +807,17 @@ spec:
                         type: object
                     type: object
                   hardAntiAffinity:
-                    description: Whether two Dukes may never share a node, instead of the spec's setting.
+                    description: Never schedule two Dukes on one node. Defaults to `spec.hardAntiAffinity`.
                     nullable: true
                     type: boolean
                   image:
-                    description: The image with `/duke` in it; the operator's own unless given.
+                    description: Image that contains `/duke`. Defaults to the operator's `--duke-image`.
                     maxLength: 512
                     minLength: 1
                     nullable: true
                     type: string
                   imagePullPolicy:
-                    description: When the kubelet pulls an image; `IfNotPresent` unless given.
+                    description: Image pull policy. Defaults to `IfNotPresent`.
                     enum:
                     - Always
                     - IfNotPresent
@@ -819,25 +826,23 @@ spec:
                     type: string
                   quorum:
                     description: |-
-                      How many Dukes must find the master down before one of them may be elected to replace it;
-                      more than half of them unless given. The election itself always takes a majority.
+                      Number of Dukes that must see the master down to start a failover. The election always needs
+                      a majority. Defaults to a majority.
                     format: int32
                     nullable: true
                     type: integer
                   replicas:
                     default: 3
                     description: |-
-                      How many Dukes there are. Odd numbers make sense: a majority of four is three, so four bear
-                      no more losses than three. Two bear none at all and are refused.
+                      Number of Dukes: 1, or from 3 to 9. Prefer odd numbers: four tolerate no more failures than
+                      three.
                     format: int32
                     type: integer
                     x-kubernetes-validations:
-                    - message: "spec.duke.replicas: 1, or from 3 to 9; of 2 none may fail, so take 3"
+                    - message: "spec.duke.replicas: must be 1 or between 3 and 9; 2 Dukes cannot tolerate a failure"
                       rule: self >= 1 && self <= 9 && self != 2
                   resources:
-                    description: >-
-                      Requests and limits of a Duke's container; small requests and no limits unless
-                      given.
+                    description: Resources of the Duke container. Defaults to requests of 50m CPU and 16Mi.
                     nullable: true
                     properties:
                       claims:
@@ -937,7 +942,7 @@ spec:
                         type: object
                     type: object
                   tolerations:
-                    description: Which taints the Dukes tolerate, instead of the spec's list.
+                    description: Tolerations of the Dukes. Defaults to `spec.tolerations`.
                     items:
                       properties:
                         effect:
@@ -956,15 +961,16 @@ spec:
                     type: array
                 type: object
                 x-kubernetes-validations:
-                - message: "spec.duke.quorum: from 1 to spec.duke.replicas; leave it out for more than half of them"
+                - message: "spec.duke.quorum: must be between 1 and spec.duke.replicas; omit it to use a majority"
                   rule: "!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.replicas)"
               durability:
                 description: |-
-                  What may become of writes when their master is lost. At a master that is cut off, and so may have been
-                  replaced, `Async` takes them, and all others do so for 0.7 s at most. `Acked` besides loses none
-                  that half of the data pods, rounded down, have confirmed (`WAIT`); `AckedDurable` none that they have
-                  confirmed to be on disks (`WAITAOF`, from Redis 7.2 on), though all pods fail at once. Both need two
-                  data pods, `AckedDurable` also volumes. Unless given `Bounded` from three data pods on, else `Async`.
+                  Which writes survive the loss of the master. With `Async`, a partitioned master keeps accepting
+                  writes, which a failover discards. `Bounded` fences it, typically within a second. `Acked` also
+                  keeps every write that half of the data pods, rounded down, acknowledged as replicas (`WAIT`);
+                  it needs two data pods. `AckedDurable` keeps writes acknowledged on disk (`WAITAOF`) even if all
+                  pods fail; it also needs volumes and Redis 7.2. Defaults to `Bounded` with three or more data
+                  pods, otherwise `Async`.
                 enum:
                 - Async
                 - Bounded
@@ -974,61 +980,65 @@ spec:
                 type: string
               hardAntiAffinity:
                 description: |-
-                  Whether two pods of the same kind (data, Duke) may never share a node. Otherwise they are
-                  kept apart only while there are nodes enough. A section's own field takes precedence.
+                  Never schedule two data pods, or two Dukes, on one node. Otherwise separate nodes are only
+                  preferred. Defaults to `false`.
                 type: boolean
               monitoring:
-                description: What Prometheus' operator is told of the group.
+                description: Objects for the Prometheus Operator, which must be installed.
                 properties:
                   podMonitor:
-                    description: >-
-                      The `PodMonitor` `pipeline-<NAME>`, by which Dukes, agents and exporters are
-                      scraped.
+                    description: The `PodMonitor` `pipeline-<NAME>`, which scrapes Dukes, agents and exporters.
                     properties:
                       enabled:
                         default: false
-                        description: Whether there is one. Switched off it is deleted.
+                        description: Create the `PodMonitor`. `false` deletes it.
                         type: boolean
                       interval:
-                        description: From one scrape to the next, as `30s`; Prometheus' own unless given.
+                        description: Scrape interval, such as `30s`. Defaults to the global Prometheus interval.
                         nullable: true
                         pattern: ^[1-9][0-9]*(ms|s|m|h)$
                         type: string
                       labels:
                         additionalProperties:
                           type: string
-                        description: "Further labels of it: most installations of Prometheus look only at objects with a certain one."
+                        description: Labels that match the `podMonitorSelector` of your Prometheus.
                         type: object
                     type: object
                   prometheusRule:
                     description: |-
-                      The `PrometheusRule` `pipeline-<NAME>`, with all alerts about this group. Most of them need the metrics of the
-                      operator, too.
+                      The `PrometheusRule` `pipeline-<NAME>`, with this group's alerts. Most also need the
+                      operator's metrics.
                     properties:
                       enabled:
                         default: false
-                        description: Whether there is one. Switched off it is deleted.
+                        description: Create the `PrometheusRule`. `false` deletes it.
                         type: boolean
                       labels:
                         additionalProperties:
                           type: string
-                        description: "Further labels of it: most installations of Prometheus look only at objects with a certain one."
+                        description: Labels that match the `ruleSelector` of your Prometheus.
                         type: object
                     type: object
                 type: object
               networking:
-                description: Who may connect to the group's pods.
+                description: Network settings.
                 properties:
                   networkPolicy:
-                    description: Network policies that let in nobody but who has to come in.
+                    description: |-
+                      Network policies that restrict ingress to the group's pods. The network plugin must enforce
+                      them.
                     properties:
                       clients:
-                        description: The pods of clients; all pods of the Pipeline's namespace unless given.
+                        description: |-
+                          Pods that may connect as clients. Each item needs a selector. Defaults to all pods in the
+                          namespace.
                         items:
                           description: Pods whose labels match, in namespaces whose labels match.
                           properties:
                             namespaceSelector:
-                              description: In which namespaces; `{}` means all, nothing the Pipeline's own.
+                              description: >-
+                                Selects client namespaces; `{}` selects all. Defaults to the Pipeline's
+                                namespace.
                               nullable: true
                               properties:
                                 matchExpressions:
@@ -1072,7 +1082,7 @@ spec:
                                   type: object
                               type: object
                             podSelector:
-                              description: Which pods; `{}` or nothing means all of the namespaces.
+                              description: Selects client pods. Defaults to all pods.
                               nullable: true
                               properties:
                                 matchExpressions:
@@ -1117,22 +1127,22 @@ spec:
                               type: object
                           type: object
                           x-kubernetes-validations:
-                          - message: "spec.networking.networkPolicy.clients: an item has podSelector, namespaceSelector or both; {} selects all"
+                          - message: "spec.networking.networkPolicy.clients: each item needs podSelector or namespaceSelector; {} selects all"
                             rule: has(self.podSelector) || has(self.namespaceSelector)
                         maxItems: 32
                         type: array
                       enabled:
                         default: false
-                        description: |-
-                          Whether there are policies. The group's own pods, the operator and whoever scrapes metrics are
-                          let in by themselves.
+                        description: >-
+                          Create the policies. They always admit the group's pods, the operator and
+                          metrics scrapes.
                         type: boolean
                     type: object
                 type: object
               nodeAffinity:
                 description: >-
-                  Which nodes pods may run on. A section's `affinity.nodeAffinity` takes
-                  precedence.
+                  Node affinity of all pods. `affinity.nodeAffinity` in `pipeline` or `duke`
+                  overrides it.
                 nullable: true
                 properties:
                   preferredDuringSchedulingIgnoredDuringExecution:
@@ -1227,12 +1237,12 @@ spec:
               pipeline:
                 default:
                   replicas: 3
-                description: The data pods.
+                description: "The data pods: one Redis or Valkey master and its replicas."
                 properties:
                   affinity:
-                    description: |-
-                      Placement of the data pods. Its parts replace ours: `nodeAffinity` that of the spec,
-                      `podAntiAffinity` the preference for nodes without another data pod.
+                    description: >-
+                      Affinity of the data pods. `podAntiAffinity` replaces the preference for
+                      separate nodes.
                     nullable: true
                     properties:
                       nodeAffinity:
@@ -1621,23 +1631,23 @@ spec:
                     type: object
                   command:
                     description: |-
-                      The command that starts the server, instead of `redis-server /etc/pipeline/redis.conf` (or
-                      `valkey-server`). It must read that file, and is run by the agent, as its child. After a crash the agent
-                      runs it again if it names the file; else the container ends, and Kubernetes does.
+                      Command that the agent runs to start the server. It must read `/etc/pipeline/redis.conf`. If
+                      it names that file, the agent restarts a crashed server; otherwise the container exits.
+                      Defaults to `redis-server` or `valkey-server`.
                     items:
                       type: string
                     type: array
                   customConfig:
                     description: |-
-                      Lines of redis.conf, one directive each. Applied to running servers where they take them,
-                      by restarting the pods one by one where they do not.
+                      Lines of redis.conf, one directive each. Applied with `CONFIG SET` where possible, otherwise
+                      by a rolling update.
                     items:
                       maxLength: 1024
                       type: string
                     maxItems: 128
                     type: array
                     x-kubernetes-validations:
-                    - message: "spec.pipeline.customConfig: one directive per item, its name unquoted, then its values; split items with line breaks"
+                    - message: "spec.pipeline.customConfig: each item must be one line: an unquoted directive name, then its values"
                       rule: >-
                         self.all(line, !line.matches(r'[\r\n]') &&
                         line.matches(r'^\s*($|#|[A-Za-z][-_A-Za-z0-9]*($|\s))'))
@@ -1646,24 +1656,30 @@ spec:
                     - messageExpression: "'spec.pipeline.customConfig: servers cannot read the size in ' + self.filter(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))[0] + '; write kb for Ki, mb for Mi, gb for Gi, as in maxmemory 1gb'"
                       rule: "!self.exists(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))"
                   exporter:
-                    description: The metrics exporter beside every server.
+                    description: >-
+                      A `redis_exporter` sidecar in each data pod, on port 9121 of the Service
+                      `pipeline-<NAME>`.
                     nullable: true
                     properties:
                       disableProbes:
-                        description: Leaves its probes out, for an exporter under a load that makes them fail.
+                        description: >-
+                          Omit the exporter's liveness probe, which can fail under heavy load. Defaults
+                          to `false`.
                         type: boolean
                       enabled:
                         default: false
-                        description: Whether there is one.
+                        description: Run the exporter.
                         type: boolean
                       image:
-                        description: Its image, with tag or digest.
+                        description: |-
+                          Exporter image. Defaults to `docker.io/oliver006/redis_exporter:v1.69.0`, or the operator's
+                          `--exporter-image`.
                         maxLength: 512
                         minLength: 1
                         nullable: true
                         type: string
                       imagePullPolicy:
-                        description: When the kubelet pulls an image; `IfNotPresent` unless given.
+                        description: Image pull policy. Defaults to `IfNotPresent`.
                         enum:
                         - Always
                         - IfNotPresent
@@ -1671,7 +1687,7 @@ spec:
                         nullable: true
                         type: string
                       resources:
-                        description: Requests and limits of its container; small requests and no limits unless given.
+                        description: Resources of the exporter container. Defaults to requests of 10m CPU and 24Mi.
                         nullable: true
                         properties:
                           claims:
@@ -1772,17 +1788,19 @@ spec:
                         type: object
                     type: object
                   hardAntiAffinity:
-                    description: Whether two data pods may never share a node, instead of the spec's setting.
+                    description: Never schedule two data pods on one node. Defaults to `spec.hardAntiAffinity`.
                     nullable: true
                     type: boolean
                   image:
-                    description: The server's image, a Redis from 7.0 or a Valkey, with its tag or digest.
+                    description: |-
+                      Server image: Redis 7.0 or later, or Valkey. While this is unset, a group keeps the image it
+                      runs. Defaults to `docker.io/library/redis:7.2.16`, or the operator's `--redis-image`.
                     maxLength: 512
                     minLength: 1
                     nullable: true
                     type: string
                   imagePullPolicy:
-                    description: When the kubelet pulls an image; `IfNotPresent` unless given.
+                    description: Image pull policy. Defaults to `IfNotPresent`.
                     enum:
                     - Always
                     - IfNotPresent
@@ -1791,30 +1809,17 @@ spec:
                     type: string
                   installerResources:
                     description: |-
-                      Requests and limits of the container `installer`, which brings the agent's program and then idles; next to nothing
-                      unless given. For namespaces whose limit ranges or quotas ask for more.
+                      Resources of the `installer` container, which copies the agent and then idles. Set them if a
+                      limit range or quota requires more. Defaults to requests of 1m CPU and 2Mi (50m and 32Mi in
+                      Guaranteed pods), limited to 32Mi.
                     nullable: true
                     properties:
                       claims:
-                        description: |-
-                          Claims lists the names of resources, defined in spec.resourceClaims, that are used by this container.
-
-                          This field depends on the DynamicResourceAllocation feature gate.
-
-                          This field is immutable. It can only be set for containers.
                         items:
-                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
                           properties:
                             name:
-                              description: >-
-                                Name must match the name of one entry in pod.spec.resourceClaims of the Pod
-                                where this field is used. It makes that resource available inside a container.
                               type: string
                             request:
-                              description: >-
-                                Request is the name chosen for a request in the referenced claim. If empty,
-                                everything from the claim is made available, otherwise only the result of this
-                                request.
                               type: string
                           required:
                           - name
@@ -1861,7 +1866,6 @@ spec:
 
                             This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
                           x-kubernetes-int-or-string: true
-                        description: "Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                         type: object
                       requests:
                         additionalProperties:
@@ -1904,21 +1908,20 @@ spec:
 
                             This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
                           x-kubernetes-int-or-string: true
-                        description: "Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                         type: object
                     type: object
                   replicas:
                     default: 3
-                    description: How many data pods there are, the master included.
+                    description: Number of data pods including the master, from 1 to 64.
                     format: int32
                     type: integer
                     x-kubernetes-validations:
-                    - message: "spec.pipeline.replicas: from 1 to 64; leave it out for 3, delete the Pipeline to have none"
+                    - message: "spec.pipeline.replicas: must be between 1 and 64"
                       rule: self >= 1 && self <= 64
                   resources:
-                    description: >-
-                      Requests and limits of the server's container, which its agent shares; small
-                      requests and no limits unless given.
+                    description: |-
+                      Resources of the server container, which includes the agent. Defaults to requests of 50m CPU
+                      and 64Mi.
                     nullable: true
                     properties:
                       claims:
@@ -2019,20 +2022,21 @@ spec:
                     type: object
                   shutdownConfigMap:
                     description: |-
-                      A ConfigMap of this namespace whose key `shutdown.sh` is run with `/bin/sh` before a server
-                      is stopped. If that is the master, another one takes its place meanwhile: the script may then
-                      reach that one under its own server's address. The server is stopped when both are done, or when
-                      two thirds of `terminationGracePeriodSeconds` at most are over: the script is killed then.
+                      ConfigMap whose key `shutdown.sh` runs with `/bin/sh` before a server stops, for at most two
+                      thirds of the grace period. A master switches over meanwhile, so the script may reach the
+                      new master at the local address.
                     maxLength: 253
                     minLength: 1
                     nullable: true
                     type: string
                   storage:
-                    description: Where the data lies; in an empty directory that goes with its pod unless given.
+                    description: |-
+                      Storage for the data directory. Defaults to an `emptyDir` volume, which is deleted with the
+                      pod.
                     nullable: true
                     properties:
                       emptyDir:
-                        description: An empty directory with these settings. Gone with its pod.
+                        description: Settings of the `emptyDir` volume, which is deleted with the pod.
                         nullable: true
                         properties:
                           medium:
@@ -2046,32 +2050,30 @@ spec:
                         type: object
                       keepAfterDeletion:
                         default: true
-                        description: "Whether the volumes outlive the Pipeline. They do unless this is `false`: then they also go when the StatefulSet is deleted."
+                        description: Keep the PVCs when the Pipeline or its StatefulSet is deleted.
                         type: boolean
                       persistentVolumeClaim:
                         description: |-
-                          A volume per pod, made from this template. The template cannot be changed later, because
-                          Kubernetes cannot change it in a StatefulSet.
+                          Template for one PVC per data pod, instead of `emptyDir`. It cannot be added, changed or
+                          removed later.
                         nullable: true
                         properties:
                           metadata:
-                            description: Name, labels and annotations of the claims.
+                            description: Name, labels and annotations of the PVCs.
                             nullable: true
                             properties:
                               annotations:
                                 additionalProperties:
                                   type: string
-                                description: Further annotations.
+                                description: Annotations of the PVCs.
                                 type: object
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Further labels.
+                                description: Labels of the PVCs.
                                 type: object
                               name:
-                                description: >-
-                                  The volume's name; a claim is called `<name>-pipeline-<NAME>-<N>`. `data`
-                                  unless given.
+                                description: Volume name. PVCs are named `<name>-pipeline-<NAME>-<N>`. Defaults to `data`.
                                 maxLength: 32
                                 minLength: 1
                                 nullable: true
@@ -2079,7 +2081,9 @@ spec:
                                 type: string
                             type: object
                           spec:
-                            description: What is claimed.
+                            description: |-
+                              The PVC spec. `resources.requests.storage` is required; `accessModes` is `ReadWriteOnce` if
+                              unset.
                             properties:
                               accessModes:
                                 items:
@@ -2234,26 +2238,27 @@ spec:
                         - spec
                         type: object
                         x-kubernetes-validations:
-                        - message: "spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests.storage: missing; say how large the volumes are to be, as in 1Gi"
+                        - message: "spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests.storage: required; set a volume size such as 1Gi"
                           rule: >-
                             has(self.spec.resources) && has(self.spec.resources.requests) && 'storage' in
                             self.spec.resources.requests
                     type: object
                     x-kubernetes-validations:
-                    - message: "spec.pipeline.storage: emptyDir and persistentVolumeClaim exclude each other; remove one"
+                    - message: "spec.pipeline.storage: emptyDir and persistentVolumeClaim are mutually exclusive; remove one"
                       rule: "!(has(self.emptyDir) && has(self.persistentVolumeClaim))"
                   terminationGracePeriodSeconds:
                     description: |-
-                      How long a pod may take to stop, the shutdown script and saving its data included; 30 seconds unless given. The only pod of a
-                      group has an hour to save its data when the operator replaces it, for nobody else has that; its script has no more time.
+                      Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
+                      When the operator replaces a group's only data pod, saving may take an hour. Defaults to
+                      `30`.
                     format: int64
                     nullable: true
                     type: integer
                     x-kubernetes-validations:
-                    - message: "spec.pipeline.terminationGracePeriodSeconds: from 1 to 3600; leave it out for 30"
+                    - message: "spec.pipeline.terminationGracePeriodSeconds: must be between 1 and 3600"
                       rule: self >= 1 && self <= 3600
                   tolerations:
-                    description: Which taints the data pods tolerate, instead of the spec's list.
+                    description: Tolerations of the data pods. Defaults to `spec.tolerations`.
                     items:
                       properties:
                         effect:
@@ -2272,43 +2277,43 @@ spec:
                     type: array
                 type: object
                 x-kubernetes-validations:
-                - message: "spec.pipeline.storage: a Pipeline cannot change between an empty directory and volume claims; make a new Pipeline and copy the data"
+                - message: "spec.pipeline.storage: cannot change between emptyDir and PVCs; create a new Pipeline and copy the data"
                   rule: >-
                     (has(self.storage) && has(self.storage.persistentVolumeClaim)) ==
                     (has(oldSelf.storage) && has(oldSelf.storage.persistentVolumeClaim))
-                - message: "spec.pipeline.storage.persistentVolumeClaim: the template of existing volumes cannot be changed; put it back, or make a new Pipeline and copy the data"
+                - message: "spec.pipeline.storage.persistentVolumeClaim: cannot be changed; revert it, or create a new Pipeline and copy the data"
                   rule: "!(has(self.storage) && has(self.storage.persistentVolumeClaim)) || !(has(oldSelf.storage) && has(oldSelf.storage.persistentVolumeClaim)) || self.storage.persistentVolumeClaim == oldSelf.storage.persistentVolumeClaim"
               tls:
                 description: |-
-                  TLS for clients, and for everything that the group's own servers say to each other. `{}` is
-                  enough; without this field nothing is encrypted.
+                  TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
+                  Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
                 nullable: true
                 properties:
                   clientAuth:
                     description: >-
-                      Whether clients have to show a certificate of an authority in `ca.crt`; `None`
-                      unless given.
+                      Whether clients must present a certificate signed by a CA in `ca.crt`. Defaults
+                      to `None`.
                     enum:
                     - None
                     - Optional
                     - Require
                     type: string
                   issuerRef:
-                    description: |-
-                      An issuer of [cert-manager](https://cert-manager.io), which then makes and renews the certificate. Not together
-                      with `secretName`.
+                    description: >-
+                      A cert-manager issuer that issues and renews the certificate. Excludes
+                      `secretName`.
                     nullable: true
                     properties:
                       group:
                         default: cert-manager.io
-                        description: The API group it belongs to; `cert-manager.io` unless given.
+                        description: API group of the issuer.
                         type: string
                       kind:
                         default: Issuer
-                        description: "`Issuer`, which is one of the Pipeline's namespace, unless given; else `ClusterIssuer` or what the group has."
+                        description: "`Issuer` (in the Pipeline's namespace), `ClusterIssuer`, or the kind of an external issuer."
                         type: string
                       name:
-                        description: Its name.
+                        description: Name of the issuer.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -2317,26 +2322,26 @@ spec:
                     type: object
                   plaintext:
                     description: |-
-                      Whether clients may connect without TLS, too, for as long as they are moved over; `Denied`
-                      unless given.
+                      Whether clients may also connect without TLS, for example during a migration. Defaults to
+                      `Denied`.
                     enum:
                     - Allowed
                     - Denied
                     type: string
                   secretName:
                     description: |-
-                      A Secret of yours with the keys `tls.crt`, `tls.key` and `ca.crt`, instead of a certificate
-                      that is made. When it changes, running servers are given the new one.
+                      Your Secret with `tls.crt`, `tls.key` and `ca.crt`. Changes are applied without restarts.
+                      Defaults to a generated certificate.
                     maxLength: 253
                     minLength: 1
                     nullable: true
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: "spec.tls: either secretName or issuerRef says where the certificate comes from; take one of them out"
+                - message: "spec.tls: secretName and issuerRef are mutually exclusive; remove one"
                   rule: "!has(self.secretName) || !has(self.issuerRef)"
               tolerations:
-                description: Which taints pods tolerate. A section's own list takes precedence.
+                description: Tolerations of all pods. `tolerations` in `pipeline` or `duke` overrides them.
                 items:
                   properties:
                     effect:
@@ -2358,26 +2363,22 @@ spec:
             nullable: true
             properties:
               appendFsync:
-                description: >-
-                  The `appendfsync` of the master when it was last seen, where the class is
-                  `AckedDurable`.
+                description: The master's last observed `appendfsync`, with `AckedDurable`.
                 nullable: true
                 type: string
               binding:
-                description: >-
-                  The Secret that tells applications how to reach the group, where the Service
-                  Binding specification looks for it.
+                description: The Service Binding Secret.
                 nullable: true
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the Secret.
                     type: string
                 required:
                 - name
                 type: object
               conditions:
                 default: []
-                description: What holds and what does not, by type.
+                description: Standard Kubernetes conditions.
                 items:
                   properties:
                     lastTransitionTime:
@@ -2408,40 +2409,40 @@ spec:
               dataNodes:
                 default: []
                 description: |-
-                  The data nodes of record: the pods that hold, or held last, the group's data. Written when
-                  one of them is replaced, falls out of sync or is back in sync, and only while there is a master.
+                  Pods that hold, or last held, the data. Used for recovery, and updated only while there is a
+                  master.
                 items:
-                  description: A data node of record.
+                  description: A pod that holds, or last held, the data.
                   properties:
                     address:
-                      description: Where its server listens, `ip:port`.
+                      description: Server address, as `ip:port`.
                       type: string
                     caughtUp:
                       description: |-
-                        The run id of the last process that the Dukes have seen catch up with the master, where writes are confirmed. Only
-                        that one, and those started after it without a crash, count as having every confirmed write.
+                        Run ID of the last process seen to catch up, with `Acked` or `AckedDurable`. Only it and its
+                        clean restarts count as holding all acknowledged writes.
                       nullable: true
                       type: string
                     claim:
-                      description: The uid of its volume claim, if its data outlives the pod.
+                      description: UID of the PVC, if the data outlives the pod.
                       nullable: true
                       type: string
                     inSync:
                       default: false
-                      description: Whether it had everything that the master had when both were seen last.
+                      description: Whether the server was in sync when last observed.
                       type: boolean
                     node:
-                      description: The Kubernetes node that it runs on.
+                      description: Kubernetes node of the pod.
                       type: string
                     pod:
-                      description: Its pod.
+                      description: Pod name.
                       type: string
                     runId:
-                      description: Tells its server's process from a later one.
+                      description: Run ID of the server process.
                       nullable: true
                       type: string
                     uid:
-                      description: Tells it from a later pod of the same name.
+                      description: Pod UID.
                       type: string
                   required:
                   - address
@@ -2456,17 +2457,15 @@ spec:
                 nullable: true
                 type: integer
               dukesColumn:
-                description: Dukes ready and wanted, for the column, as `3/3`.
+                description: Ready and desired Dukes, such as `3/3`.
                 nullable: true
                 type: string
               durability:
-                description: |-
-                  The class of `spec.durability` under which the master took writes when it was last seen. One that is set later promises
-                  nothing of those.
+                description: Durability class under which the master last accepted writes.
                 nullable: true
                 type: string
               epoch:
-                description: The epoch in which the present master was elected.
+                description: Epoch in which the current master was elected.
                 format: int64
                 nullable: true
                 type: integer
@@ -2478,12 +2477,12 @@ spec:
                   properties:
                     cause:
                       default: ""
-                      description: What was seen of it; a sentence for humans.
+                      description: Why the master changed.
                       type: string
                     discardedBytes:
                       description: |-
-                        Bytes of its stream of writes that the former master had when it came back, and that were given up: writes that no
-                        replica had, and a few for each second in which it was apart. Nothing if it has not come back with them.
+                        Unreplicated data that the previous master discarded on rejoining, in bytes, including
+                        replication pings.
                       format: int64
                       nullable: true
                       type: integer
@@ -2492,52 +2491,50 @@ spec:
                       format: int64
                       type: integer
                     evidence:
-                      description: |-
-                        What the Dukes had found of the former master; a clause for humans. Nothing if it was well, or if the Duke that led
-                        the change was gone before it could tell.
+                      description: Why the Dukes considered the previous master down, if known.
                       nullable: true
                       type: string
                     from:
                       default: ""
-                      description: The pod that was master before; empty for the group's first master.
+                      description: Previous master pod. Empty for the first master.
                       type: string
                     kind:
-                      description: "What it came from: `Outage`, `Order`, `Seeding`, or `Unknown` where nobody saw it."
+                      description: "`Outage` (failover), `Order` (switchover), `Seeding` (bootstrap) or `Unknown`."
                       type: string
                     time:
-                      description: When the operator learned of it.
+                      description: When the operator observed the change.
                       format: date-time
                       type: string
                     timings:
                       description: >-
-                        How long each part took; nothing if the Duke that led the change was gone
-                        before it could tell.
+                        Duration of each consecutive stage. Absent if the leading Duke stopped before
+                        reporting.
                       nullable: true
                       properties:
                         agreement:
-                          description: Until enough Dukes had found it down; nothing if it was well.
+                          description: Until a quorum agreed, in milliseconds. Absent for switchovers.
                           format: int64
                           nullable: true
                           type: integer
                         detection:
-                          description: >-
-                            From the former master's last sign of life until a Duke found it down; nothing
-                            if it was well.
+                          description: |-
+                            From the master's last sign of life until a Duke marked it down, in milliseconds. Absent for
+                            switchovers.
                           format: int64
                           nullable: true
                           type: integer
                         election:
-                          description: Until a Duke was elected to replace it.
+                          description: Until the Dukes elected a leader, in milliseconds.
                           format: int64
                           type: integer
                         promotion:
-                          description: Until that server took writes.
+                          description: Until the new master accepted writes, in milliseconds.
                           format: int64
                           type: integer
                         selection:
-                          description: >-
-                            Until another server was told to become master; the former one, if it was well,
-                            had made way by then.
+                          description: |-
+                            Until the leader sent the promotion, in milliseconds. Includes a healthy master stepping
+                            down.
                           format: int64
                           type: integer
                       required:
@@ -2556,16 +2553,14 @@ spec:
                   type: object
                 type: array
               hadData:
-                description: |-
-                  Whether the master was ever seen with a key: a group that had data is not seeded empty
-                  without a word.
+                description: >-
+                  Whether the master ever held a key. If so, an empty bootstrap is reported as
+                  data loss.
                 nullable: true
                 type: boolean
               histories:
                 default: []
-                description: |-
-                  The names of the streams of writes (`master_replid`) that made the group's data, the newest
-                  first: servers that were started anew are compared by them.
+                description: The group's replication IDs, newest first, used to compare restarted servers.
                 items:
                   type: string
                 type: array
@@ -2574,84 +2569,80 @@ spec:
                 nullable: true
                 type: string
               lastMaster:
-                description: |-
-                  The master that the group had last, which may be gone. Never cleared: after a loss of
-                  everything it says where the newest data lay.
+                description: >-
+                  The most recent master. Never cleared, so it locates the newest data after a
+                  total outage.
                 nullable: true
                 properties:
                   address:
-                    description: Its address, `ip:port`.
+                    description: Server address, as `ip:port`.
                     type: string
                   pod:
-                    description: Its pod.
+                    description: Pod name.
                     type: string
                 required:
                 - address
                 - pod
                 type: object
               master:
-                description: The master's pod; absent while nobody is master.
+                description: Name of the master pod. Absent while there is no master.
                 nullable: true
                 type: string
               masterAddress:
-                description: The master's address, `ip:port`; absent while nobody is master.
+                description: Address of the master, as `ip:port`.
                 nullable: true
                 type: string
               masterSince:
-                description: Since when that pod has been master; absent while nobody is.
+                description: When the current master was promoted.
                 format: date-time
                 nullable: true
                 type: string
               nodes:
                 default: []
-                description: How the servers in the data pods are doing, by what they answered last.
+                description: Last reported state of each server.
                 items:
-                  description: A server and how it is doing.
+                  description: The state of one server.
                   properties:
                     inSync:
                       default: false
-                      description: Whether it is the master, or follows the master with nothing left to copy.
+                      description: Whether the server is the master or a synchronized replica.
                       type: boolean
                     lagBytes:
                       description: |-
-                        How many bytes of the master's writes a replica lacks: told in powers of two, and as 0 below a MiB, which may be under way
-                        at any time. Absent as long as it has data of another history.
+                        Replication lag in bytes, as a power of two; 0 below 1 MiB. Absent while the replication IDs
+                        differ.
                       format: int64
                       nullable: true
                       type: integer
                     linkUp:
-                      description: Whether a replica is connected to its master, and has its copy.
+                      description: Whether the replica's link to the master is up.
                       nullable: true
                       type: boolean
                     node:
-                      description: The Kubernetes node that its pod is on.
+                      description: Kubernetes node of the pod.
                       nullable: true
                       type: string
                     offset:
-                      description: |-
-                        How many bytes of the stream of writes it had when anything else about the servers changed last: a status is not
-                        written for writes alone.
+                      description: Replication offset in bytes. Refreshed only when other server state changes.
                       format: int64
                       nullable: true
                       type: integer
                     pod:
-                      description: Its pod.
+                      description: Pod name.
                       type: string
                     revision:
-                      description: The revision of the StatefulSet that its pod was made from.
+                      description: StatefulSet revision of the pod.
                       type: string
                     role:
-                      description: "`master` or `replica`, by its own word; absent while it does not answer."
+                      description: "`master` or `replica`. Absent while the server is unreachable."
                       nullable: true
                       type: string
                     version:
-                      description: The version of its server.
+                      description: Server version.
                       nullable: true
                       type: string
                     zone:
-                      description: >-
-                        That node's zone, on clusters that label pods with it, as Kubernetes does from
-                        1.35 on.
+                      description: Zone of the node, if the pod is labeled with it (Kubernetes 1.35 and later).
                       nullable: true
                       type: string
                   required:
@@ -2660,26 +2651,24 @@ spec:
                   type: object
                 type: array
               observedGeneration:
-                description: The generation of the object that this status speaks of.
+                description: The `metadata.generation` that this status describes.
                 format: int64
                 nullable: true
                 type: integer
               pendingRestart:
                 default: []
-                description: >-
-                  The data pods that have yet to be replaced, for another revision or for what
-                  servers read at their start only.
+                description: Data pods that await a restart for a new revision or a start-only directive.
                 items:
                   type: string
                 type: array
               phase:
-                description: One word for humans; programs read the conditions.
+                description: |-
+                  Summary: `Pending`, `Ready`, `Updating`, `FailingOver`, `Degraded`, `Invalid` or `Deleting`.
+                  Automation should read `conditions`.
                 nullable: true
                 type: string
               phaseReason:
-                description: >-
-                  What keeps the phase from being `Ready`, and what to do about it; a sentence
-                  for humans.
+                description: Why the phase is not `Ready`, and the remedy.
                 nullable: true
                 type: string
               readyDukes:
@@ -2698,13 +2687,11 @@ spec:
                 nullable: true
                 type: integer
               replicasColumn:
-                description: Data pods ready and wanted, for the column, as `3/3`.
+                description: Ready and desired data pods, such as `3/3`.
                 nullable: true
                 type: string
               seedGeneration:
-                description: >-
-                  How often the group was seeded. Whatever is of an older generation is refused
-                  by everyone.
+                description: Number of times the operator has bootstrapped the group.
                 format: int64
                 nullable: true
                 type: integer
@@ -2717,17 +2704,19 @@ spec:
                 nullable: true
                 type: string
               targetMaster:
-                description: The pod that a person has ordered the master to, until that is done or refused.
+                description: Target pod of a pending switchover request.
                 nullable: true
                 type: string
               waitingFor:
                 default: []
-                description: Why the operator does not take its next steps yet; a sentence for each.
+                description: What blocks the operator's next steps.
                 items:
                   type: string
                 type: array
               wasSpread:
-                description: "Whether the Dukes have run on three nodes since the spec was last changed: then there is room to spread them again after drains."
+                description: |-
+                  Whether the Dukes have run on three nodes since the last spec change. If so, the operator
+                  spreads them again after drains.
                 nullable: true
                 type: boolean
             type: object
@@ -2738,16 +2727,16 @@ spec:
         type: object
         x-kubernetes-validations:
         - fieldPath: .metadata.name
-          message: "metadata.name: at most 40 characters, because the names of pods and Services are made from it; choose a shorter name"
+          message: "metadata.name: must be at most 40 characters, because pod and Service names include it"
           rule: self.metadata.name.size() <= 40
         - fieldPath: .metadata.name
-          message: "metadata.name: lower-case letters, digits and '-' only, because it is part of DNS names; replace the dots"
+          message: "metadata.name: must contain only lower-case letters, digits and '-', because DNS names include it"
           rule: self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
         - fieldPath: .metadata.name
-          message: "metadata.name: must not end in -master, -replicas, -pods, because Services of other Pipelines do; choose another ending"
+          message: "metadata.name: must not end in -master, -replicas, -pods, which could collide with another Pipeline's Services"
           rule: "!self.metadata.name.endsWith('-master') && !self.metadata.name.endsWith('-replicas') && !self.metadata.name.endsWith('-pods')"
         - fieldPath: .spec.durability
-          message: "spec.durability: nobody confirms the writes of a single data pod; set spec.pipeline.replicas to 2 or more, or choose Async"
+          message: "spec.durability: needs a replica to acknowledge writes; set spec.pipeline.replicas to 2 or more, or choose Async"
           rule: "!has(self.spec.durability) || !self.spec.durability.startsWith('Acked') || !has(self.spec.pipeline) || !has(self.spec.pipeline.replicas) || self.spec.pipeline.replicas >= 2"
     served: true
     storage: true
@@ -2766,7 +2755,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pipelineoperator
 ---
-# What the operator may do in every namespace, verb by verb.
+# The operator's permissions in all namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -2774,82 +2763,74 @@ metadata:
   labels:
     app.kubernetes.io/name: pipelineoperator
 rules:
-  # To learn of Pipelines and of their changes (get, list, watch), and to take away the annotations
-  # by which people give orders when they are answered (patch). It changes nothing else of one, and
-  # never makes or deletes one.
+  # Watch Pipelines, and remove request annotations once they are handled (patch).
   - apiGroups: [kubernetes.lol]
     resources: [pipeline]
     verbs: [get, list, watch, patch]
-  # To answer in their status.
+  # Report status.
   - apiGroups: [kubernetes.lol]
     resources: [pipeline/status]
     verbs: [update]
-  # To name them as owners of what it makes, on clusters that ask for this permission.
+  # Set owner references on clusters that enforce this permission.
   - apiGroups: [kubernetes.lol]
     resources: [pipeline/finalizers]
     verbs: [update]
-  # To see pods come and go; to label them with their roles (patch); to replace those of an old
-  # revision (delete).
+  # Watch pods, label their roles (patch) and replace them in rolling updates (delete).
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]
-  # Where others could take another pod of the group at the same moment, as whoever drains nodes
-  # does, the group's disruption budget decides who is first.
+  # Evict pods, so that the disruption budget arbitrates between rolling updates and node drains.
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
-  # To make the configuration, the system users and the Services (create), keep them as they should
-  # be (patch), notice when somebody changes them (get, list, watch: those with its own label
-  # only, and the Secrets that Pipelines name for clients' passwords), and remove what a Pipeline does
-  # not need any more (delete).
+  # Manage each group's configuration, credentials and Services. The operator watches only objects
+  # with its own label and the Secrets that Pipelines refer to.
   - apiGroups: [""]
     resources: [configmaps, secrets, services]
     verbs: [get, list, watch, create, patch, delete]
-  # Likewise for the data pods and the Dukes.
+  # Manage the data pods and the Dukes.
   - apiGroups: [apps]
     resources: [statefulsets, deployments]
     verbs: [get, list, watch, create, patch, delete]
-  # Likewise for the endpoints of pipeline-<NAME>.
+  # Manage the endpoints of pipeline-<NAME>.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [get, list, watch, create, patch, delete]
-  # To write addresses of pods into them on OpenShift, which asks for this permission.
+  # OpenShift requires this to write pod addresses into EndpointSlices.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices/restricted]
     verbs: [create]
-  # Likewise for the disruption budgets.
+  # Manage disruption budgets.
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
-  # Likewise for the network policies.
+  # For spec.networking.networkPolicy.
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Likewise for what cert-manager is to issue, where a Pipeline names an issuer of it.
+  # For spec.tls.issuerRef.
   - apiGroups: [cert-manager.io]
     resources: [certificates]
     verbs: [get, list, watch, create, patch, delete]
-  # Likewise for what Prometheus' operator is told of a Pipeline that asks for it.
+  # For spec.monitoring.
   - apiGroups: [monitoring.coreos.com]
     resources: [podmonitors, prometheusrules]
     verbs: [get, list, watch, create, patch, delete]
-  # To know whose volumes may hold data, before a group is given a master that has less (metadata
-  # only). Restored volumes carry labels of any kind, so they are found by name.
+  # Find volumes that may hold newer data before choosing a master (metadata only). PVCs are matched
+  # by name, because restored ones can have any labels.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [list, watch]
-  # To learn why a StatefulSet's pods are not admitted or a pod does not start, where nothing but
-  # events says so; only while pods are missing.
+  # Explain why pods are not admitted or do not start. Read only while pods are missing.
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
-  # To know whether the node lives from which a data pod vanished, when a group has lost its master
-  # and most of its Dukes: a pod that was removed by force may run on where nobody stops it. Read one
-  # by one and only then. Without this rule such groups wait, and say so.
+  # After the loss of the master and most Dukes, check whether a force-deleted pod may still be
+  # running on its node. Without this rule, such groups wait and report why.
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get]
-  # To tell what happened (create), and that it happened again (patch).
+  # Record events.
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -2869,8 +2850,7 @@ subjects:
     name: pipelineoperator
     namespace: default
 ---
-# For controllers that bind applications to services (https://servicebinding.io): they may read which Secret of a
-# Pipeline tells that.
+# Lets Service Binding controllers (https://servicebinding.io) find a Pipeline's Secret.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -2883,7 +2863,7 @@ rules:
     resources: [pipeline]
     verbs: [get, list, watch]
 ---
-# To agree which of the operator's replicas works, in its own namespace only.
+# Leader election, in the operator's namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -2892,16 +2872,16 @@ metadata:
   labels:
     app.kubernetes.io/name: pipelineoperator
 rules:
-  # Making a Lease cannot be confined to a name.
+  # RBAC cannot restrict create to a name.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
-  # Reading, taking and renewing it can, and watching for it to be given back.
+  # All other access is limited to the operator's Lease.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [pipelineoperator]
     verbs: [get, list, watch, update]
-  # OpenShift lets a pod choose its user only by this.
+  # Lets the operator's pod run with a fixed UID on OpenShift.
   - apiGroups: [security.openshift.io]
     resources: [securitycontextconstraints]
     resourceNames: [nonroot-v2]
@@ -2923,7 +2903,7 @@ subjects:
     name: pipelineoperator
     namespace: default
 ---
-# To see when the kubelet of such a node has spoken last.
+# Read the last kubelet heartbeat of a node whose data pod disappeared.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -2960,7 +2940,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pipelineoperator
 spec:
-  # One works, the other takes over within seconds.
+  # One leader and one standby.
   replicas: 2
   selector:
     matchLabels:
@@ -2985,7 +2965,7 @@ spec:
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: pipelineoperator
-      # Made elsewhere half a minute after its node was lost, and not after five minutes.
+      # Reschedule 30 seconds after a node failure instead of five minutes.
       tolerations:
         - key: node.kubernetes.io/not-ready
           operator: Exists
@@ -3009,7 +2989,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            # The Dukes of Pipelines that name no image.
+            # Image of the agents, and the default image of the Dukes.
             - name: DUKE_IMAGE
               value: docker.io/pipelineoperator/pipelineoperator:0.1.0
           ports:
@@ -3037,7 +3017,8 @@ spec:
             capabilities:
               drop: [ALL]
 ---
-# A drain leaves one replica at work: Services follow a master that it moves only while an operator runs.
+# Keeps one replica running during drains: Services follow a new master only while the operator
+# runs.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -3047,7 +3028,7 @@ metadata:
     app.kubernetes.io/name: pipelineoperator
 spec:
   maxUnavailable: 1
-  # One that is not ready keeps no node from being drained.
+  # An unready replica does not block a drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

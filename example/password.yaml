@@ -1,8 +1,7 @@
-# A password for clients, in a Secret of yours.
+# A client password from your own Secret.
 #
-# Clients log in as the user `default`: with `AUTH app-password`, or by the password setting of their
-# library. The Dukes need none. To change it, see docs/passwords.md. `auth: {}` has a password made,
-# which is then in the Secret pipeline-guarded-auth.
+# Clients authenticate as the user `default`, with `AUTH app-password`. The Dukes require no
+# password. With `auth: {}` the operator generates one, in the Secret pipeline-guarded-auth.
 apiVersion: v1
 kind: Secret
 metadata:

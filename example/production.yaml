@@ -1,12 +1,10 @@
-# Where it matters: a password, everything encrypted, a volume for every data pod with a log of every write, no two pods
-# of a kind on one node, and a master that is cut off takes no writes after 0.7 seconds. Every Pipeline has disruption
-# budgets: drains take one pod at a time, and wait for its copy.
+# A production group: a password, TLS, AOF on a PVC per data pod, separate nodes and monitoring. The
+# Secret pipeline-shop-binding holds the addresses, password and CA for applications.
 #
-# `monitoring` needs Prometheus' operator: take it out where there is none, or where the chart monitors all groups.
+# Needs three nodes and a default StorageClass. To use another class, set storageClassName before
+# you apply this: the PVC template cannot be changed later.
 #
-# Three nodes are needed at least, and a default StorageClass: otherwise put storageClassName into the claim before you
-# apply this, since a claim cannot be changed later. The Secret pipeline-shop-binding tells applications all they need: addresses, the
-# password, and whom to trust.
+# Remove `monitoring` if the Prometheus Operator is not installed or the chart monitors all groups.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

@@ -1,5 +1,5 @@
-# Requests and limits. Leave a server's memory limit well above its maxmemory: replication and
-# snapshots need room, too.
+# Requests and limits. Keep the memory limit well above maxmemory: replication buffers and RDB forks
+# need the rest.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

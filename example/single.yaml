@@ -1,6 +1,7 @@
-# For trying things out: one server and one Duke. Nothing replaces the server while it is away.
-# Its data has no second copy and no volume, so a drain of its node and a change that needs a new pod wait:
-# set replicas to 2 for that time, and nothing is lost; or delete the pod, and its data is given up.
+# For development: one server and one Duke, without failover.
+#
+# The pod holds the only copy of the data, so node drains and rolling updates wait. To proceed,
+# scale to 2 replicas (keeps the data) or delete the pod (loses it).
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

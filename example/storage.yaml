@@ -1,7 +1,7 @@
-# A volume for every data pod, and an append-only file on it.
+# AOF on a PVC per data pod. The PVC template cannot be changed later.
 #
-# Volumes are kept when the Pipeline is deleted (a new one of the same name finds its data again),
-# unless keepAfterDeletion is false. The template cannot be changed later.
+# Unless keepAfterDeletion is false, the PVCs outlive the Pipeline, and a new Pipeline with the same
+# name loads their data.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

@@ -1,8 +1,7 @@
-# Everything encrypted, with a certificate that the operator makes and renews.
+# TLS with a certificate that the operator issues and renews.
 #
-# Clients use port 6380 of the servers, and TLS on port 26379 of the Dukes. They have to trust the
-# authority in the key `ca.crt` of the Secret pipeline-sealed-ca. For a certificate of yours, and to
-# move clients over that connect without TLS now, see docs/tls.md.
+# Clients use port 6380 for servers and 26379 for Dukes. They must trust the CA in the key `ca.crt`
+# of the Secret pipeline-sealed-ca. See docs/tls.md to migrate plaintext clients.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

@@ -1,8 +1,7 @@
-# Users of applications beside `default`, each with passwords and rights of its own.
+# ACL users in addition to `default`.
 #
-# `reader` reads what begins with `app:`, `worker` does everything with it that harms nobody else, and
-# `audit` has its rights as ACL rules. No application may take the group over, whatever is allowed here.
-# See docs/passwords.md.
+# `reader` can read `app:*`, `worker` can run all but dangerous commands on it, and `audit` uses raw
+# ACL rules. No user can change replication, configuration or ACLs.
 apiVersion: v1
 kind: Secret
 metadata:

@@ -1,4 +1,4 @@
-# Valkey instead of Redis: the image says which.
+# Valkey instead of Redis. The operator runs valkey-server if the image name contains "valkey".
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

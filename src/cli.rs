@@ -24,22 +24,22 @@ pub struct Arguments {
 /// What to do.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Subcommand)]
 pub enum Command {
-    /// Prints the custom resource definition.
+    /// Print the Pipeline CRD as YAML.
     Crd,
-    /// Runs the operator.
+    /// Run the operator (default).
     #[default]
     Run,
-    /// Prints the version.
+    /// Print the version.
     Version,
 }
 
 /// What to tell of the work, and where.
 #[derive(Args, Clone, Debug)]
 pub struct Log {
-    /// A level, or `target=level,…`.
+    /// Log level (trace, debug, info, warn, error), or a list of `target=level` filters.
     #[arg(long, env = "LOG_LEVEL", default_value = "info", global = true)]
     pub log_level: String,
-    /// How lines look.
+    /// Log format.
     #[arg(
         long,
         env = "LOG_FORMAT",
@@ -48,7 +48,7 @@ pub struct Log {
         global = true
     )]
     pub log_format: Format,
-    /// The `OpenTelemetry` collector that gets traces by OTLP over HTTP, as `http://collector:4318`; none if empty.
+    /// OTLP/HTTP endpoint for traces, such as `http://collector:4318`. Empty disables tracing.
     #[arg(
         long,
         env = "OTEL_EXPORTER_OTLP_ENDPOINT",
@@ -61,13 +61,13 @@ pub struct Log {
 /// How to run.
 #[derive(Args, Clone, Debug)]
 pub struct Run {
-    /// The Duke image of Pipelines that name none.
+    /// Image of the agents, and of the Dukes of Pipelines that do not set spec.duke.image.
     #[arg(long, env = "DUKE_IMAGE", default_value = image::DUKE, global = true)]
     pub duke_image: String,
-    /// The only namespace to work in; all if empty.
+    /// Namespace to watch. Empty watches all namespaces.
     #[arg(long, env = "WATCH_NAMESPACE", default_value = "", global = true)]
     pub watch_namespace: String,
-    /// The name of this process's pod, for the Lease and for events.
+    /// Name of the operator's pod, used in leader election and events.
     #[arg(
         long,
         env = "POD_NAME",
@@ -75,10 +75,10 @@ pub struct Run {
         global = true
     )]
     pub pod_name: String,
-    /// The namespace of this process's pod, where the Lease is.
+    /// Namespace of the operator's pod and of the leader election Lease.
     #[arg(long, env = "POD_NAMESPACE", default_value = "default", global = true)]
     pub pod_namespace: String,
-    /// The name of the Lease.
+    /// Name of the leader election Lease.
     #[arg(
         long,
         env = "LEASE_NAME",
@@ -86,7 +86,7 @@ pub struct Run {
         global = true
     )]
     pub lease_name: String,
-    /// Where `/healthz`, `/readyz` and `/metrics` are served.
+    /// Address that serves `/healthz`, `/readyz` and `/metrics`.
     #[arg(long, env = "LISTEN", default_value = "[::]:8080", global = true)]
     pub listen: SocketAddr,
 }

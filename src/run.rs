@@ -48,9 +48,9 @@ pub async fn run(arguments: Run) -> anyhow::Result<()> {
     let config = Config::infer().await.context("finding the API server")?;
     let metrics = Arc::new(Metrics::new());
     let requests = kubernetes_client::for_requests(config.clone(), &metrics)
-        .context("making a client for requests")?;
+        .context("creating the API client")?;
     let watches =
-        kubernetes_client::for_watches(config, &metrics).context("making a client for watches")?;
+        kubernetes_client::for_watches(config, &metrics).context("creating the watch client")?;
     let readiness = Arc::new(Readiness::default());
     // Probes are answered until the very end: giving the lease back takes a moment.
     let serving = serve::serve(
@@ -117,19 +117,19 @@ async fn lead(leader: &mut Leader, setup: &Setup, readiness: &Readiness, stop: &
             {
                 Ended::Stopped => return leader.give_back().await,
                 Ended::Isolated => {
-                    warn!("reaches the pods of too few nodes, and lets another replica try");
+                    warn!("pods on too many nodes are unreachable; releasing leadership");
                     leader.give_back().await;
                     stop.run_until_cancelled(tokio::time::sleep(HEAD_START))
                         .await;
                     break;
                 }
-                Ended::Lost(lost) => error!(error = %lost, "lost the lead, dropped all work"),
+                Ended::Lost(lost) => error!(error = %lost, "lost leadership; stopped reconciling"),
             }
             tokio::select! {
                 () = stop.cancelled() => return,
                 is_ours = leader.regain() => if !is_ours { break },
             }
-            info!("regained the lead, which nobody else had taken");
+            info!("regained leadership");
         }
     }
 }

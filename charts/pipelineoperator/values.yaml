@@ -1,19 +1,19 @@
-# How many replicas of the operator run. One works, the others stand by.
+# Number of operator replicas. One is the leader; the others are standbys.
 replicas: 2
 
 image:
   repository: docker.io/pipelineoperator/pipelineoperator
-  # The chart's appVersion unless given.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 
-# Names of Secrets with registry credentials, as [{name: …}]. For the operator's own pods.
+# Pull secrets of the operator's pods, as [{name: …}]. Pipelines set their own.
 imagePullSecrets: []
 
-# The image of the Dukes of Pipelines that name none; the operator's own unless given.
+# Image of the agents, and the default image of the Dukes. Defaults to the operator's image.
 dukeImage: ""
 
-# Look after the Pipelines of the release's own namespace only. Needs no ClusterRole then.
+# Watch only the release's namespace. No ClusterRole is created.
 namespaced: false
 
 log:
@@ -23,57 +23,57 @@ log:
   format: json
 
 traces:
-  # The OpenTelemetry collector that gets them by OTLP over HTTP, as http://collector.monitoring:4318. None unless given.
+  # OTLP/HTTP endpoint, such as http://collector.monitoring:4318. Empty disables tracing.
   endpoint: ""
 
 # Overrides the name of all objects.
 fullnameOverride: ""
 
 serviceAccount:
-  # Make one. Otherwise name one that has the permissions.
+  # Create a ServiceAccount. If false, set `name` to an existing one.
   create: true
   name: ""
   annotations: {}
 
 rbac:
-  # Make the roles and their bindings.
+  # Create the roles and role bindings.
   create: true
 
 metrics:
-  # Make a Service that leads to /metrics of all replicas.
+  # Create a Service for /metrics of all replicas.
   service: true
 
-# Objects for Prometheus' operator and for Grafana. Each needs what it is made for in the cluster.
+# These need the Prometheus Operator, or Grafana's dashboard sidecar.
 monitoring:
   podMonitors:
-    # Have the operator, all Dukes and all exporters scraped.
+    # Create PodMonitors for the operator and all groups.
     enabled: false
-    # As 30s; Prometheus' own unless given.
+    # Scrape interval, such as 30s. Defaults to the global Prometheus interval.
     interval: ""
-    # Further labels, by which Prometheus finds them.
+    # Labels that match the podMonitorSelector of your Prometheus.
     labels: {}
   alerts:
-    # Make a PrometheusRule with the alerts of files/alerts.yaml.
+    # Create a PrometheusRule from files/alerts.yaml.
     enabled: false
     labels: {}
-    # Where your people read the folder docs/runbooks: each alert links to its page there.
+    # Base URL of your copy of docs/runbooks. Each alert links to its page there.
     runbooks: docs/runbooks
   dashboards:
-    # Make a ConfigMap with dashboards.
+    # Create a ConfigMap with Grafana dashboards.
     enabled: false
-    # By which Grafana's sidecar finds it.
+    # Labels that Grafana's sidecar selects.
     labels:
       grafana_dashboard: "1"
     annotations: {}
 
 disruptionBudget:
-  # Keep evictions from taking all replicas at once. Made from two replicas on only.
+  # Create a PodDisruptionBudget for the operator, if it has two or more replicas.
   create: true
 
 networkPolicy:
-  # Let nobody connect to the operator's pods, but to read their metrics.
+  # Create a NetworkPolicy that admits only metrics scrapes to the operator's pods.
   create: false
-  # Who may do that, as the list `from` of a NetworkPolicy; everybody unless given.
+  # Peers that may scrape, as a NetworkPolicy `from` list. Empty allows all.
   metricsFrom: []
 
 resources:
@@ -84,7 +84,7 @@ resources:
 podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
-# Made elsewhere half a minute after its node was lost, and not after five minutes.
+# Reschedule 30 seconds after a node failure instead of five minutes.
 tolerations:
   - key: node.kubernetes.io/not-ready
     operator: Exists
@@ -94,6 +94,6 @@ tolerations:
     operator: Exists
     effect: NoExecute
     tolerationSeconds: 30
-# Spread over nodes unless given.
+# If empty, replicas are spread across nodes.
 affinity: {}
 priorityClassName: ""

@@ -1,5 +1,6 @@
-# For Argo CD, which knows nothing of Pipelines by itself: how healthy one is, and a button that restarts its pods.
-# kubectl patch configmap argocd-cm --namespace argocd --patch-file example/argocd/pipeline.yaml
+# A health check and a restart action for Pipelines in Argo CD:
+#
+#   kubectl patch configmap argocd-cm --namespace argocd --patch-file example/argocd/pipeline.yaml
 data:
   resource.customizations.health.kubernetes.lol_Pipeline: |
     local status = obj.status

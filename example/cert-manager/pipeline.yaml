@@ -1,5 +1,5 @@
-# A certificate that cert-manager issues and renews; cert-manager has to be installed. The first three objects make an
-# authority for it: leave them out where you have an Issuer.
+# TLS with a certificate from cert-manager, which must be installed. The first three objects create
+# a CA; omit them if you have an Issuer.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:

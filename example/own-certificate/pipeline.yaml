@@ -1,10 +1,8 @@
-# Encrypted with a certificate that you bring and renew.
-#
-# The Secret has the keys tls.crt, tls.key and ca.crt; docs/tls.md says which names the certificate needs:
+# TLS with your own certificate. docs/tls.md lists the DNS names that it needs.
 #
 #   kubectl create secret generic certificate --from-file=tls.crt --from-file=tls.key --from-file=ca.crt
 #
-# Write the next certificate into the same Secret, also one of another authority: nobody is restarted.
+# To renew it or change the CA, update the Secret. No pod restarts.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:
@@ -12,7 +10,7 @@ metadata:
 spec:
   tls:
     secretName: certificate
-    # A client that shows a certificate needs one of the same authority. With Require every client has to.
+    # Verifies client certificates against the CA if presented. Require makes them mandatory.
     clientAuth: Optional
-    # Until all clients speak TLS.
+    # Remove once all clients use TLS.
     plaintext: Allowed

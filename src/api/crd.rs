@@ -15,6 +15,7 @@ const FOREIGN: &[&str] = &[
     "affinity",
     "conditions",
     "emptyDir",
+    "installerResources",
     "namespaceSelector",
     "nodeAffinity",
     "persistentVolumeClaim.spec",

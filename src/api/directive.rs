@@ -24,12 +24,12 @@ pub const REFUSED: &[(&str, &str)] = &[
     ("dbfilename", FILES),
     (
         "dir",
-        "the data lies in /data; choose the volume with spec.pipeline.storage",
+        "the data directory is /data; choose its volume with spec.pipeline.storage",
     ),
     ("enable-debug-command", PROTECTED),
     ("enable-module-command", PROTECTED),
     ("enable-protected-configs", PROTECTED),
-    ("include", "put the lines themselves into customConfig"),
+    ("include", "put the included lines into customConfig"),
     ("masterauth", USERS),
     ("masteruser", USERS),
     ("pidfile", PROCESS),
@@ -39,18 +39,18 @@ pub const REFUSED: &[(&str, &str)] = &[
     ("protected-mode", ADDRESS),
     (
         "rename-command",
-        "the operator needs the commands under their own names",
+        "the operator needs the original names; restrict commands with spec.auth.users",
     ),
     ("replica-announce-ip", ADDRESS),
     ("replica-announce-port", ADDRESS),
-    ("replica-announced", "the Dukes know every data pod"),
+    ("replica-announced", "the Dukes must see every replica"),
     (
         "replica-ignore-maxmemory",
-        "a replica that is full would refuse the order to become master; set maxmemory-policy",
+        "a full replica could not be promoted; set maxmemory-policy",
     ),
     (
         "replica-read-only",
-        "what is written to a replica is lost at its next synchronisation",
+        "writes to a replica are lost at its next full sync",
     ),
     ("replicaof", ROLE),
     ("requirepass", CLIENTS),
@@ -70,14 +70,13 @@ pub const REFUSED_PREFIXES: &[(&str, &str)] = &[
     ("tls-", "use spec.tls"),
 ];
 
-const FILES: &str =
-    "a server finds its data again by the names of its files, which are the usual ones";
-const ADDRESS: &str = "addresses and ports belong to the operator, which tells them to everybody";
-const CLIENTS: &str = "clients' passwords are those of spec.auth";
-const PROCESS: &str = "the server is started by its agent, and stays in the foreground";
-const PROTECTED: &str = "it would let a client of the group leave its confines";
-const ROLE: &str = "the Dukes decide who follows whom";
-const USERS: &str = "the operator makes the users and their passwords";
+const FILES: &str = "recovery relies on the default RDB and AOF file names";
+const ADDRESS: &str = "the operator manages addresses and ports";
+const CLIENTS: &str = "set client passwords with spec.auth";
+const PROCESS: &str = "the agent runs the server in the foreground";
+const PROTECTED: &str = "it would let clients run code or write files in the container";
+const ROLE: &str = "the Dukes manage replication";
+const USERS: &str = "the operator manages ACL users; add yours with spec.auth.users";
 
 /// Settings of a Duke that a Pipeline may make, by `SENTINEL SET`, each with its least value.
 pub const DUKE_SETTINGS: &[(&str, u64)] = &[

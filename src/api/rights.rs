@@ -7,45 +7,27 @@
 ///
 /// No user of an application has them, and the user `default` has of `config` at most what reads.
 pub const DENIED: [(&str, &str); 15] = [
-    (
-        "acl",
-        "changes users, and shows the hashes of their passwords",
-    ),
-    ("client|kill", "cuts the links of the group's own servers"),
-    (
-        "client|pause",
-        "holds writes, as only a planned change of the master may",
-    ),
+    ("acl", "changes users and reveals password hashes"),
+    ("client|kill", "closes the group's internal connections"),
+    ("client|pause", "interferes with switchovers and fencing"),
     (
         "client|unpause",
-        "ends a planned change of the master halfway",
+        "resumes writes during a switchover or fencing",
     ),
-    (
-        "cluster",
-        "makes the server part of a cluster that nobody runs",
-    ),
+    ("cluster", "is only for Redis Cluster"),
     (
         "config",
-        "changes the server's settings, and shows the password with which replicas read all data",
+        "changes the configuration and reveals the replication password",
     ),
     ("debug", "stops or crashes the server"),
-    (
-        "failover",
-        "makes another server master behind the Dukes' back",
-    ),
-    ("module", "loads programs into the server"),
-    ("psync", "reads all data, whatever keys the user may read"),
-    ("replconf", "confirms writes that nobody has"),
-    (
-        "replicaof",
-        "makes another server master behind the Dukes' back",
-    ),
+    ("failover", "changes the master without the Dukes"),
+    ("module", "loads code into the server"),
+    ("psync", "reads all data regardless of key permissions"),
+    ("replconf", "can forge replica acknowledgements"),
+    ("replicaof", "changes the master without the Dukes"),
     ("shutdown", "stops the server"),
-    (
-        "slaveof",
-        "makes another server master behind the Dukes' back",
-    ),
-    ("sync", "reads all data, whatever keys the user may read"),
+    ("slaveof", "changes the master without the Dukes"),
+    ("sync", "reads all data regardless of key permissions"),
 ];
 
 /// Users that are the group's own, or that `spec.auth` itself speaks for.
@@ -64,8 +46,8 @@ pub const PLAIN_RULES: [&str; 6] = [
 ];
 
 /// What is wrong when a user's rights are said in no way or in two, and what to do.
-pub const ONE_KIND: &str = "say what a user may do, by commands.allow with keys and channels, or by permissions \
-     alone; nothing is allowed by itself";
+pub const ONE_KIND: &str = "set either commands.allow (with keys and channels) or permissions; a \
+    user has no permissions by default";
 
 /// The rules that stand behind those of every application's user.
 #[must_use]

@@ -28,8 +28,8 @@ fn of_name(rule: impl Into<String>) -> Rule {
 #[must_use]
 pub fn name_length() -> Rule {
     of_name(format!("self.metadata.name.size() <= {NAME_MAX}")).message(Message::Message(format!(
-        "metadata.name: at most {NAME_MAX} characters, because the names of pods and Services \
-             are made from it; choose a shorter name"
+        "metadata.name: must be at most {NAME_MAX} characters, because pod and Service names \
+         include it"
     )))
 }
 
@@ -37,8 +37,8 @@ pub fn name_length() -> Rule {
 #[must_use]
 pub fn name_shape() -> Rule {
     of_name("self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')").message(
-        "metadata.name: lower-case letters, digits and '-' only, because it is part of DNS names; \
-         replace the dots",
+        "metadata.name: must contain only lower-case letters, digits and '-', because DNS names \
+         include it",
     )
 }
 
@@ -47,8 +47,7 @@ pub fn name_shape() -> Rule {
 pub fn name_ending() -> Rule {
     let test = RESERVED_ENDINGS.map(|ending| format!("!self.metadata.name.endsWith('{ending}')"));
     of_name(test.join(" && ")).message(Message::Message(format!(
-        "metadata.name: must not end in {}, because Services of other Pipelines do; choose another \
-         ending",
+        "metadata.name: must not end in {}, which could collide with another Pipeline's Services",
         RESERVED_ENDINGS.join(", "),
     )))
 }
@@ -56,19 +55,15 @@ pub fn name_ending() -> Rule {
 /// A Secret with a name, and at least one key to look for.
 #[must_use]
 pub fn password_secret() -> Rule {
-    Rule::new("self.name.size() > 0 && self.keys.size() > 0").message(
-        "name the Secret with the passwords, and at least one key of it; leave out keys for 'password'",
-    )
+    Rule::new("self.name.size() > 0 && self.keys.size() > 0")
+        .message("name and keys must not be empty; omit keys to use 'password'")
 }
 
 /// A sensible number of data pods.
 #[must_use]
 pub fn data_replicas() -> Rule {
     Rule::new(format!("self >= 1 && self <= {DATA_REPLICAS_MAX}")).message(Message::Message(
-        format!(
-            "spec.pipeline.replicas: from 1 to {DATA_REPLICAS_MAX}; leave it out for 3, delete the \
-             Pipeline to have none"
-        ),
+        format!("spec.pipeline.replicas: must be between 1 and {DATA_REPLICAS_MAX}"),
     ))
 }
 
@@ -80,8 +75,7 @@ pub fn one_certificate() -> Rule {
 }
 
 /// What is wrong with two sources of one certificate, and what to do.
-pub const TWO_CERTIFICATES: &str =
-    "either secretName or issuerRef says where the certificate comes from; take one of them out";
+pub const TWO_CERTIFICATES: &str = "secretName and issuerRef are mutually exclusive; remove one";
 
 /// Somebody confirms the master's writes.
 #[must_use]
@@ -98,8 +92,8 @@ pub fn confirming_replicas() -> Rule {
 }
 
 /// What is wrong with confirmed writes of a single data pod, and what to do.
-pub const NO_CONFIRMATION: &str = "nobody confirms the writes of a single data pod; set \
-                                   spec.pipeline.replicas to 2 or more, or choose Async";
+pub const NO_CONFIRMATION: &str = "needs a replica to acknowledge writes; set \
+    spec.pipeline.replicas to 2 or more, or choose Async";
 
 /// A sensible number of Dukes.
 #[must_use]
@@ -108,7 +102,8 @@ pub fn duke_replicas() -> Rule {
         "self >= 1 && self <= {DUKE_REPLICAS_MAX} && self != 2"
     ))
     .message(Message::Message(format!(
-        "spec.duke.replicas: 1, or from 3 to {DUKE_REPLICAS_MAX}; of 2 none may fail, so take 3"
+        "spec.duke.replicas: must be 1 or between 3 and {DUKE_REPLICAS_MAX}; 2 Dukes cannot \
+         tolerate a failure"
     )))
 }
 
@@ -116,7 +111,7 @@ pub fn duke_replicas() -> Rule {
 #[must_use]
 pub fn quorum() -> Rule {
     Rule::new("!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.replicas)").message(
-        "spec.duke.quorum: from 1 to spec.duke.replicas; leave it out for more than half of them",
+        "spec.duke.quorum: must be between 1 and spec.duke.replicas; omit it to use a majority",
     )
 }
 
@@ -125,8 +120,8 @@ pub fn quorum() -> Rule {
 pub fn grace_period() -> Rule {
     Rule::new(format!("self >= 1 && self <= {GRACE_PERIOD_MAX}")).message(Message::Message(
         format!(
-            "spec.pipeline.terminationGracePeriodSeconds: from 1 to {GRACE_PERIOD_MAX}; leave it \
-             out for 30"
+            "spec.pipeline.terminationGracePeriodSeconds: must be between 1 and \
+             {GRACE_PERIOD_MAX}"
         ),
     ))
 }
@@ -140,13 +135,14 @@ pub fn client_pods() -> Rule {
 }
 
 /// What is wrong with clients that are selected by nothing, and what to do.
-pub const NO_SELECTOR: &str = "an item has podSelector, namespaceSelector or both; {} selects all";
+pub const NO_SELECTOR: &str = "each item needs podSelector or namespaceSelector; {} selects all";
 
 /// One kind of storage.
 #[must_use]
 pub fn one_storage() -> Rule {
     Rule::new("!(has(self.emptyDir) && has(self.persistentVolumeClaim))").message(
-        "spec.pipeline.storage: emptyDir and persistentVolumeClaim exclude each other; remove one",
+        "spec.pipeline.storage: emptyDir and persistentVolumeClaim are mutually exclusive; \
+         remove one",
     )
 }
 
@@ -158,8 +154,8 @@ pub fn claim_size() -> Rule {
          self.spec.resources.requests",
     )
     .message(
-        "spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests.storage: missing; say \
-         how large the volumes are to be, as in 1Gi",
+        "spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests.storage: required; \
+         set a volume size such as 1Gi",
     )
 }
 
@@ -172,8 +168,8 @@ fn has_claim(object: &str) -> String {
 #[must_use]
 pub fn claim_kind_is_fixed() -> Rule {
     Rule::new(format!("{} == {}", has_claim("self"), has_claim("oldSelf"))).message(
-        "spec.pipeline.storage: a Pipeline cannot change between an empty directory and volume \
-         claims; make a new Pipeline and copy the data",
+        "spec.pipeline.storage: cannot change between emptyDir and PVCs; create a new Pipeline \
+         and copy the data",
     )
 }
 
@@ -186,8 +182,8 @@ pub fn claim_is_fixed() -> Rule {
         has_claim("oldSelf"),
     ))
     .message(
-        "spec.pipeline.storage.persistentVolumeClaim: the template of existing volumes cannot be \
-         changed; put it back, or make a new Pipeline and copy the data",
+        "spec.pipeline.storage.persistentVolumeClaim: cannot be changed; revert it, or create a \
+         new Pipeline and copy the data",
     )
 }
 
@@ -198,8 +194,8 @@ pub fn line_shape(section: &str) -> Rule {
         r"self.all(line, !line.matches(r'[\r\n]') && line.matches(r'^\s*($|#|[A-Za-z][-_A-Za-z0-9]*($|\s))'))",
     )
     .message(Message::Message(format!(
-        "spec.{section}.customConfig: one directive per item, its name unquoted, then its values; \
-         split items with line breaks"
+        "spec.{section}.customConfig: each item must be one line: an unquoted directive name, \
+         then its values"
     )))
 }
 
@@ -238,7 +234,8 @@ pub fn duke_directives() -> Rule {
     let taken = format!(r"(?i)^\s*($|#|({})\s+[0-9]+\s*$)", names.join("|"));
     Rule::new(format!("self.all(line, line.matches(r'{taken}'))")).message(Message::Message(
         format!(
-            "spec.duke.customConfig: 'option number' with an option of {}; remove other lines",
+            "spec.duke.customConfig: each line must be 'option number', where option is one of \
+             {}",
             names.join(", "),
         ),
     ))

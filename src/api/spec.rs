@@ -23,7 +23,7 @@ pub mod storage;
 pub mod tls;
 pub mod user;
 
-/// What a Pipeline is to be; `{}` is three data pods and three Dukes.
+/// The desired state of a Pipeline. `{}` runs three data pods and three Dukes.
 #[derive(Clone, CustomResource, Debug, Default, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[kube(
     group = "kubernetes.lol",
@@ -76,13 +76,12 @@ pub mod user;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct PipelineSpec {
-    /// What may become of writes when their master is lost.
+    /// Which writes survive the loss of the master.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub durability: Option<Durability>,
 
-    /// Who may log in. `{}` has a password made for the user `default`, which ordinary clients are, in
-    /// the Secret `pipeline-<NAME>-auth`; without this field they need none. Applied to running servers;
-    /// connections that are open go on.
+    /// Client authentication, applied without restarts. `{}` generates a password for the user
+    /// `default` in the Secret `pipeline-<NAME>-auth`. Defaults to no password.
     #[serde(
         default,
         deserialize_with = "null_is_empty",
@@ -90,8 +89,8 @@ pub struct PipelineSpec {
     )]
     pub auth: Option<AuthSpec>,
 
-    /// TLS for clients, and for everything that the group's own servers say to each other. `{}` is
-    /// enough; without this field nothing is encrypted.
+    /// TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
+    /// Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
     #[serde(
         default,
         deserialize_with = "null_is_empty",
@@ -99,45 +98,46 @@ pub struct PipelineSpec {
     )]
     pub tls: Option<TlsSpec>,
 
-    /// The Secret that tells applications how to reach the group.
+    /// The Secret `pipeline-<NAME>-binding`, with connection details in Service Binding format.
     #[serde(default, skip_serializing_if = "is_default")]
     pub binding: BindingSpec,
 
-    /// What Prometheus' operator is told of the group.
+    /// Objects for the Prometheus Operator, which must be installed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub monitoring: MonitoringSpec,
 
-    /// Who may connect to the group's pods.
+    /// Network settings.
     #[serde(default, skip_serializing_if = "is_default")]
     pub networking: NetworkingSpec,
 
-    /// The data pods.
+    /// The data pods: one Redis or Valkey master and its replicas.
     #[serde(default)]
     pub pipeline: DataSpec,
 
-    /// The Dukes, which watch the data pods and replace a dead master.
+    /// The Dukes: sentinels that monitor the master and perform failover.
     #[serde(default)]
     pub duke: DukeSpec,
 
-    /// Whether two pods of the same kind (data, Duke) may never share a node. Otherwise they are
-    /// kept apart only while there are nodes enough. A section's own field takes precedence.
+    /// Never schedule two data pods, or two Dukes, on one node. Otherwise separate nodes are only
+    /// preferred. Defaults to `false`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hard_anti_affinity: bool,
 
-    /// Which nodes pods may run on. A section's `affinity.nodeAffinity` takes precedence.
+    /// Node affinity of all pods. `affinity.nodeAffinity` in `pipeline` or `duke` overrides it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_affinity: Option<NodeAffinity>,
 
-    /// Which taints pods tolerate. A section's own list takes precedence.
+    /// Tolerations of all pods. `tolerations` in `pipeline` or `duke` overrides them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tolerations: Vec<Toleration>,
 }
 
-/// What may become of writes when their master is lost. At a master that is cut off, and so may have been
-/// replaced, `Async` takes them, and all others do so for 0.7 s at most. `Acked` besides loses none
-/// that half of the data pods, rounded down, have confirmed (`WAIT`); `AckedDurable` none that they have
-/// confirmed to be on disks (`WAITAOF`, from Redis 7.2 on), though all pods fail at once. Both need two
-/// data pods, `AckedDurable` also volumes. Unless given `Bounded` from three data pods on, else `Async`.
+/// Which writes survive the loss of the master. With `Async`, a partitioned master keeps accepting
+/// writes, which a failover discards. `Bounded` fences it, typically within a second. `Acked` also
+/// keeps every write that half of the data pods, rounded down, acknowledged as replicas (`WAIT`);
+/// it needs two data pods. `AckedDurable` keeps writes acknowledged on disk (`WAITAOF`) even if all
+/// pods fail; it also needs volumes and Redis 7.2. Defaults to `Bounded` with three or more data
+/// pods, otherwise `Async`.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub enum Durability {
     /// It takes them. They are lost when the others have made another one.
@@ -192,26 +192,28 @@ impl Durability {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rule::claim_kind_is_fixed(), validation = rule::claim_is_fixed())]
 pub struct DataSpec {
-    /// How many data pods there are, the master included.
+    /// Number of data pods including the master, from 1 to 64.
     #[serde(default = "three")]
     #[x_kube(validation = rule::data_replicas())]
     pub replicas: i32,
 
-    /// The server's image, a Redis from 7.0 or a Valkey, with its tag or digest.
+    /// Server image: Redis 7.0 or later, or Valkey. While this is unset, a group keeps the image it
+    /// runs. Defaults to `docker.io/library/redis:7.2.16`, or the operator's `--redis-image`.
     #[schemars(length(min = 1, max = 512))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
 
-    /// When the image is pulled; `IfNotPresent` unless given.
+    /// Image pull policy. Defaults to `IfNotPresent`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image_pull_policy: Option<PullPolicy>,
 
-    /// Requests and limits of the server's container, which its agent shares; small requests and no limits unless given.
+    /// Resources of the server container, which includes the agent. Defaults to requests of 50m CPU
+    /// and 64Mi.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
 
-    /// Lines of redis.conf, one directive each. Applied to running servers where they take them,
-    /// by restarting the pods one by one where they do not.
+    /// Lines of redis.conf, one directive each. Applied with `CONFIG SET` where possible, otherwise
+    /// by a rolling update.
     #[schemars(length(max = 128), inner(length(max = 1024)))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(
@@ -221,49 +223,50 @@ pub struct DataSpec {
     )]
     pub custom_config: Vec<String>,
 
-    /// The command that starts the server, instead of `redis-server /etc/pipeline/redis.conf` (or
-    /// `valkey-server`). It must read that file, and is run by the agent, as its child. After a crash the agent
-    /// runs it again if it names the file; else the container ends, and Kubernetes does.
+    /// Command that the agent runs to start the server. It must read `/etc/pipeline/redis.conf`. If
+    /// it names that file, the agent restarts a crashed server; otherwise the container exits.
+    /// Defaults to `redis-server` or `valkey-server`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
 
-    /// Requests and limits of the container `installer`, which brings the agent's program and then idles; next to nothing
-    /// unless given. For namespaces whose limit ranges or quotas ask for more.
+    /// Resources of the `installer` container, which copies the agent and then idles. Set them if a
+    /// limit range or quota requires more. Defaults to requests of 1m CPU and 2Mi (50m and 32Mi in
+    /// Guaranteed pods), limited to 32Mi.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub installer_resources: Option<ResourceRequirements>,
 
-    /// The metrics exporter beside every server.
+    /// A `redis_exporter` sidecar in each data pod, on port 9121 of the Service `pipeline-<NAME>`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exporter: Option<ExporterSpec>,
 
-    /// A ConfigMap of this namespace whose key `shutdown.sh` is run with `/bin/sh` before a server
-    /// is stopped. If that is the master, another one takes its place meanwhile: the script may then
-    /// reach that one under its own server's address. The server is stopped when both are done, or when
-    /// two thirds of `terminationGracePeriodSeconds` at most are over: the script is killed then.
+    /// ConfigMap whose key `shutdown.sh` runs with `/bin/sh` before a server stops, for at most two
+    /// thirds of the grace period. A master switches over meanwhile, so the script may reach the
+    /// new master at the local address.
     #[schemars(length(min = 1, max = 253))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shutdown_config_map: Option<String>,
 
-    /// How long a pod may take to stop, the shutdown script and saving its data included; 30 seconds unless given. The only pod of a
-    /// group has an hour to save its data when the operator replaces it, for nobody else has that; its script has no more time.
+    /// Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
+    /// When the operator replaces a group's only data pod, saving may take an hour. Defaults to
+    /// `30`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rule::grace_period())]
     pub termination_grace_period_seconds: Option<i64>,
 
-    /// Where the data lies; in an empty directory that goes with its pod unless given.
+    /// Storage for the data directory. Defaults to an `emptyDir` volume, which is deleted with the
+    /// pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub storage: Option<StorageSpec>,
 
-    /// Placement of the data pods. Its parts replace ours: `nodeAffinity` that of the spec,
-    /// `podAntiAffinity` the preference for nodes without another data pod.
+    /// Affinity of the data pods. `podAntiAffinity` replaces the preference for separate nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Affinity>,
 
-    /// Which taints the data pods tolerate, instead of the spec's list.
+    /// Tolerations of the data pods. Defaults to `spec.tolerations`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tolerations: Option<Vec<Toleration>>,
 
-    /// Whether two data pods may never share a node, instead of the spec's setting.
+    /// Never schedule two data pods on one node. Defaults to `spec.hardAntiAffinity`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hard_anti_affinity: Option<bool>,
 }
@@ -294,28 +297,27 @@ impl Default for DataSpec {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rule::quorum())]
 pub struct DukeSpec {
-    /// How many Dukes there are. Odd numbers make sense: a majority of four is three, so four bear
-    /// no more losses than three. Two bear none at all and are refused.
+    /// Number of Dukes: 1, or from 3 to 9. Prefer odd numbers: four tolerate no more failures than
+    /// three.
     #[serde(default = "three")]
     #[x_kube(validation = rule::duke_replicas())]
     pub replicas: i32,
 
-    /// The image with `/duke` in it; the operator's own unless given.
+    /// Image that contains `/duke`. Defaults to the operator's `--duke-image`.
     #[schemars(length(min = 1, max = 512))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
 
-    /// When the image is pulled; `IfNotPresent` unless given.
+    /// Image pull policy. Defaults to `IfNotPresent`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image_pull_policy: Option<PullPolicy>,
 
-    /// Requests and limits of a Duke's container; small requests and no limits unless given.
+    /// Resources of the Duke container. Defaults to requests of 50m CPU and 16Mi.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
 
-    /// Settings of `SENTINEL SET mymaster`, one `option value` per line, applied without a restart:
-    /// `down-after-milliseconds` (a master that has long answered at once is missed up to a quarter
-    /// sooner), `failover-timeout`, `parallel-syncs`.
+    /// `SENTINEL SET` options as `option value` lines, applied without restarts:
+    /// `down-after-milliseconds`, `failover-timeout` and `parallel-syncs`.
     #[schemars(length(max = 32), inner(length(max = 256)))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(
@@ -324,30 +326,31 @@ pub struct DukeSpec {
     )]
     pub custom_config: Vec<String>,
 
-    /// The command that starts a Duke, instead of `/duke /etc/duke/duke.conf --sentinel announce-ip
-    /// $(POD_IP)`. It must read that file.
+    /// Custom command that starts a Duke. It must read the generated configuration, as
+    /// `/duke /etc/duke/duke.conf --sentinel announce-ip $(POD_IP)` does.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
 
-    /// How many Dukes must find the master down before one of them may be elected to replace it;
-    /// more than half of them unless given. The election itself always takes a majority.
+    /// Number of Dukes that must see the master down to start a failover. The election always needs
+    /// a majority. Defaults to a majority.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quorum: Option<i32>,
 
-    /// An exporter beside every Duke, for dashboards that were made for Redis Sentinel (`redis_sentinel_*`); Dukes tell
-    /// metrics of their own without one. It has no password: not with `auth.discovery: Password`.
+    /// A `redis_exporter` sidecar in each Duke pod, for Redis Sentinel dashboards
+    /// (`redis_sentinel_*`). Dukes serve their own metrics without it. Incompatible with
+    /// `auth.discovery: Password`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exporter: Option<ExporterSpec>,
 
-    /// Placement of the Dukes; its parts replace ours as they do for data pods.
+    /// Affinity of the Dukes. `podAntiAffinity` replaces the preference for separate nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Affinity>,
 
-    /// Which taints the Dukes tolerate, instead of the spec's list.
+    /// Tolerations of the Dukes. Defaults to `spec.tolerations`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tolerations: Option<Vec<Toleration>>,
 
-    /// Whether two Dukes may never share a node, instead of the spec's setting.
+    /// Never schedule two Dukes on one node. Defaults to `spec.hardAntiAffinity`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hard_anti_affinity: Option<bool>,
 }
@@ -370,34 +373,34 @@ impl Default for DukeSpec {
     }
 }
 
-/// The metrics exporter: a container beside every server, port 9121 of the Service
-/// `pipeline-<NAME>`.
+/// A `redis_exporter` sidecar.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ExporterSpec {
-    /// Whether there is one.
+    /// Run the exporter.
     #[serde(default)]
     pub enabled: bool,
 
-    /// Its image, with tag or digest.
+    /// Exporter image. Defaults to `docker.io/oliver006/redis_exporter:v1.69.0`, or the operator's
+    /// `--exporter-image`.
     #[schemars(length(min = 1, max = 512))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
 
-    /// When the image is pulled; `IfNotPresent` unless given.
+    /// Image pull policy. Defaults to `IfNotPresent`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image_pull_policy: Option<PullPolicy>,
 
-    /// Requests and limits of its container; small requests and no limits unless given.
+    /// Resources of the exporter container. Defaults to requests of 10m CPU and 24Mi.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
 
-    /// Leaves its probes out, for an exporter under a load that makes them fail.
+    /// Omit the exporter's liveness probe, which can fail under heavy load. Defaults to `false`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disable_probes: bool,
 }
 
-/// When the kubelet pulls an image; `IfNotPresent` unless given.
+/// Image pull policy. Defaults to `IfNotPresent`.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub enum PullPolicy {
     /// At every start.

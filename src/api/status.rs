@@ -21,44 +21,43 @@ const FAILOVERS_MAX: usize = 10;
 // The operator alone writes it, and whole. The API server would note an owner for each field, and go through them all at each write.
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct PipelineStatus {
-    /// The generation of the object that this status speaks of.
+    /// The `metadata.generation` that this status describes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
-    /// How often the group was seeded. Whatever is of an older generation is refused by everyone.
+    /// Number of times the operator has bootstrapped the group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed_generation: Option<i64>,
 
-    /// The epoch in which the present master was elected.
+    /// Epoch in which the current master was elected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i64>,
 
-    /// The master's pod; absent while nobody is master.
+    /// Name of the master pod. Absent while there is no master.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub master: Option<String>,
 
-    /// The master's address, `ip:port`; absent while nobody is master.
+    /// Address of the master, as `ip:port`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub master_address: Option<String>,
 
-    /// Since when that pod has been master; absent while nobody is.
+    /// When the current master was promoted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub master_since: Option<Time>,
 
-    /// The pod that a person has ordered the master to, until that is done or refused.
+    /// Target pod of a pending switchover request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_master: Option<String>,
 
-    /// The master that the group had last, which may be gone. Never cleared: after a loss of
-    /// everything it says where the newest data lay.
+    /// The most recent master. Never cleared, so it locates the newest data after a total outage.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_master: Option<LastMaster>,
 
-    /// Data pods ready and wanted, for the column, as `3/3`.
+    /// Ready and desired data pods, such as `3/3`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas_column: Option<String>,
 
-    /// Dukes ready and wanted, for the column, as `3/3`.
+    /// Ready and desired Dukes, such as `3/3`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dukes_column: Option<String>,
 
@@ -80,15 +79,15 @@ pub struct PipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dukes: Option<i32>,
 
-    /// How the servers in the data pods are doing, by what they answered last.
+    /// Last reported state of each server.
     #[serde(default)]
     pub nodes: Vec<Node>,
 
-    /// The data pods that have yet to be replaced, for another revision or for what servers read at their start only.
+    /// Data pods that await a restart for a new revision or a start-only directive.
     #[serde(default)]
     pub pending_restart: Vec<String>,
 
-    /// Why the operator does not take its next steps yet; a sentence for each.
+    /// What blocks the operator's next steps.
     #[serde(default)]
     pub waiting_for: Vec<String>,
 
@@ -104,16 +103,17 @@ pub struct PipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
 
-    /// One word for humans; programs read the conditions.
+    /// Summary: `Pending`, `Ready`, `Updating`, `FailingOver`, `Degraded`, `Invalid` or `Deleting`.
+    /// Automation should read `conditions`.
     #[schemars(with = "Option<String>")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<Phase>,
 
-    /// What keeps the phase from being `Ready`, and what to do about it; a sentence for humans.
+    /// Why the phase is not `Ready`, and the remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase_reason: Option<String>,
 
-    /// What holds and what does not, by type.
+    /// Standard Kubernetes conditions.
     #[serde(default)]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
@@ -122,36 +122,34 @@ pub struct PipelineStatus {
     #[serde(default)]
     pub failovers: Vec<Failover>,
 
-    /// The data nodes of record: the pods that hold, or held last, the group's data. Written when
-    /// one of them is replaced, falls out of sync or is back in sync, and only while there is a master.
+    /// Pods that hold, or last held, the data. Used for recovery, and updated only while there is a
+    /// master.
     #[serde(default)]
     pub data_nodes: Vec<DataNode>,
 
-    /// The names of the streams of writes (`master_replid`) that made the group's data, the newest
-    /// first: servers that were started anew are compared by them.
+    /// The group's replication IDs, newest first, used to compare restarted servers.
     #[serde(default)]
     pub histories: Vec<String>,
 
-    /// The Secret that tells applications how to reach the group, where the Service Binding specification looks for it.
+    /// The Service Binding Secret.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<BindingReference>,
 
-    /// Whether the master was ever seen with a key: a group that had data is not seeded empty
-    /// without a word.
+    /// Whether the master ever held a key. If so, an empty bootstrap is reported as data loss.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub had_data: Option<bool>,
 
-    /// The class of `spec.durability` under which the master took writes when it was last seen. One that is set later promises
-    /// nothing of those.
+    /// Durability class under which the master last accepted writes.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub durability: Option<Durability>,
 
-    /// The `appendfsync` of the master when it was last seen, where the class is `AckedDurable`.
+    /// The master's last observed `appendfsync`, with `AckedDurable`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub append_fsync: Option<String>,
 
-    /// Whether the Dukes have run on three nodes since the spec was last changed: then there is room to spread them again after drains.
+    /// Whether the Dukes have run on three nodes since the last spec change. If so, the operator
+    /// spreads them again after drains.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub was_spread: Option<bool>,
 }
@@ -173,85 +171,84 @@ impl PipelineStatus {
 /// A Secret of the Pipeline's namespace.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct BindingReference {
-    /// Its name.
+    /// Name of the Secret.
     pub name: String,
 }
 
-/// A server and how it is doing.
+/// The state of one server.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Node {
-    /// Its pod.
+    /// Pod name.
     pub pod: String,
 
-    /// `master` or `replica`, by its own word; absent while it does not answer.
+    /// `master` or `replica`. Absent while the server is unreachable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
 
-    /// How many bytes of the stream of writes it had when anything else about the servers changed last: a status is not
-    /// written for writes alone.
+    /// Replication offset in bytes. Refreshed only when other server state changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offset: Option<i64>,
 
-    /// Whether it is the master, or follows the master with nothing left to copy.
+    /// Whether the server is the master or a synchronized replica.
     #[serde(default)]
     pub in_sync: bool,
 
-    /// Whether a replica is connected to its master, and has its copy.
+    /// Whether the replica's link to the master is up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link_up: Option<bool>,
 
-    /// How many bytes of the master's writes a replica lacks: told in powers of two, and as 0 below a MiB, which may be under way
-    /// at any time. Absent as long as it has data of another history.
+    /// Replication lag in bytes, as a power of two; 0 below 1 MiB. Absent while the replication IDs
+    /// differ.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lag_bytes: Option<i64>,
 
-    /// The version of its server.
+    /// Server version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
 
-    /// The revision of the StatefulSet that its pod was made from.
+    /// StatefulSet revision of the pod.
     pub revision: String,
 
-    /// The Kubernetes node that its pod is on.
+    /// Kubernetes node of the pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
 
-    /// That node's zone, on clusters that label pods with it, as Kubernetes does from 1.35 on.
+    /// Zone of the node, if the pod is labeled with it (Kubernetes 1.35 and later).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
 }
 
-/// A data node of record.
+/// A pod that holds, or last held, the data.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DataNode {
-    /// Its pod.
+    /// Pod name.
     pub pod: String,
 
-    /// Tells it from a later pod of the same name.
+    /// Pod UID.
     pub uid: String,
 
-    /// The Kubernetes node that it runs on.
+    /// Kubernetes node of the pod.
     pub node: String,
 
-    /// Where its server listens, `ip:port`.
+    /// Server address, as `ip:port`.
     pub address: String,
 
-    /// The uid of its volume claim, if its data outlives the pod.
+    /// UID of the PVC, if the data outlives the pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claim: Option<String>,
 
-    /// Tells its server's process from a later one.
+    /// Run ID of the server process.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run_id: Option<String>,
 
-    /// The run id of the last process that the Dukes have seen catch up with the master, where writes are confirmed. Only
-    /// that one, and those started after it without a crash, count as having every confirmed write.
+    /// Run ID of the last process seen to catch up, with `Acked` or `AckedDurable`. Only it and its
+    /// clean restarts count as holding all acknowledged writes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub caught_up: Option<String>,
 
-    /// Whether it had everything that the master had when both were seen last.
+    /// Whether the server was in sync when last observed.
     #[serde(default)]
     pub in_sync: bool,
 }
@@ -260,10 +257,10 @@ pub struct DataNode {
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LastMaster {
-    /// Its pod.
+    /// Pod name.
     pub pod: String,
 
-    /// Its address, `ip:port`.
+    /// Server address, as `ip:port`.
     pub address: String,
 }
 
@@ -274,35 +271,34 @@ pub struct Failover {
     /// The epoch in which the new master was elected.
     pub epoch: i64,
 
-    /// The pod that was master before; empty for the group's first master.
+    /// Previous master pod. Empty for the first master.
     #[serde(default)]
     pub from: String,
 
     /// The pod that became master.
     pub to: String,
 
-    /// What it came from: `Outage`, `Order`, `Seeding`, or `Unknown` where nobody saw it.
+    /// `Outage` (failover), `Order` (switchover), `Seeding` (bootstrap) or `Unknown`.
     #[schemars(with = "String")]
     pub kind: FailoverKind,
 
-    /// What was seen of it; a sentence for humans.
+    /// Why the master changed.
     #[serde(default)]
     pub cause: String,
 
-    /// When the operator learned of it.
+    /// When the operator observed the change.
     pub time: Time,
 
-    /// What the Dukes had found of the former master; a clause for humans. Nothing if it was well, or if the Duke that led
-    /// the change was gone before it could tell.
+    /// Why the Dukes considered the previous master down, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<String>,
 
-    /// How long each part took; nothing if the Duke that led the change was gone before it could tell.
+    /// Duration of each consecutive stage. Absent if the leading Duke stopped before reporting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timings: Option<Timings>,
 
-    /// Bytes of its stream of writes that the former master had when it came back, and that were given up: writes that no
-    /// replica had, and a few for each second in which it was apart. Nothing if it has not come back with them.
+    /// Unreplicated data that the previous master discarded on rejoining, in bytes, including
+    /// replication pings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub discarded_bytes: Option<i64>,
 }
@@ -311,21 +307,23 @@ pub struct Failover {
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Timings {
-    /// From the former master's last sign of life until a Duke found it down; nothing if it was well.
+    /// From the master's last sign of life until a Duke marked it down, in milliseconds. Absent for
+    /// switchovers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detection: Option<i64>,
 
-    /// Until enough Dukes had found it down; nothing if it was well.
+    /// Until a quorum agreed, in milliseconds. Absent for switchovers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agreement: Option<i64>,
 
-    /// Until a Duke was elected to replace it.
+    /// Until the Dukes elected a leader, in milliseconds.
     pub election: i64,
 
-    /// Until another server was told to become master; the former one, if it was well, had made way by then.
+    /// Until the leader sent the promotion, in milliseconds. Includes a healthy master stepping
+    /// down.
     pub selection: i64,
 
-    /// Until that server took writes.
+    /// Until the new master accepted writes, in milliseconds.
     pub promotion: i64,
 }
 

@@ -128,7 +128,8 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         discovery: auth.as_ref().map_or(Discovery::Open, |auth| auth.discovery),
     };
     if resolved.duke.exporter.is_some() && resolved.discovery == Discovery::Password {
-        let why = "it has no password for Dukes that ask for one; take it out, and scrape the Dukes' own metrics";
+        let why = "cannot authenticate with spec.auth.discovery: Password; disable it and scrape \
+            the Dukes' own metrics";
         problems.add("spec.duke.exporter", why);
     }
     if problems.0.is_empty() {
@@ -157,7 +158,7 @@ impl Problems {
         if value < least || value > most {
             self.add(
                 field,
-                format!("{value} is not from {least} to {most}; choose one of these"),
+                format!("must be between {least} and {most}, not {value}"),
             );
         }
         u16::try_from(value.clamp(least, most)).unwrap_or(1)
@@ -169,13 +170,13 @@ fn check_name(name: &str, problems: &mut Problems) {
     if name.len() > NAME_MAX {
         problems.add(
             "metadata.name",
-            format!("longer than {NAME_MAX} characters; shorten it"),
+            format!("must be at most {NAME_MAX} characters"),
         );
     }
     if name.is_empty() || !name.chars().all(is_plain) {
         problems.add(
             "metadata.name",
-            "lower-case letters, digits and '-' only; rename it",
+            "must contain only lower-case letters, digits and '-'",
         );
     }
     if let Some(ending) = RESERVED_ENDINGS
@@ -184,7 +185,10 @@ fn check_name(name: &str, problems: &mut Problems) {
     {
         problems.add(
             "metadata.name",
-            format!("ends in {ending}, as a Service of another Pipeline may; rename it"),
+            format!(
+                "must not end in {ending}, which could collide with another Pipeline's \
+                Services"
+            ),
         );
     }
 }
@@ -199,7 +203,7 @@ fn resolve_auth(spec: Option<&AuthSpec>, problems: &mut Problems) -> Auth {
     if name.is_empty() || keys.is_empty() {
         problems.add(
             "spec.auth.secret",
-            "name the Secret, and at least one key of it; leave out keys for 'password'",
+            "name and keys must not be empty; omit keys to use 'password'",
         );
     }
     Auth::Secret { name, keys }
@@ -219,12 +223,12 @@ fn check_tls(spec: &TlsSpec, names: &Names, problems: &mut Problems) {
         .as_ref()
         .is_some_and(|issuer| issuer.name.is_empty())
     {
-        problems.add("spec.tls.issuerRef.name", "empty; name the issuer");
+        problems.add("spec.tls.issuerRef.name", "must not be empty");
     }
     if secret_name.as_ref().is_some_and(String::is_empty) {
         problems.add(
             "spec.tls.secretName",
-            "empty; name your Secret, or leave the field out to have a certificate made",
+            "must not be empty; omit it to use a generated certificate",
         );
     }
     let own = [names.tls_secret(), names.ca_secret()];
@@ -232,8 +236,8 @@ fn check_tls(spec: &TlsSpec, names: &Names, problems: &mut Problems) {
         problems.add(
             "spec.tls.secretName",
             format!(
-                "{name} is the operator's own, which writes the group's certificates there; give your \
-                 Secret another name, or leave the field out to have a certificate made"
+                "{name} is the operator's own Secret; rename yours, or omit the field to use a \
+                 generated certificate"
             ),
         );
     }
@@ -268,7 +272,8 @@ fn resolve_data(
     {
         problems.add(
             "spec.pipeline.command",
-            "with --appendonly a server that finds only a snapshot starts empty; set it in customConfig instead",
+            "with --appendonly, a server that has an RDB file but no AOF starts empty; set it in \
+             customConfig instead",
         );
     }
     let command = if command.is_empty() {
@@ -283,7 +288,7 @@ fn resolve_data(
     if !(1..=GRACE_PERIOD_MAX).contains(&grace_period) {
         problems.add(
             "spec.pipeline.terminationGracePeriodSeconds",
-            format!("{grace_period} is not from 1 to {GRACE_PERIOD_MAX}; leave it out for 30"),
+            format!("must be between 1 and {GRACE_PERIOD_MAX}, not {grace_period}"),
         );
     }
     Data {
@@ -355,13 +360,13 @@ fn directive_problem(directive: &Directive) -> Option<String> {
         return Some(format!("{name} may not be set: {remedy}; remove the line"));
     }
     if name == "replica-priority" && directive.value.trim() == "0" {
-        let why = "no data pod could become master, since the line is for all of them; remove it";
+        let why = "it applies to all pods, so no data pod could become master; remove it";
         return Some(format!("{name} may not be 0: {why}"));
     }
     if directive::has_too_many_values(directive) {
         let value = &directive.value;
         return Some(format!(
-            "{name} takes one value, and no server starts with several; quote it: {name} \"{value}\""
+            "{name} takes one value; quote it: {name} \"{value}\""
         ));
     }
     let (word, remedy) = directive::foreign_size(directive)?;

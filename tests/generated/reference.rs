@@ -1,92 +1,106 @@
-//! The page `docs/api.md`, written from the definition: each field with its type, its default and its limits.
+//! Generates `docs/api.md` from the CRD: one table per type.
 //!
-//! What the API server refuses is told in its own words. Of types that are Kubernetes' own only the field is told, since
-//! `kubectl explain` has the rest.
+//! Units, and defaults that the schema does not store, come from the descriptions ("in seconds",
+//! a closing "Defaults to X."), so the page and `kubectl explain` cannot disagree.
 
 use std::collections::BTreeMap;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray,
 };
-use pipeline_operator::api::directive::{REFUSED, REFUSED_PREFIXES};
+use pipeline_operator::api::{
+    directive::{REFUSED, REFUSED_PREFIXES},
+    names::{NAME_MAX, RESERVED_ENDINGS},
+};
 
 const BEGINNING: &str = "\
-# The fields of a Pipeline
+# API reference
 
 <!-- Made by `UPDATE=1 cargo test --test generated`; do not edit. -->
 
-Every field may be left out unless it is *required*; `spec: {}` is a whole Pipeline. The same is told by
-`kubectl explain pipeline.spec --recursive`. `example/` has a file for each feature.
+The CRD `pipeline.kubernetes.lol` defines the kind `Pipeline` in `kubernetes.lol/v1`. Fields are optional
+unless marked as required, so `spec: {}` is a complete Pipeline. `kubectl explain pipeline.spec` shows the
+same descriptions, and `example/` has a manifest for each feature.
 ";
 
 const DIRECTIVES: &str = "
 ## Directives that customConfig refuses
 
-| directive | why, or what to do instead |
+| Directive | Reason or alternative |
 |---|---|
 ";
 
-/// Where Kubernetes explains types of its own, by the last part of a field's path.
-const EXPLAINED: &[(&str, &str)] = &[
-    ("affinity", "pod.spec.affinity"),
-    ("emptyDir", "pod.spec.volumes.emptyDir"),
-    ("nodeAffinity", "pod.spec.affinity.nodeAffinity"),
-    ("resources", "pod.spec.containers.resources"),
-    ("spec", "persistentvolumeclaim.spec"),
-    ("tolerations", "pod.spec.tolerations"),
+/// Kubernetes types, by field name. The page does not repeat their fields.
+const KUBERNETES: &[(&str, &str)] = &[
+    ("affinity", "Affinity"),
+    ("conditions", "Condition"),
+    ("emptyDir", "EmptyDirVolumeSource"),
+    ("installerResources", "ResourceRequirements"),
+    ("namespaceSelector", "LabelSelector"),
+    ("nodeAffinity", "NodeAffinity"),
+    ("podSelector", "LabelSelector"),
+    ("resources", "ResourceRequirements"),
+    ("spec", "PersistentVolumeClaimSpec"),
+    ("tolerations", "Toleration"),
 ];
 
-/// A field, and the words of the API server when it refuses what stands there.
-struct Field<'a> {
+const UNITS: [&str; 4] = ["bytes", "milliseconds", "percent", "seconds"];
+
+/// An object type, named by the path of the first field that has it.
+struct Type<'a> {
     path: String,
     schema: &'a JSONSchemaProps,
-    is_required: bool,
-    refusals: Vec<String>,
 }
 
 /// The whole page.
 pub(crate) fn page(definition: &CustomResourceDefinition) -> String {
     let schema = definition.spec.versions[0].schema.as_ref();
-    let schema = schema.and_then(|schema| schema.open_api_v3_schema.as_ref());
-    let schema = schema.expect("there is a schema");
-    let mut fields = Vec::new();
-    collect("", schema, &mut fields);
-    let mut sentences = Vec::new();
-    refusals("", schema, &mut sentences);
-    for (path, sentence) in sentences {
-        attach(&mut fields, &path, &sentence);
+    let roots = schema.and_then(|schema| schema.open_api_v3_schema.as_ref()?.properties.as_ref());
+    let roots = roots.expect("there is a schema");
+    let mut types = Vec::new();
+    for root in ["spec", "status"] {
+        collect(root, &roots[root], &mut types);
     }
-    let mut page = BEGINNING.to_owned();
-    for field in fields {
-        match field.path.as_str() {
-            "metadata" => page.push_str("\n## The name\n"),
-            "spec" => page.push_str("\n## What you may write\n"),
-            "status" => page.push_str("\n## What the operator answers\n"),
-            _ => page.push_str(&section(&field)),
-        }
-    }
-    page + &directives()
+    let tables: String = types.iter().map(|one| table(one, &types)).collect();
+    format!(
+        "{BEGINNING}\n`metadata.name`, written `<NAME>` below, has at most {NAME_MAX} lower-case \
+         letters, digits and hyphens.\nThese endings are reserved: `{}`.\n{tables}{}",
+        RESERVED_ENDINGS.join("`, `"),
+        directives()
+    )
 }
 
-/// All fields below a schema, each before those in it.
-fn collect<'a>(path: &str, schema: &'a JSONSchemaProps, fields: &mut Vec<Field<'a>>) {
-    let required = schema.required.as_deref().unwrap_or_default();
-    for (name, inner) in schema.properties.iter().flatten() {
-        let path = below(path, name);
-        fields.push(Field {
-            path: path.clone(),
-            schema: inner,
-            is_required: required.contains(name),
-            refusals: Vec::new(),
-        });
-        let (inner, path) = match items(inner) {
-            Some(items) => (items, format!("{path}[]")),
-            None => (inner, path),
-        };
-        if !is_foreign(inner) {
-            collect(&path, inner, fields);
-        }
+/// Adds the type of `schema` and the types of its fields, each once.
+fn collect<'a>(path: &str, schema: &'a JSONSchemaProps, types: &mut Vec<Type<'a>>) {
+    if schema.properties.is_none() || find(schema, types).is_some() {
+        return;
     }
+    types.push(Type {
+        path: path.to_owned(),
+        schema,
+    });
+    let mut fields: Vec<_> = schema.properties.iter().flatten().collect();
+    fields.retain(|(name, _)| kubernetes_type(name).is_none());
+    fields.sort_by_key(|(name, _)| (*name != "pipeline", *name != "duke"));
+    for (name, field) in fields {
+        collect(
+            &format!("{path}.{name}"),
+            items(field).unwrap_or(field),
+            types,
+        );
+    }
+}
+
+fn find<'a>(schema: &JSONSchemaProps, types: &'a [Type<'_>]) -> Option<&'a str> {
+    let found = types
+        .iter()
+        .find(|one| one.schema.properties == schema.properties);
+    found.map(|one| one.path.as_str())
+}
+
+fn kubernetes_type(field: &str) -> Option<&'static str> {
+    let found = KUBERNETES.iter().find(|(name, _)| *name == field);
+    found.map(|(_, kind)| *kind)
 }
 
 fn items(schema: &JSONSchemaProps) -> Option<&JSONSchemaProps> {
@@ -96,119 +110,75 @@ fn items(schema: &JSONSchemaProps) -> Option<&JSONSchemaProps> {
     }
 }
 
-/// Whether a type is Kubernetes' own: the definition has no descriptions within those.
-fn is_foreign(schema: &JSONSchemaProps) -> bool {
-    let mut inner = schema.properties.iter().flatten().peekable();
-    let is_object = inner.peek().is_some();
-    is_object && inner.all(|(name, inner)| name != "name" && inner.description.is_none())
+fn table(Type { path, schema }: &Type<'_>, types: &[Type<'_>]) -> String {
+    let row = |cells: [&str; 4]| {
+        let mut cells = cells.map(|cell| cell.replace('|', r"\|")).to_vec();
+        if path.starts_with("status") {
+            // The status has no defaults.
+            cells.remove(2);
+        }
+        format!("| {} |\n", cells.join(" | "))
+    };
+    let mut table = format!("\n## {path}\n\n");
+    table += &row(["Field", "Type", "Default", "Description"]);
+    table += &row(["---"; 4]);
+    let required = schema.required.as_deref().unwrap_or_default();
+    for (name, field) in schema.properties.iter().flatten() {
+        let text = field
+            .description
+            .as_deref()
+            .unwrap_or_default()
+            .replace('\n', " ");
+        assert!(!text.is_empty(), "{path}.{name} needs a description");
+        let (text, described) = text.split_once(" Defaults to ").unwrap_or((&text, ""));
+        let default = match &field.default {
+            _ if required.contains(name) => "required".to_owned(),
+            Some(stored) if !stored.0.is_object() => format!("`{}`", stored.0).replace('"', ""),
+            _ => described.trim_end_matches('.').to_owned(),
+        };
+        let kind = kind(name, field, types);
+        let kind = match UNITS
+            .iter()
+            .find(|unit| text.contains(&format!(" in {unit}")))
+        {
+            Some(unit) => format!("{kind} ({unit})"),
+            None => kind,
+        };
+        table += &row([&format!("`{name}`"), &kind, &default, text]);
+    }
+    table
 }
 
-/// The path of a field within another one.
-fn below(path: &str, name: &str) -> String {
-    match path {
-        "" => name.to_owned(),
-        path => format!("{path}.{name}"),
-    }
-}
-
-/// What the API server says when it refuses something, each with the path of the field whose rule it is. Sentences that
-/// quote the object are left out.
-fn refusals(path: &str, schema: &JSONSchemaProps, sentences: &mut Vec<(String, String)>) {
-    let rules = schema.x_kubernetes_validations.iter().flatten();
-    let messages = rules.filter_map(|rule| rule.message.clone());
-    sentences.extend(messages.map(|message| (path.to_owned(), message)));
-    for (name, inner) in schema.properties.iter().flatten() {
-        refusals(&below(path, name), inner, sentences);
-    }
+/// The type of the field `name`, with its size limits.
+fn kind(name: &str, schema: &JSONSchemaProps, types: &[Type<'_>]) -> String {
     if let Some(items) = items(schema) {
-        refusals(path, items, sentences);
+        let most = schema.max_items.map(|most| format!(" (≤{most})"));
+        return format!(
+            "list{} of {}",
+            most.unwrap_or_default(),
+            kind(name, items, types)
+        );
     }
-}
-
-/// Gives a sentence to the field that it names in front, or to the one around that; else to the one whose rule it is.
-fn attach(fields: &mut [Field<'_>], rule: &str, sentence: &str) {
-    let named = sentence.split_once(": ");
-    let named = named.filter(|(path, _)| path.starts_with("spec") || path.starts_with("metadata"));
-    let (path, words) = named.unwrap_or((rule, sentence));
-    let around = fields
-        .iter_mut()
-        .filter(|field| {
-            let rest = path.strip_prefix(&field.path.replace("[]", ""));
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-        })
-        .max_by_key(|field| field.path.len());
-    let field = around.expect("a rule speaks of a field that there is");
-    let is_its_own = field.path.replace("[]", "") == path;
-    let refusal = if is_its_own { words } else { sentence }.to_owned();
-    if !field.refusals.contains(&refusal) {
-        field.refusals.push(refusal);
+    if let Some(kind) = kubernetes_type(name) {
+        return format!("Kubernetes {kind}");
     }
-}
-
-fn section(field: &Field<'_>) -> String {
-    let Field {
-        path,
-        schema,
-        is_required,
-        refusals,
-    } = field;
-    let mut facts = vec![kind(schema)];
-    if *is_required {
-        facts.push("required".to_owned());
+    if let Some(path) = find(schema, types) {
+        return format!("[object](#{})", path.replace('.', "").to_lowercase());
     }
-    facts.extend(schema.default.as_ref().map(|default| {
-        let value = &default.0;
-        format!("default `{value}`")
-    }));
-    facts.extend(limits(schema));
-    let inner = items(schema).unwrap_or(schema);
-    let last = path.rsplit('.').next().unwrap_or_default();
-    let explained = EXPLAINED.iter().find(|(name, _)| *name == last);
-    let explained = explained.filter(|_| is_foreign(inner));
-    let explained =
-        explained.map(|(_, place)| format!("Kubernetes' own: `kubectl explain {place}`."));
-    let paragraphs: Vec<String> = [format!("### `{path}`"), format!("*{}*", facts.join("; "))]
-        .into_iter()
-        .chain(schema.description.clone())
-        .chain(explained)
-        .chain(refusals.iter().map(|refusal| format!("> {refusal}")))
-        .collect();
-    format!("\n{}\n", paragraphs.join("\n\n"))
-}
-
-/// The type in words.
-fn kind(schema: &JSONSchemaProps) -> String {
     if let Some(values) = &schema.enum_ {
-        let values = values.iter().filter_map(|value| value.0.as_str());
-        let values: Vec<String> = values.map(|value| format!("`{value}`")).collect();
-        return values.join(" or ");
+        let values: Vec<&str> = values.iter().filter_map(|value| value.0.as_str()).collect();
+        return format!("`{}`", values.join("`, `"));
     }
-    if let Some(items) = items(schema) {
-        return format!("list of {}s", kind(items));
+    if let Some(most) = schema.max_length {
+        return format!("string (≤{most})");
     }
     let kind = match (schema.format.as_deref(), schema.type_.as_deref()) {
         (Some("date-time"), _) => "time",
-        (_, Some("object")) if schema.additional_properties.is_some() => "map of strings",
+        (_, Some("object")) if schema.additional_properties.is_some() => "map",
         (_, Some(kind)) => kind,
-        (_, None) => "any value",
+        (_, None) => "integer or string",
     };
     kind.to_owned()
-}
-
-/// What the schema itself limits.
-fn limits(schema: &JSONSchemaProps) -> Vec<String> {
-    let inner = items(schema).and_then(|items| items.max_length);
-    let limits = [
-        (schema.max_items, "items at most"),
-        (inner, "characters at most in each"),
-        (schema.max_length, "characters at most"),
-    ];
-    let limits = limits.into_iter();
-    let limits = limits.filter_map(|(most, what)| Some(format!("{} {what}", most?)));
-    let pattern = schema.pattern.iter();
-    limits
-        .chain(pattern.map(|pattern| format!("matches `{pattern}`")))
-        .collect()
 }
 
 /// The directives that `spec.pipeline.customConfig` refuses, by what to do instead.

@@ -1,6 +1,6 @@
 {{- if .Values.rbac.create }}
 {{- $cluster := ternary "" "Cluster" .Values.namespaced }}
-# What the operator may do, verb by verb: files/rules.yaml.
+# files/rules.yaml explains each permission.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $cluster }}Role
 metadata:
@@ -30,7 +30,7 @@ subjects:
     name: {{ include "pipelineoperator.account" . }}
     namespace: {{ .Release.Namespace | quote }}
 ---
-# To agree which replica works, and to run at all.
+# Leader election, in the operator's namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -47,7 +47,7 @@ rules:
     resourceNames: [{{ include "pipelineoperator.name" . }}]
     verbs: [get, list, watch, update]
   {{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
-  # OpenShift lets a pod choose its user only by this.
+  # Lets the operator's pod run with a fixed UID on OpenShift.
   - apiGroups: [security.openshift.io]
     resources: [securitycontextconstraints]
     resourceNames: [nonroot-v2]
@@ -71,8 +71,7 @@ subjects:
     namespace: {{ .Release.Namespace | quote }}
 {{- if not .Values.namespaced }}
 ---
-# For controllers that bind applications to services (https://servicebinding.io): they may read which Secret of a
-# Pipeline tells that.
+# Lets Service Binding controllers (https://servicebinding.io) find a Pipeline's Secret.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -85,7 +84,7 @@ rules:
     resources: [pipeline]
     verbs: [get, list, watch]
 ---
-# To see when the kubelet has spoken last of a node from which a data pod vanished.
+# Read the last kubelet heartbeat of a node whose data pod disappeared.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,4 +1,4 @@
-# The operator as example/operator.yaml has it. Overlays build on this folder: ../overlay is one.
+# The contents of example/operator.yaml as a base. See ../overlay for an overlay.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

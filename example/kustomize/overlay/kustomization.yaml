@@ -1,8 +1,8 @@
-# The operator in a namespace of its own, with an image from a registry of yours and another number of replicas:
+# Installs three operator replicas in their own namespace, from your registry:
 #
 #   kubectl apply --server-side -k example/kustomize/overlay
 #
-# Put your registry into `newName` first, or take `images` out.
+# Set `newName` to your registry first, or remove `images`.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,5 +1,5 @@
 apiVersion: v1
 kind: Namespace
 metadata:
-  # The operator's; kustomization.yaml takes it from here.
+  # kustomization.yaml reads the operator's namespace from here.
   name: pipeline-operator

@@ -21,16 +21,16 @@ pub struct Directive {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum LineError {
     /// It holds a line break or another character that no line of a file can hold.
-    #[error("it holds a line break or a zero byte; write one directive per item")]
+    #[error("contains a line break or NUL byte; write one directive per item")]
     Breaks,
     /// It does not begin with a plain name.
-    #[error("it does not begin with the name of a directive; write the name first and unquoted")]
+    #[error("must start with an unquoted directive name")]
     Nameless,
     /// A quote is not closed, or something follows a closing quote at once.
-    #[error("its quotes do not match; close every quote, and put a blank behind it")]
+    #[error("has unbalanced quotes; close each quote and follow it with a space")]
     Quotes,
     /// The directive has no value.
-    #[error("it has no value; write one behind the name, \"\" for an empty one")]
+    #[error("has no value; use \"\" for an empty one")]
     Valueless,
 }
 

@@ -21,8 +21,8 @@ pub fn name() -> Rule {
         "self.name.matches('^[A-Za-z0-9][-A-Za-z0-9_.:@]*$') && !(self.name in [{reserved}])"
     ))
     .message(Message::Message(format!(
-        "spec.auth.users: a name has letters, digits and -_.:@ and is none of {}, which are the group's \
-         own; choose another one",
+        "spec.auth.users: name must contain only letters, digits and -_.:@ and must not be a \
+         reserved name ({})",
         RESERVED_USERS.join(", ")
     )))
 }
@@ -52,8 +52,8 @@ pub fn commands() -> Rule {
         each("deny")
     ))
     .message(
-        "spec.auth.users.commands: one command (get), subcommand (client|list) or category (@read) per \
-         item, without + or -; correct the others",
+        "spec.auth.users.commands: each item must be one command (get), subcommand (client|list) \
+         or category (@read), without + or -",
     )
 }
 
@@ -89,8 +89,8 @@ pub fn patterns() -> Rule {
         )
     });
     Rule::new(each.join(" && ")).message(
-        "spec.auth.users: patterns of keys and channels hold no blanks, because ACL rules are separated by \
-         them; write ? in their place",
+        "spec.auth.users: key and channel patterns must not contain whitespace; use ? to match a \
+         space",
     )
 }
 
@@ -105,8 +105,9 @@ pub fn permissions() -> Rule {
         r"!has(self.permissions) || self.permissions.matches(r'^\s*({rule}(\s+|$))*$')"
     ))
     .message(
-        "spec.auth.users.permissions: only rules for commands (+get -@admin), keys (~a %R~b) and channels \
-         (&c); passwords belong into the Secret, and instead of a selector write another user",
+        "spec.auth.users.permissions: must contain only rules for commands (+get -@admin), keys \
+         (~a %R~b) and channels (&c); put passwords in the Secret, and use another user instead \
+         of a selector",
     )
 }
 
@@ -126,7 +127,7 @@ pub fn allowed_permissions() -> Rule {
 fn too_much() -> String {
     let names = DENIED.map(|(command, _)| command);
     format!(
-        "{} could take the group over and are denied to all applications; remove them",
+        "{} can take control of the group and are denied to all applications; remove them",
         names.join(", ")
     )
 }

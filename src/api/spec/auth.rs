@@ -9,24 +9,22 @@ use super::{
     user::{PasswordSecret, UserSpec},
 };
 
-/// Who has the passwords of ordinary clients. `{}` makes one, in the Secret `pipeline-<NAME>-auth`
-/// with the keys `username` and `password`.
+/// Client authentication.
 #[derive(Clone, Debug, Default, Deserialize, Eq, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AuthSpec {
-    /// A Secret of yours with the passwords, instead of one that is made.
+    /// Your Secret with the passwords of the user `default`. Defaults to a generated password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret: Option<PasswordSecret>,
 
-    /// Further users, each with passwords and rights of its own. Applied to running servers; one that
-    /// is taken out of the list is gone from all of them, and its connections end.
+    /// Additional ACL users, applied without restarts. Removing a user closes its connections.
     #[schemars(length(max = 32))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub users: Vec<UserSpec>,
 
-    /// Whether Dukes, too, ask clients for a password of the user `default` (`Password`), or tell anybody
-    /// where the master is (`Open`, unless given). A change replaces the Dukes, one after the other.
+    /// With `Password`, Dukes also require a password of the user `default`. A change restarts the
+    /// Dukes one at a time. Defaults to `Open`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub discovery: Discovery,
 }

@@ -11,12 +11,12 @@ use super::yes;
 /// Binding specification wants them.
 #[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct BindingSpec {
-    /// Whether there is one. Switched off it is deleted.
+    /// Create the Secret. `false` deletes it.
     #[serde(default = "yes")]
     pub enabled: bool,
 
-    /// Further keys, for applications that want other names or shapes, as `REDIS_URL: $(uri)/2`. `$(KEY)` stands for
-    /// one of the Secret's own keys, and for nothing while the group has no such thing, as a password.
+    /// Additional keys, such as `REDIS_URL: $(uri)/2`. `$(KEY)` expands to a built-in key of the
+    /// Secret, or to an empty string if the group has no such value.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub template: BTreeMap<String, String>,
 }

@@ -11,12 +11,12 @@ use super::is_default;
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MonitoringSpec {
-    /// The `PodMonitor` `pipeline-<NAME>`, by which Dukes, agents and exporters are scraped.
+    /// The `PodMonitor` `pipeline-<NAME>`, which scrapes Dukes, agents and exporters.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pod_monitor: ScrapingSpec,
 
-    /// The `PrometheusRule` `pipeline-<NAME>`, with all alerts about this group. Most of them need the metrics of the
-    /// operator, too.
+    /// The `PrometheusRule` `pipeline-<NAME>`, with this group's alerts. Most also need the
+    /// operator's metrics.
     #[serde(default, skip_serializing_if = "is_default")]
     pub prometheus_rule: AlertingSpec,
 }
@@ -24,16 +24,16 @@ pub struct MonitoringSpec {
 /// Whether and how a group's pods are scraped.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct ScrapingSpec {
-    /// Whether there is one. Switched off it is deleted.
+    /// Create the `PodMonitor`. `false` deletes it.
     #[serde(default)]
     pub enabled: bool,
 
-    /// From one scrape to the next, as `30s`; Prometheus' own unless given.
+    /// Scrape interval, such as `30s`. Defaults to the global Prometheus interval.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = "^[1-9][0-9]*(ms|s|m|h)$"))]
     pub interval: Option<String>,
 
-    /// Further labels of it: most installations of Prometheus look only at objects with a certain one.
+    /// Labels that match the `podMonitorSelector` of your Prometheus.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
 }
@@ -41,11 +41,11 @@ pub struct ScrapingSpec {
 /// Whether there are alerts about a group.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct AlertingSpec {
-    /// Whether there is one. Switched off it is deleted.
+    /// Create the `PrometheusRule`. `false` deletes it.
     #[serde(default)]
     pub enabled: bool,
 
-    /// Further labels of it: most installations of Prometheus look only at objects with a certain one.
+    /// Labels that match the `ruleSelector` of your Prometheus.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
 }

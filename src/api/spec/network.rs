@@ -12,7 +12,8 @@ use crate::api::rule;
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkingSpec {
-    /// Network policies that let in nobody but who has to come in.
+    /// Network policies that restrict ingress to the group's pods. The network plugin must enforce
+    /// them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub network_policy: NetworkPolicySpec,
 }
@@ -20,12 +21,12 @@ pub struct NetworkingSpec {
 /// Who may connect to the group's pods. Holds where the cluster's network enforces such policies.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 pub struct NetworkPolicySpec {
-    /// Whether there are policies. The group's own pods, the operator and whoever scrapes metrics are
-    /// let in by themselves.
+    /// Create the policies. They always admit the group's pods, the operator and metrics scrapes.
     #[serde(default)]
     pub enabled: bool,
 
-    /// The pods of clients; all pods of the Pipeline's namespace unless given.
+    /// Pods that may connect as clients. Each item needs a selector. Defaults to all pods in the
+    /// namespace.
     #[schemars(length(max = 32))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub clients: Vec<ClientPods>,
@@ -36,11 +37,11 @@ pub struct NetworkPolicySpec {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rule::client_pods())]
 pub struct ClientPods {
-    /// Which pods; `{}` or nothing means all of the namespaces.
+    /// Selects client pods. Defaults to all pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pod_selector: Option<LabelSelector>,
 
-    /// In which namespaces; `{}` means all, nothing the Pipeline's own.
+    /// Selects client namespaces; `{}` selects all. Defaults to the Pipeline's namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub namespace_selector: Option<LabelSelector>,
 }

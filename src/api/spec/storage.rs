@@ -15,16 +15,16 @@ use crate::api::rule;
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rule::one_storage())]
 pub struct StorageSpec {
-    /// Whether the volumes outlive the Pipeline. They do unless this is `false`: then they also go when the StatefulSet is deleted.
+    /// Keep the PVCs when the Pipeline or its StatefulSet is deleted.
     #[serde(default = "yes")]
     pub keep_after_deletion: bool,
 
-    /// An empty directory with these settings. Gone with its pod.
+    /// Settings of the `emptyDir` volume, which is deleted with the pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub empty_dir: Option<EmptyDirVolumeSource>,
 
-    /// A volume per pod, made from this template. The template cannot be changed later, because
-    /// Kubernetes cannot change it in a StatefulSet.
+    /// Template for one PVC per data pod, instead of `emptyDir`. It cannot be added, changed or
+    /// removed later.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub persistent_volume_claim: Option<ClaimTemplate>,
 }
@@ -44,11 +44,12 @@ impl Default for StorageSpec {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rule::claim_size())]
 pub struct ClaimTemplate {
-    /// Name, labels and annotations of the claims.
+    /// Name, labels and annotations of the PVCs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<ClaimMetadata>,
 
-    /// What is claimed.
+    /// The PVC spec. `resources.requests.storage` is required; `accessModes` is `ReadWriteOnce` if
+    /// unset.
     pub spec: PersistentVolumeClaimSpec,
 }
 
@@ -56,7 +57,7 @@ pub struct ClaimTemplate {
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClaimMetadata {
-    /// The volume's name; a claim is called `<name>-pipeline-<NAME>-<N>`. `data` unless given.
+    /// Volume name. PVCs are named `<name>-pipeline-<NAME>-<N>`. Defaults to `data`.
     #[schemars(
         length(min = 1, max = 32),
         regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$")
@@ -64,11 +65,11 @@ pub struct ClaimMetadata {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
 
-    /// Further labels.
+    /// Labels of the PVCs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
 
-    /// Further annotations.
+    /// Annotations of the PVCs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }

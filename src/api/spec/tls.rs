@@ -16,23 +16,22 @@ pub const CERT_MANAGER: &str = "cert-manager.io";
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rule::one_certificate())]
 pub struct TlsSpec {
-    /// A Secret of yours with the keys `tls.crt`, `tls.key` and `ca.crt`, instead of a certificate
-    /// that is made. When it changes, running servers are given the new one.
+    /// Your Secret with `tls.crt`, `tls.key` and `ca.crt`. Changes are applied without restarts.
+    /// Defaults to a generated certificate.
     #[schemars(length(min = 1, max = 253))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_name: Option<String>,
 
-    /// An issuer of [cert-manager](https://cert-manager.io), which then makes and renews the certificate. Not together
-    /// with `secretName`.
+    /// A cert-manager issuer that issues and renews the certificate. Excludes `secretName`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
 
-    /// Whether clients have to show a certificate of an authority in `ca.crt`; `None` unless given.
+    /// Whether clients must present a certificate signed by a CA in `ca.crt`. Defaults to `None`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub client_auth: ClientAuth,
 
-    /// Whether clients may connect without TLS, too, for as long as they are moved over; `Denied`
-    /// unless given.
+    /// Whether clients may also connect without TLS, for example during a migration. Defaults to
+    /// `Denied`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub plaintext: Plaintext,
 }
@@ -50,15 +49,15 @@ impl TlsSpec {
 /// An issuer of cert-manager, or of somebody who works with it.
 #[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct IssuerRef {
-    /// Its name.
+    /// Name of the issuer.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
 
-    /// `Issuer`, which is one of the Pipeline's namespace, unless given; else `ClusterIssuer` or what the group has.
+    /// `Issuer` (in the Pipeline's namespace), `ClusterIssuer`, or the kind of an external issuer.
     #[serde(default = "issuer")]
     pub kind: String,
 
-    /// The API group it belongs to; `cert-manager.io` unless given.
+    /// API group of the issuer.
     #[serde(default = "cert_manager")]
     pub group: String,
 }

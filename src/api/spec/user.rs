@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::is_default;
 use crate::api::rule;
 
-/// A user of an application: its passwords and what it may do. What is not granted is denied.
+/// An ACL user. Anything that is not granted is denied.
 #[derive(Clone, Debug, Deserialize, Eq, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
@@ -20,28 +20,29 @@ use crate::api::rule;
     validation = rule::user::allowed_permissions()
 )]
 pub struct UserSpec {
-    /// As whom the application logs in.
+    /// User name: letters, digits and `-_.:@`. Reserved: agent, client, default, duke, exporter,
+    /// operator, peer, replica.
     #[schemars(length(max = 64))]
     pub name: String,
 
-    /// The Secret with its passwords. Each of them is valid.
+    /// The Secret with the user's passwords.
     pub password_secret: PasswordSecret,
 
-    /// The commands it may use. Those with which an application could take the group over are denied
-    /// to everybody, whatever is allowed here.
+    /// Commands that the user may run. Those that control replication, configuration or ACLs are
+    /// always denied.
     #[serde(default, skip_serializing_if = "is_default")]
     pub commands: UserCommands,
 
-    /// The keys it may use, by patterns such as `app:*`.
+    /// Key patterns that the user may access, such as `app:*`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub keys: UserKeys,
 
-    /// The channels it may use.
+    /// Pub/Sub channels that the user may access.
     #[serde(default, skip_serializing_if = "is_default")]
     pub channels: UserChannels,
 
-    /// ACL rules as `ACL SETUSER` takes them, instead of `commands`, `keys` and `channels`:
-    /// `+@read -keys %R~app:* &news`.
+    /// Raw ACL rules, such as `+@read -keys %R~app:* &news`. Excludes `commands`, `keys` and
+    /// `channels`.
     #[schemars(length(max = 2048))]
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub permissions: String,
@@ -50,12 +51,12 @@ pub struct UserSpec {
 /// Commands (`get`), subcommands (`client|list`) and categories (`@read`).
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct UserCommands {
-    /// What is allowed.
+    /// Allowed commands (`get`), subcommands (`client|list`) and categories (`@read`).
     #[schemars(length(max = 64), inner(length(max = 64)))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub allow: Vec<String>,
 
-    /// What of that is denied again.
+    /// Exceptions to `allow`, in the same form.
     #[schemars(length(max = 64), inner(length(max = 64)))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deny: Vec<String>,
@@ -84,7 +85,7 @@ pub struct UserKeys {
 /// Patterns of channels.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct UserChannels {
-    /// Channels that may be published to and subscribed to.
+    /// Channel patterns for publishing and subscribing.
     #[schemars(length(max = 32), inner(length(max = 256)))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patterns: Vec<String>,
@@ -95,12 +96,11 @@ pub struct UserChannels {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rule::password_secret())]
 pub struct PasswordSecret {
-    /// Its name.
+    /// Name of a Secret in the Pipeline's namespace.
     #[schemars(length(max = 253))]
     pub name: String,
 
-    /// The keys that hold passwords, `password` alone unless given. Each of these passwords is valid,
-    /// so that a new one can be in force before the old one is taken away.
+    /// Keys that hold passwords. All are valid at once, which allows rotation without downtime.
     #[schemars(length(max = 16), inner(length(max = 253)))]
     #[serde(default = "password_key")]
     pub keys: Vec<String>,

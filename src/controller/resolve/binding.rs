@@ -20,21 +20,18 @@ pub(super) fn resolve(spec: &BindingSpec, problems: &mut Problems) -> BTreeMap<S
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
         let is_path = key == "." || key.starts_with("..");
         if KEYS.contains(&key.as_str()) {
-            problems.add(
-                &field,
-                "the Secret has this key already; choose another name",
-            );
+            problems.add(&field, "is a built-in key; choose another name");
         } else if is_path || !(1..=KEY_MAX).contains(&key.len()) || !key.chars().all(is_plain) {
             problems.add(
                 &field,
-                "no key of a Secret; take letters, digits, '-', '_' and '.'",
+                "is not a valid Secret key; use letters, digits, '-', '_' and '.'",
             );
         }
         if let Err(unknown) = expand(text, &BTreeMap::new()) {
             let known = KEYS.join(", ");
             problems.add(
                 &field,
-                format!("$({unknown} names nothing; write $(KEY) with one of {known}"),
+                format!("$({unknown} is unknown; use $(KEY) with one of {known}"),
             );
         }
     }
@@ -42,7 +39,7 @@ pub(super) fn resolve(spec: &BindingSpec, problems: &mut Problems) -> BTreeMap<S
         let texts = spec.template.values();
         let count = texts.flat_map(|text| text.matches(mention)).count();
         if count > most {
-            let why = format!("{mention:?} stands there {count} times; take out all but {most}");
+            let why = format!("{mention:?} appears {count} times; the limit is {most}");
             problems.add("spec.binding.template", why);
         }
     }

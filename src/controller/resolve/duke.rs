@@ -43,7 +43,10 @@ pub(super) fn resolve(
         hard_anti_affinity,
     } = spec;
     if *replicas == 2 {
-        problems.add("spec.duke.replicas", "of 2 none may fail; take 3, or 1");
+        problems.add(
+            "spec.duke.replicas",
+            "2 Dukes cannot tolerate a failure; use 3 or 1",
+        );
     }
     let replicas = problems.count("spec.duke.replicas", *replicas, 1, DUKE_REPLICAS_MAX);
     let quorum = match quorum {
@@ -112,7 +115,7 @@ fn resolve_settings(lines: &[String], problems: &mut Problems) -> BTreeMap<&'sta
             let known = known.join(", ");
             problems.add(
                 field,
-                format!("{} is none of {known}; remove it", directive.name),
+                format!("{} is not supported; use one of {known}", directive.name),
             );
             continue;
         };
@@ -123,7 +126,7 @@ fn resolve_settings(lines: &[String], problems: &mut Problems) -> BTreeMap<&'sta
             Ok(_) | Err(_) => problems.add(
                 field,
                 format!(
-                    "'{}' is no number from {least} to {}; write one",
+                    "'{}' must be a number between {least} and {}",
                     directive.value,
                     u32::MAX
                 ),

@@ -24,8 +24,8 @@ pub(super) fn resolve(
     }
     if durability == Durability::AckedDurable {
         if !matches!(data.storage, Storage::Claim(_)) {
-            let why = "what was confirmed to be on disks has to outlive the pods: it takes a group that was made with \
-                       spec.pipeline.storage.persistentVolumeClaim; choose Acked for this one";
+            let why = "AckedDurable needs a group that was created with PVCs \
+                (spec.pipeline.storage); choose Acked for this one";
             problems.add("spec.durability", why);
         }
         log_writes(data, problems);
@@ -45,7 +45,7 @@ fn log_writes(data: &mut Data, problems: &mut Problems) {
             Some(given) if given.value.eq_ignore_ascii_case("no") => {
                 let name = &needed.name;
                 let why = format!(
-                    "AckedDurable relies on writes that are on disks; remove the line, or choose Acked: {name} no"
+                    "AckedDurable needs an AOF with fsync; remove '{name} no', or choose Acked"
                 );
                 problems.add("spec.pipeline.customConfig", why);
             }

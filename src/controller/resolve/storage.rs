@@ -20,7 +20,7 @@ pub(super) fn resolve(spec: StorageSpec, problems: &mut Problems) -> Storage {
     if empty_dir.is_some() && persistent_volume_claim.is_some() {
         problems.add(
             field,
-            "emptyDir and persistentVolumeClaim exclude each other; remove one",
+            "emptyDir and persistentVolumeClaim are mutually exclusive; remove one",
         );
     }
     let Some(ClaimTemplate { metadata, mut spec }) = persistent_volume_claim else {
@@ -33,7 +33,7 @@ pub(super) fn resolve(spec: StorageSpec, problems: &mut Problems) -> Storage {
     if !requests.is_some_and(|requests| requests.contains_key("storage")) {
         problems.add(
             format!("{field}.persistentVolumeClaim.spec.resources.requests.storage"),
-            "missing; say how large the volumes are to be, as in 1Gi",
+            "required; set a volume size such as 1Gi",
         );
     }
     spec.access_modes
@@ -43,7 +43,7 @@ pub(super) fn resolve(spec: StorageSpec, problems: &mut Problems) -> Storage {
     if VOLUMES.contains(&name.as_str()) {
         problems.add(
             format!("{field}.persistentVolumeClaim.metadata.name"),
-            format!("{name} is a volume of the operator's; take another name, or leave it out for 'data'"),
+            format!("the operator uses the volume name {name}; choose another name"),
         );
     }
     Storage::Claim(Box::new(Claim {

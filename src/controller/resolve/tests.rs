@@ -74,7 +74,7 @@ fn confirmed_writes_take_somebody_who_confirms_them() {
         panic!("{alone:?}");
     };
     assert!(
-        said.starts_with("spec.durability: nobody confirms"),
+        said.starts_with("spec.durability: needs a replica"),
         "{said}"
     );
 }
@@ -98,7 +98,7 @@ fn writes_that_outlive_all_pods_are_logged_on_volumes() {
     assert_eq!(logged(&["appendfsync everysec"]), ["yes", "everysec"]);
     let refused = problems(spec(&["appendonly no"], volume));
     assert!(
-        refused[0].ends_with("choose Acked: appendonly no"),
+        refused[0].ends_with("remove 'appendonly no', or choose Acked"),
         "{refused:?}"
     );
     let lost = problems(spec(&[], json!({})));
@@ -203,7 +203,7 @@ fn a_certificate_comes_from_one_source() {
     let issuer = json!({ "name": "corporate" });
     let found = problems(json!({ "tls": { "secretName": "shop", "issuerRef": &issuer } }));
     assert!(
-        found[0].starts_with("spec.tls: either secretName or issuerRef"),
+        found[0].starts_with("spec.tls: secretName and issuerRef"),
         "{found:?}"
     );
     good(json!({ "tls": { "issuerRef": &issuer } }));
@@ -336,7 +336,7 @@ fn a_volume_claim_takes_no_name_of_a_volume_of_ours() {
         let [problem] = &problems[..] else {
             panic!("{problems:?}")
         };
-        assert!(problem.contains("take another name"), "{problem}");
+        assert!(problem.contains("choose another name"), "{problem}");
     }
 }
 
@@ -375,10 +375,10 @@ fn a_server_that_does_not_save_when_it_is_stopped_keeps_nothing_but_its_log() {
 #[test]
 fn a_further_key_for_applications_that_cannot_be_made_is_named() {
     for (key, text, words) in [
-        ("uri", "", "has this key already"),
-        ("REDIS URL", "", "no key of a Secret"),
-        ("URL", "$(url)/2", "$(url) names nothing"),
-        ("URL", "$(uri", "$(uri names nothing"),
+        ("uri", "", "is a built-in key"),
+        ("REDIS URL", "", "not a valid Secret key"),
+        ("URL", "$(url)/2", "$(url) is unknown"),
+        ("URL", "$(uri", "$(uri is unknown"),
     ] {
         let said = problems(json!({ "binding": { "template": { key: text } } })).concat();
         assert!(said.contains(key) && said.contains(words), "{said}");
@@ -392,7 +392,7 @@ fn further_keys_for_applications_cannot_fill_the_operators_memory() {
         good(json!({ "binding": { "template": { "A": full } } }));
         let more = json!({ "binding": { "template": { "A": full, "B": mention } } });
         let said = problems(more).concat();
-        assert!(said.contains(&format!("take out all but {most}")), "{said}");
+        assert!(said.contains(&format!("the limit is {most}")), "{said}");
     }
 }
 

@@ -24,12 +24,12 @@ pub(super) fn resolve(specs: &[UserSpec], problems: &mut Problems) -> Vec<User> 
         let field = format!("spec.auth.users[{name}]");
         check_name(name, &field, problems);
         if !names.insert(name) {
-            problems.add(&field, "stands there twice; remove one of them");
+            problems.add(&field, "is listed twice; remove one entry");
         }
         if secret.is_empty() || keys.is_empty() {
             problems.add(
                 format!("{field}.passwordSecret"),
-                "name the Secret, and at least one key of it; leave out keys for 'password'",
+                "name and keys must not be empty; omit keys to use 'password'",
             );
         }
         let granted = granted(spec, &field, problems);
@@ -47,13 +47,10 @@ fn check_name(name: &str, field: &str, problems: &mut Problems) {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:@".contains(c);
     let begins = name.starts_with(|c: char| c.is_ascii_alphanumeric());
     if !begins || !name.chars().all(is_plain) {
-        problems.add(
-            field,
-            "a name has letters, digits and -_.:@ only; choose another one",
-        );
+        problems.add(field, "name must contain only letters, digits and -_.:@");
     }
     if RESERVED_USERS.contains(&name) {
-        problems.add(field, "this user is the group's own; choose another name");
+        problems.add(field, "this name is reserved; choose another");
     }
 }
 
@@ -79,8 +76,8 @@ fn granted(spec: &UserSpec, field: &str, problems: &mut Problems) -> String {
             problems.add(
                 field,
                 format!(
-                    "{rule} is no rule for a command, a category, a pattern of keys or one of channels; \
-                     correct or remove it"
+                    "{rule} is not a command, category, key or channel rule; correct or remove \
+                     it"
                 ),
             );
         }
@@ -173,38 +170,41 @@ mod tests {
     fn what_leads_out_of_the_bounds_is_refused_with_the_reason() {
         let allow = |command: &str| json!({ "commands": { "allow": [command] } });
         for (rest, words) in [
-            (json!({}), "say what a user may do"),
+            (json!({}), "set either commands.allow"),
             (
                 json!({ "keys": { "readOnly": ["a"] } }),
-                "say what a user may do",
+                "set either commands.allow",
             ),
             (
                 json!({ "commands": { "allow": ["get"] }, "permissions": "+get" }),
-                "say what a user may do",
+                "set either commands.allow",
             ),
             (
                 json!({ "name": "default", "permissions": "+get" }),
-                "the group's own",
+                "is reserved",
             ),
             (
                 json!({ "name": "a b", "permissions": "+get" }),
-                "choose another one",
+                "must contain only",
             ),
             (allow("SHUTDOWN"), "because it stops the server"),
             (allow("config|get"), "config is denied"),
-            (allow("+get"), "++get is no rule"),
+            (allow("+get"), "++get is not a command"),
             (
                 json!({ "permissions": "+get +replicaof" }),
                 "replicaof is denied",
             ),
-            (json!({ "permissions": "+get nopass" }), "nopass is no rule"),
+            (
+                json!({ "permissions": "+get nopass" }),
+                "nopass is not a command",
+            ),
             (
                 json!({ "permissions": "+get (+set ~b)" }),
-                "(+set is no rule",
+                "(+set is not a command",
             ),
             (
                 json!({ "permissions": "+get", "passwordSecret": { "name": "", "keys": [] } }),
-                "passwordSecret: name the Secret",
+                "passwordSecret: name and keys",
             ),
         ] {
             let problem = resolved(&[user(&rest)]).unwrap_err();
@@ -212,6 +212,6 @@ mod tests {
         }
         let one = user(&json!({ "permissions": "+get" }));
         let twice = resolved(&[one.clone(), one]).unwrap_err();
-        assert!(twice.contains("stands there twice"), "{twice}");
+        assert!(twice.contains("is listed twice"), "{twice}");
     }
 }
