@@ -3,30 +3,31 @@
 //! A program of its own, without dependencies, so that it speaks at once where nothing was ever built.
 
 use std::{
-    env,
+    env, fs,
     io::{self, Write as _},
-    os::unix::process::CommandExt as _,
+    os::unix::{fs::MetadataExt as _, process::CommandExt as _},
+    path::Path,
     process::{Command, ExitCode},
     sync::mpsc::{RecvTimeoutError, channel},
-    thread,
+    thread::{self, Scope},
     time::{Duration, Instant},
 };
 
-/// The times are those of `docs/measurements.md`, "From nothing".
-const ON_OUR_CLUSTER: &str = "\
-The demo brings a Kubernetes of three nodes up on this machine, and kills a master there. On two processors that takes:
+#[path = "../src/bootstrap.rs"]
+mod bootstrap;
 
-                                                       the first time   later
-  1. compiling the testbed                             4 min            -
-  2. building operator and cluster, side by side       10 min           -
-     (without micromamba Kubernetes is compiled, too, which takes longer)
-  3. starting the cluster, the operator and a group    30 s             30 s
-  4. killing the master under a client that writes     3 s              3 s
+const ON_OUR_CLUSTER: &str = "\
+The demo shows a failover on a three-node Kubernetes cluster on this machine:
+
+  1. Compile the operator and download Kubernetes. The first run takes many minutes,
+     and longer without micromamba, because Kubernetes is then compiled too.
+  2. Start the cluster, install the operator and create a Pipeline.
+  3. Kill the master while a client writes.
 ";
 
 const ON_YOURS: &str = "\
-The demo compiles its program (4 min the first time, on two processors), installs the operator and a group in your cluster
-(as long as that takes to pull their images), and deletes the master's pod under a client that writes (seconds).
+The demo compiles its program, installs the operator and a Pipeline in your cluster,
+and deletes the master's pod while a client writes.
 ";
 
 /// How long it is silent at most.
@@ -34,16 +35,31 @@ const REMINDER: Duration = Duration::from_secs(8);
 
 fn main() -> io::Result<ExitCode> {
     let is_yours = env::args().any(|word| word.starts_with("--context"));
+    let needs_cluster = !is_yours && !env::args().any(|word| word == "--help" || word == "-h");
+    if needs_cluster && !fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0) {
+        writeln!(
+            io::stderr(),
+            "error: the demo's cluster needs root on Linux. To use your own cluster, pass --context NAME."
+        )?;
+        return Ok(ExitCode::FAILURE);
+    }
     let plan = if is_yours { ON_YOURS } else { ON_OUR_CLUSTER };
     writeln!(io::stderr(), "{plan}")?;
 
     let (begun, (tell, ended)) = (Instant::now(), channel());
-    thread::spawn(move || tell.send(cargo("build").status()));
+    thread::spawn(move || {
+        tell.send(thread::scope(|scope| {
+            if needs_cluster {
+                prepare(scope);
+            }
+            cargo("build").status()
+        }))
+    });
     let status = loop {
         match ended.recv_timeout(REMINDER) {
             Err(RecvTimeoutError::Timeout) => {
                 let seconds = begun.elapsed().as_secs();
-                writeln!(io::stderr(), "compiling the testbed: {seconds} s …")?;
+                writeln!(io::stderr(), "compiling: {seconds} s …")?;
             }
             ended => break ended.map_err(io::Error::other)??,
         }
@@ -52,16 +68,34 @@ fn main() -> io::Result<ExitCode> {
         return Ok(ExitCode::FAILURE);
     }
     let seconds = begun.elapsed().as_secs();
-    writeln!(io::stderr(), "compiling the testbed: {seconds} s")?;
+    writeln!(io::stderr(), "compiling: {seconds} s")?;
     let words = env::args_os().skip(1);
     Err(cargo("run").args(["--", "demo"]).args(words).exec())
 }
 
-/// A verb of cargo's for the testbed. What cargo told this program of its package is left out: build scripts that look at it
-/// would run again.
+/// Starts the downloads and Duke's build. The testbed repeats these steps, so it reports their errors.
+fn prepare<'scope>(scope: &'scope Scope<'scope, '_>) {
+    scope.spawn(|| {
+        bootstrap::conda(&bootstrap::kubernetes_packages())?;
+        bootstrap::conda(&[bootstrap::COREDNS.to_owned()])?;
+        bootstrap::conda(&[bootstrap::DEFAULT_SERVER.to_owned()])
+    });
+    scope.spawn(|| {
+        let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+        let target = Path::new(&target).join("image");
+        by_hand(bootstrap::static_build(&target, bootstrap::STATIC_PROGRAMS)).output()
+    });
+}
+
+/// A cargo command for the testbed.
 fn cargo(verb: &str) -> Command {
     let mut cargo = Command::new("cargo");
     cargo.args([verb, "--quiet", "--package=integration", "--bin=testbed"]);
+    by_hand(cargo)
+}
+
+/// Removes the variables that cargo set for this program. Build scripts that read them would run again.
+fn by_hand(mut cargo: Command) -> Command {
     for (name, _) in env::vars_os() {
         let text = name.to_string_lossy();
         if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {

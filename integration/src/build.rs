@@ -13,18 +13,20 @@ use anyhow::{Context, Result, ensure};
 use sha2::{Digest, Sha256};
 use tokio::process::Command;
 
-use crate::{place, process, progress};
+use crate::{bootstrap, place, process, progress};
 
 mod ready_made;
 pub mod release;
 pub mod source;
 mod subcommand;
 
+use ready_made::Packaged;
+pub(crate) use ready_made::conda;
 pub(crate) use subcommand::ensure_subcommand;
 
 /// The Kubernetes version of a cluster that does not ask for another: the newest that can be had ready-made, too, for
 /// building one takes ten minutes.
-pub const KUBERNETES: &str = "1.34.3";
+pub const KUBERNETES: &str = bootstrap::KUBERNETES;
 
 /// The six programs that make a Kubernetes.
 const KUBERNETES_PROGRAMS: &[&str] = &[
@@ -35,10 +37,6 @@ const KUBERNETES_PROGRAMS: &[&str] = &[
     "k8s.io/kubernetes/cmd/kubectl",
     "k8s.io/kubernetes/cmd/kubelet",
 ];
-
-/// The packages that have all of them, ready-made.
-const KUBERNETES_PACKAGES: [&str; 3] =
-    ["kubernetes-client", "kubernetes-node", "kubernetes-server"];
 
 /// The version of helm, as in its module.
 const HELM: &str = "4.2.0";
@@ -67,8 +65,8 @@ struct Recipe {
     compiler_flags: &'static [&'static str],
     /// For the linker.
     flags: String,
-    /// The packages to install instead where that is possible, each as `NAME=VERSION`.
-    ready_made: Vec<String>,
+    /// The packages to install instead where that is possible.
+    ready_made: Option<Packaged>,
 }
 
 impl Recipe {
@@ -85,7 +83,16 @@ impl Recipe {
             programs,
             compiler_flags: &[],
             flags: "-s -w".to_owned(),
-            ready_made: Vec::new(),
+            ready_made: None,
+        }
+    }
+
+    /// One program of the module [`ADDONS`].
+    fn addon(package: &'static [&'static str; 1], program: &'static [&'static str; 1]) -> Self {
+        Self {
+            name: program.concat(),
+            compiler_flags: UNOPTIMISED,
+            ..Self::simple(ADDONS, package, program)
         }
     }
 }
@@ -163,17 +170,14 @@ pub async fn ensure_programs(kubernetes: &str) -> Result<Programs> {
             "-s -w -X {version}.gitVersion=v{kubernetes} -X {version}.gitMajor=1 \
              -X {version}.gitMinor={minor}"
         ),
-        ready_made: KUBERNETES_PACKAGES
-            .iter()
-            .filter(|_| kubernetes == KUBERNETES)
-            .map(|package| format!("{package}={kubernetes}"))
-            .collect(),
+        ready_made: (kubernetes == KUBERNETES)
+            .then(|| Packaged::Conda(bootstrap::kubernetes_packages())),
     };
     // Some are fetched while others are built.
     let (built, etcd, coredns, pause, delay) = tokio::try_join!(
         Box::pin(ensure_built(&recipe)),
-        Box::pin(simple("etcd", &["go.etcd.io/etcd/server/v3"], &["etcd"])),
-        Box::pin(addon(&["./coredns"], &["coredns"])),
+        Box::pin(ensure_etcd()),
+        Box::pin(ensure_coredns()),
         Box::pin(simple("pause", &["."], &["pause"])),
         Box::pin(ensure_delay()),
     )?;
@@ -191,6 +195,26 @@ pub async fn ensure_programs(kubernetes: &str) -> Result<Programs> {
     })
 }
 
+async fn ensure_etcd() -> Result<PathBuf> {
+    let recipe = Recipe {
+        // The API server serves consistent lists from its cache only with etcd 3.4.31, 3.5.13 or later.
+        ready_made: Some(Packaged::Debian {
+            suite: "trixie",
+            package: "etcd-server",
+        }),
+        ..Recipe::simple("etcd", &["go.etcd.io/etcd/server/v3"], &["etcd"])
+    };
+    ensure_built(&recipe).await
+}
+
+async fn ensure_coredns() -> Result<PathBuf> {
+    let recipe = Recipe {
+        ready_made: Some(Packaged::Conda(vec![bootstrap::COREDNS.to_owned()])),
+        ..Recipe::addon(&["./coredns"], &["coredns"])
+    };
+    ensure_built(&recipe).await
+}
+
 /// Makes sure that a cable that takes its time is built; returns the program.
 ///
 /// # Errors
@@ -206,7 +230,7 @@ pub async fn ensure_delay() -> Result<PathBuf> {
 /// When there is no Go compiler, or the build fails.
 pub async fn ensure_helm() -> Result<PathBuf> {
     let recipe = Recipe {
-        ready_made: vec![format!("kubernetes-helm={HELM}")],
+        ready_made: Some(Packaged::Conda(vec![format!("kubernetes-helm={HELM}")])),
         ..Recipe::simple("helm", &["helm.sh/helm/v4/cmd/helm"], &["helm"])
     };
     Ok(ensure_built(&recipe).await?.join("helm"))
@@ -257,12 +281,7 @@ async fn addon(
     package: &'static [&'static str; 1],
     program: &'static [&'static str; 1],
 ) -> Result<PathBuf> {
-    let recipe = Recipe {
-        name: program.concat(),
-        compiler_flags: UNOPTIMISED,
-        ..Recipe::simple(ADDONS, package, program)
-    };
-    ensure_built(&recipe).await
+    ensure_built(&Recipe::addon(package, program)).await
 }
 
 /// Builds a recipe unless its result lies in the cache; returns the folder of the programs.
@@ -278,10 +297,10 @@ async fn ensure_built(recipe: &Recipe) -> Result<PathBuf> {
     if target.is_dir() {
         return Ok(target);
     }
-    let verb = if recipe.ready_made.is_empty() {
+    let verb = if recipe.ready_made.is_none() {
         "building"
     } else {
-        "installing or building"
+        "installing"
     };
     let what = format!("{verb} {}", recipe.name);
     progress::step(&what, async {
@@ -301,7 +320,9 @@ async fn ensure_built(recipe: &Recipe) -> Result<PathBuf> {
 
 async fn make(recipe: &Recipe, source: &Path, output: &Path) -> Result<()> {
     clear(output)?;
-    if ready_made::install(&recipe.ready_made, recipe.programs, output).await? {
+    if let Some(packaged) = &recipe.ready_made
+        && packaged.install(recipe.programs, output).await?
+    {
         return Ok(());
     }
     compile(recipe, source, output).await
@@ -362,6 +383,7 @@ fn fingerprint(recipe: &Recipe, source: &Path, compiler: &str) -> Result<String>
     for word in recipe.packages.iter().chain(recipe.compiler_flags) {
         digest.update(word);
     }
+    digest.update(format!("{:?}", recipe.ready_made));
     digest.update(compiler);
     Ok(short(&digest.finalize()))
 }

@@ -48,7 +48,7 @@ use name::HOST;
 use node::Node;
 
 /// How long one part of a cluster may take to come up on a busy machine.
-const PATIENCE: Duration = Duration::from_mins(2);
+const PATIENCE: Duration = Duration::from_mins(5);
 /// By how many percent the heaps of Go programs grow between two collections. At Go's own 100 the API server spends a
 /// quarter of its time on them, and processors are what a whole cluster on one machine lacks.
 const HEAP_GROWTH: &str = "400";
@@ -83,6 +83,15 @@ impl Settings {
     }
 }
 
+/// Which images a cluster's nodes get.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Images {
+    /// Those that a Pipeline with default settings needs.
+    Default,
+    /// Every server and the exporter.
+    All,
+}
+
 /// A cluster that is up.
 #[derive(Debug, Clone)]
 pub struct Cluster {
@@ -99,6 +108,11 @@ impl Cluster {
     /// When something the machine needs is missing, a program does not come up, or a living cluster of
     /// this name is of other size or version.
     pub async fn up(settings: &Settings) -> Result<Self> {
+        Self::up_with(settings, Images::All).await
+    }
+
+    /// Like [`Self::up`], with a choice of images.
+    pub(crate) async fn up_with(settings: &Settings, images: Images) -> Result<Self> {
         ensure!(
             rustix::process::geteuid().is_root(),
             "a cluster is made of namespaces, mounts and control groups: run as root"
@@ -112,16 +126,22 @@ impl Cluster {
             progress::say(&format!("removed what was left of cluster {name}"));
         }
         // The operator compiles beside everything else, which waits for single programs now and then.
-        let (cluster, own) = tokio::join!(Self::stand(settings), image::ensure_project());
+        let (cluster, own) = tokio::join!(
+            Box::pin(Self::stand(settings, images)),
+            image::ensure_project()
+        );
         let cluster = cluster?;
         cluster.load_images(&[own?]).await?;
         Ok(cluster)
     }
 
     /// Finds or makes the cluster, with all images but the project's own.
-    async fn stand(settings: &Settings) -> Result<Self> {
+    async fn stand(settings: &Settings, images: Images) -> Result<Self> {
         let programs = build::ensure_programs(&settings.kubernetes).await?;
-        let archives = image::ensure(&programs).await?;
+        let archives = match images {
+            Images::All => image::ensure(&programs).await?,
+            Images::Default => image::ensure_default(&programs).await?,
+        };
         let folder = place::clusters()?;
         // Whoever is bringing the same cluster up at this moment will be done, and we verify.
         let lock = place::wait_for_lock(&folder, &settings.name.to_string()).await?;
@@ -131,7 +151,10 @@ impl Cluster {
         }
         sweep::remove(&settings.name).await?;
         let cluster = progress::step(
-            &format!("cluster {} of {} nodes", settings.name, settings.nodes),
+            &format!(
+                "starting cluster {} with {} nodes",
+                settings.name, settings.nodes
+            ),
             Self::raise(settings, programs, &archives),
         )
         .await?;
@@ -161,10 +184,7 @@ impl Cluster {
         match cluster.ready().await {
             Ok(()) => Ok(Some(cluster)),
             Err(reason) => {
-                progress::say(&format!(
-                    "cluster {} is made anew: {reason:#}",
-                    settings.name
-                ));
+                progress::say(&format!("recreating cluster {}: {reason:#}", settings.name));
                 Ok(None)
             }
         }
@@ -336,7 +356,7 @@ impl Cluster {
     /// Waits until every node takes pods and names are answered.
     ///
     /// # Errors
-    /// When they do not within a minute or two.
+    /// When they do not within five minutes.
     pub async fn ready(&self) -> Result<()> {
         let wanted = self.nodes();
         let client = self.client().await?;

@@ -11,7 +11,7 @@ use tokio::process::Command;
 
 use crate::{
     client::run::Writer,
-    cluster::{Cluster, Settings},
+    cluster::{Cluster, Images, Settings},
     place, process, progress,
     scene::eventually,
 };
@@ -21,7 +21,7 @@ mod recording;
 /// The Pipeline of `example/pipeline.yaml`.
 const PIPELINE: &str = "example";
 /// How long the example may take to become Ready, images of a foreign cluster included.
-const PATIENCE: Duration = Duration::from_mins(3);
+const PATIENCE: Duration = Duration::from_mins(5);
 
 /// Where the demo takes place.
 #[derive(Debug)]
@@ -43,19 +43,19 @@ pub async fn run(name: &str, context: Option<&str>, record: Option<&Path>) -> Re
     let stage = match context {
         Some(context) => {
             progress::say(&format!(
-                "the nodes of {context} need two images:\n  {OPERATOR} (docs/quickstart.md says how to make it)\n  {REDIS}"
+                "the nodes of {context} need two images:\n  {OPERATOR} (docs/quickstart.md explains how to build it)\n  {REDIS}"
             ));
             Stage::Foreign(context.to_owned())
         }
-        None => Stage::Own(Cluster::up(&Settings::new(name)?).await?),
+        None => Stage::Own(Cluster::up_with(&Settings::new(name)?, Images::Default).await?),
     };
     stage.apply("example/operator.yaml").await?;
     // The API server needs a moment before it knows the new kind.
     let kind = "customresourcedefinition/pipeline.kubernetes.lol";
     let wait = ["wait", "--for=condition=Established", "--timeout=60s", kind];
-    progress::step("the cluster learns of Pipelines", stage.kubectl(&wait)).await?;
+    progress::step("waiting for the CRD", stage.kubectl(&wait)).await?;
     stage.apply("example/pipeline.yaml").await?;
-    progress::step("the Pipeline becomes Ready", stage.await_ready()).await?;
+    progress::step("waiting for the Pipeline to be Ready", stage.await_ready()).await?;
     progress::print("\n$ kubectl get pipeline");
     progress::print(&stage.kubectl(&["get", "pipeline"]).await?);
     stage.fail_over().await?;
@@ -105,7 +105,7 @@ impl Stage {
             let phase = self.field(".status.phase").await?;
             ensure!(
                 !phase.is_empty(),
-                "no operator has looked at it: can its pods pull {OPERATOR}?"
+                "it has no status: check that the operator's pods can pull {OPERATOR}"
             );
             ensure!(
                 phase == "Ready",
@@ -122,31 +122,29 @@ impl Stage {
         let master = self.field(".status.master").await?;
         let former = self.field(".status.masterAddress").await?;
         progress::print(&format!(
-            "writing every millisecond through duke-{PIPELINE}:26379, master name mymaster …"
+            "writing continuously through duke-{PIPELINE}:26379, master name mymaster …"
         ));
         let writer = Writer::start(self.prober(&master)).await?;
         match self {
             Self::Own(cluster) => {
-                progress::print(&format!(
-                    "killing the server process of {master} (signal 9)"
-                ));
+                progress::print(&format!("killing the server process of {master} (SIGKILL)"));
                 cluster.kill_server("default", &master).await?;
             }
             Self::Foreign(_) => {
-                progress::print(&format!("deleting the pod {master} by force"));
+                progress::print(&format!("force-deleting pod {master}"));
                 self.kubectl(&["delete", "pod", &master, "--force", "--grace-period=0"])
                     .await?;
             }
         }
-        let report = progress::step("the client writes on", writer.ended()).await?;
+        let report = progress::step("waiting for writes to resume", writer.ended()).await?;
         let [from, to] = &report.masters;
         progress::print(&format!(
-            "no write succeeded for {} ms; then the master was {to} instead of {from}; of {} acknowledged \
+            "no write succeeded for {} ms; the master moved from {from} to {to}; of {} acknowledged \
              writes {} were lost",
             report.gap_ms, report.acknowledged, report.lost
         ));
         progress::step(
-            "the new master is recorded, and everybody follows it",
+            "waiting for the replicas to sync with the new master",
             self.await_replaced(&former),
         )
         .await
@@ -156,7 +154,7 @@ impl Stage {
     /// long enough, may be master itself.
     async fn await_replaced(&self, former: &str) -> Result<()> {
         eventually(
-            "another master is recorded, all is Ready",
+            "the Pipeline is Ready with a new master",
             PATIENCE,
             async || {
                 let master = self.field(".status.masterAddress").await?;

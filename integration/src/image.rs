@@ -1,6 +1,6 @@
 //! Container images made on this machine, under the names the operator deploys by default.
 //!
-//! Decides what is in them: Debian's packages with the user, paths and entrypoint habits of the real images, a pause
+//! Decides what is in them: packaged servers with the user, paths and entrypoint habits of the real images, a pause
 //! program, and the project's own binaries. Every archive lies in the cache under the hash of what it is made from.
 
 use std::{fs, path::PathBuf};
@@ -9,9 +9,10 @@ use anyhow::{Context, Result};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    build::{Programs, short},
+    build::{self, Programs, short},
     debian::pick::{self, Selection},
     place, progress,
+    servers::{self, Server},
 };
 
 pub(crate) mod archive;
@@ -48,38 +49,6 @@ const SHELL_PACKAGES: &[&str] = &[
     "util-linux",
 ];
 
-/// A data server's image and where Debian has it.
-#[derive(Debug, Clone, Copy)]
-struct Server {
-    tag: &'static str,
-    suite: &'static str,
-    packages: &'static [&'static str],
-    /// `redis` or `valkey`: begins the programs' names and is the user's.
-    family: &'static str,
-}
-
-/// The data servers.
-const SERVERS: &[Server] = &[
-    Server {
-        tag: "docker.io/library/redis:7.0",
-        suite: "bookworm",
-        packages: &["redis-server", "redis-tools"],
-        family: "redis",
-    },
-    Server {
-        tag: "docker.io/library/redis:8.0",
-        suite: "trixie",
-        packages: &["redis-server", "redis-tools"],
-        family: "redis",
-    },
-    Server {
-        tag: "docker.io/valkey/valkey:8.1",
-        suite: "trixie",
-        packages: &["valkey-server", "valkey-tools"],
-        family: "valkey",
-    },
-];
-
 /// A server without a shell or any other tool but its client, as hardened images are.
 pub const WITHOUT_SHELL: &str = "localhost/redis-without-shell:7.0";
 
@@ -110,12 +79,20 @@ impl Archive {
 /// When packages cannot be fetched or unpacked.
 pub async fn ensure(programs: &Programs) -> Result<Vec<Archive>> {
     let mut archives = vec![pause(programs)?];
-    for server in SERVERS {
+    for server in &servers::ALL {
         archives.push(data_server(server).await?);
     }
     archives.push(server_without_shell().await?);
     archives.push(exporter().await?);
     Ok(archives)
+}
+
+/// Like [`ensure`], but only the images that a Pipeline with default settings needs.
+pub(crate) async fn ensure_default(programs: &Programs) -> Result<Vec<Archive>> {
+    Ok(vec![
+        pause(programs)?,
+        data_server(&servers::REDIS_7_2).await?,
+    ])
 }
 
 fn pause(programs: &Programs) -> Result<Archive> {
@@ -134,20 +111,40 @@ fn pause(programs: &Programs) -> Result<Archive> {
     Ok(archive)
 }
 
+/// Installs the server's conda-forge package, if it has one, and reports what its image really contains.
+async fn overlay(server: &Server) -> Option<PathBuf> {
+    let (package, image) = (server.conda?, server.image);
+    let installed = build::conda(vec![package.to_owned()]).await;
+    progress::say(&match &installed {
+        Ok(_) => format!("{package} from conda-forge stands in for {image}"),
+        Err(error) => format!(
+            "warning: the older server of Debian {} stands in for {image}: {error:#}",
+            server.suite
+        ),
+    });
+    installed.ok()
+}
+
 async fn data_server(server: &Server) -> Result<Archive> {
     let family = server.family;
     let script = entrypoint(family);
+    let overlay = overlay(server).await;
+    let server_program = format!("{family}-server");
+    let conda = overlay.as_ref().and(server.conda);
+    let mut packages = SHELL_PACKAGES.to_vec();
+    packages.extend(conda.is_none().then_some(server_program.as_str()));
     let shell = SHELL.join(" ");
-    let parts = [server.suite, &server.packages.join(" "), &script, &shell];
-    let archive = located(server.tag, &parts.map(str::as_bytes))?;
+    let parts = [server.suite, conda.unwrap_or_default(), &script, &shell];
+    let archive = located(server.image, &parts.map(str::as_bytes))?;
     if archive.path.exists() {
         return Ok(archive);
     }
-    progress::step(&format!("making image {}", server.tag), async {
+    progress::step(&format!("building image {}", server.image), async {
         let names = ["server", "cli", "benchmark"].map(|part| format!("{family}-{part}"));
         let selection = Selection {
             suite: server.suite,
-            packages: &[server.packages, SHELL_PACKAGES].concat(),
+            packages: &packages,
+            overlay: overlay.as_deref(),
             programs: &SHELL
                 .iter()
                 .map(|&name| (name.to_owned(), format!("usr/bin/{name}")))
@@ -185,7 +182,6 @@ async fn data_server(server: &Server) -> Result<Archive> {
         }
         layer.folder("data", 0o755, 999);
         layer.folder("tmp", 0o1777, 0);
-        let server_program = format!("{family}-server");
         let config = Config {
             entrypoint: &["docker-entrypoint.sh"],
             command: &[&server_program],
@@ -201,17 +197,17 @@ async fn data_server(server: &Server) -> Result<Archive> {
 }
 
 async fn server_without_shell() -> Result<Archive> {
-    let server = &SERVERS[0];
-    let packages = server.packages.join(" ");
-    let archive = located(WITHOUT_SHELL, &[server.suite, &packages].map(str::as_bytes))?;
+    let server = servers::REDIS_7_0;
+    let archive = located(WITHOUT_SHELL, &[server.suite.as_bytes()])?;
     if archive.path.exists() {
         return Ok(archive);
     }
-    progress::step(&format!("making image {WITHOUT_SHELL}"), async {
+    progress::step(&format!("building image {WITHOUT_SHELL}"), async {
         let names = ["redis-server", "redis-cli"];
         let selection = Selection {
             suite: server.suite,
-            packages: server.packages,
+            packages: &["redis-server"],
+            overlay: None,
             programs: &names.map(|name| (name.to_owned(), format!("usr/local/bin/{name}"))),
         };
         let mut layer = pick::layer(&selection).await?;
@@ -247,10 +243,11 @@ async fn exporter() -> Result<Archive> {
     if archive.path.exists() {
         return Ok(archive);
     }
-    progress::step(&format!("making image {EXPORTER}"), async {
+    progress::step(&format!("building image {EXPORTER}"), async {
         let selection = Selection {
             suite: EXPORTER_SUITE,
             packages: &["prometheus-redis-exporter"],
+            overlay: None,
             programs: &[(
                 "prometheus-redis-exporter".to_owned(),
                 "redis_exporter".to_owned(),

@@ -12,6 +12,7 @@
 
 pub mod audit;
 pub mod bench;
+mod bootstrap;
 pub mod build;
 pub mod client;
 pub mod cluster;
@@ -23,4 +24,5 @@ pub mod place;
 pub mod process;
 pub mod progress;
 pub mod scene;
+pub mod servers;
 pub mod verify;

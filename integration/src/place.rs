@@ -10,17 +10,14 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
+use crate::bootstrap;
+
 /// The project's folder below the user's cache: `$XDG_CACHE_HOME` or `~/.cache`.
 ///
 /// # Errors
 /// When neither variable is set, or the folder cannot be made.
 pub fn cache() -> Result<PathBuf> {
-    let base = env::var_os("XDG_CACHE_HOME")
-        .map(PathBuf::from)
-        .filter(|path| path.is_absolute())
-        .or_else(|| env::var_os("HOME").map(|home| Path::new(&home).join(".cache")))
-        .context("neither XDG_CACHE_HOME nor HOME says where the cache folder is")?;
-    folder(base.join("pipeline-operator"))
+    folder(bootstrap::cache()?)
 }
 
 /// The folder of all clusters' states.
@@ -89,6 +86,17 @@ pub fn program() -> Result<PathBuf> {
             current.display()
         )
     })
+}
+
+/// Finds a program through `PATH`.
+///
+/// # Errors
+/// When it is missing. The message names the Debian `package` to install.
+pub fn on_path(program: &str, package: &str) -> Result<PathBuf> {
+    env::split_paths(&env::var_os("PATH").unwrap_or_default())
+        .map(|folder| folder.join(program))
+        .find(|path| path.is_file())
+        .with_context(|| format!("{program} is not on PATH: run `apt-get install {package}`"))
 }
 
 /// Waits until no other process makes what is called `name`, and keeps others waiting until the

@@ -1,58 +1,63 @@
-//! Installs programs from conda-forge, in seconds, where `micromamba` is at hand.
-//!
-//! Their versions are those that machines without it build.
+//! Takes programs from packages, so that they need not be compiled.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use tokio::process::Command;
 
-use crate::{place, process, progress};
+use crate::{bootstrap, debian::pick, place, process, progress};
 
-const INSTALLER: &str = "micromamba";
-
-/// Leaves `programs` of these packages (`NAME=VERSION`) in the folder `output`. Says whether that was done; if not, nothing is
-/// left anywhere, and they have to be built.
-pub(super) async fn install(packages: &[String], programs: &[&str], output: &Path) -> Result<bool> {
-    let mut installer = Command::new(INSTALLER);
-    if packages.is_empty() || process::run(installer.arg("--version")).await.is_err() {
-        return Ok(false);
-    }
-    let work = output.with_extension("install");
-    super::clear(&work)?;
-    let unpacked = unpack(packages, programs, &work, output).await;
-    super::clear(&work)?;
-    if let Err(error) = &unpacked {
-        progress::say(&format!("builds it instead: {error:#}"));
-        super::clear(output)?;
-    }
-    Ok(unpacked.is_ok())
+/// Where a packaged build comes from.
+#[derive(Debug, Clone)]
+pub(super) enum Packaged {
+    /// conda-forge packages, each as `NAME=VERSION`.
+    Conda(Vec<String>),
+    /// A Debian package, which is unpacked but not installed.
+    Debian {
+        suite: &'static str,
+        package: &'static str,
+    },
 }
 
-async fn unpack(packages: &[String], programs: &[&str], work: &Path, output: &Path) -> Result<()> {
-    place::folder(work.to_owned())?;
-    let mut command = Command::new(INSTALLER);
-    command
-        .env("HOME", work)
-        .args([
-            "create",
-            "--yes",
-            "--quiet",
-            "--no-deps",
-            "--override-channels",
-        ])
-        .args(["--channel", "conda-forge", "--root-prefix"])
-        .arg(work.join("root"))
-        .arg("--prefix")
-        .arg(work.join("all"))
-        .args(packages);
-    process::run(&mut command).await?;
-    place::folder(output.to_owned())?;
-    for program in programs {
-        let from = work.join("all/bin").join(program);
-        ensure!(from.is_file(), "the packages have no {program}");
-        fs::rename(&from, output.join(program))
-            .with_context(|| format!("moving {}", from.display()))?;
+impl Packaged {
+    /// Puts `programs` into the directory `output`. Returns false, and leaves no directory, if they have to be compiled.
+    pub(super) async fn install(&self, programs: &[&str], output: &Path) -> Result<bool> {
+        let unpacked = self.unpack(programs, output).await;
+        if let Err(error) = &unpacked {
+            let names = programs.join(", ");
+            progress::say(&format!("compiling {names} from source: {error:#}"));
+            super::clear(output)?;
+        }
+        Ok(unpacked.is_ok())
     }
-    Ok(())
+
+    async fn unpack(&self, programs: &[&str], output: &Path) -> Result<()> {
+        place::folder(output.to_owned())?;
+        for program in programs {
+            let target = output.join(program);
+            match self {
+                Self::Conda(packages) => {
+                    let source = conda(packages.clone()).await?.join("bin").join(program);
+                    fs::hard_link(&source, &target)
+                        .with_context(|| format!("linking {}", source.display()))?;
+                }
+                Self::Debian { suite, package } => {
+                    Box::pin(pick::program(suite, package, program, &target)).await?;
+                    // It may need a newer C library than the host has.
+                    process::run(Command::new(&target).arg("--version")).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Installs conda-forge packages (`NAME=VERSION`) into the cache, once, and returns their prefix.
+pub(crate) async fn conda(packages: Vec<String>) -> Result<PathBuf> {
+    let what = format!("installing {}", packages.join(" "));
+    let install = tokio::task::spawn_blocking(move || bootstrap::conda(&packages));
+    install.await?.context(what)
 }

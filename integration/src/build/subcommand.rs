@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use tokio::process::Command;
 
-use super::ready_made;
+use super::ready_made::Packaged;
 use crate::{process, progress};
 
 /// Makes sure that a subcommand such as `cargo-deny` is in the cache folder; returns its program.
@@ -19,7 +19,8 @@ pub(crate) async fn ensure_subcommand(cache: &Path, name: &str, version: &str) -
     let folder = home.join("bin");
     let program = folder.join(name);
     let install = async {
-        if !ready_made::install(&[format!("{name}={version}")], &[name], &folder).await? {
+        let packaged = Packaged::Conda(vec![format!("{name}={version}")]);
+        if !packaged.install(&[name], &folder).await? {
             let mut command = Command::new("cargo");
             process::by_hand(&mut command)
                 .args(["install", name, "--locked", "--quiet"])

@@ -4,12 +4,13 @@
 //! a folder of the cache that goes away with the value that stands for it.
 
 use std::{
+    collections::BTreeSet,
     fs::{self, File},
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context, Result, ensure};
-use tokio::process::Command;
+use tokio::{process::Command, sync::Mutex};
 
 use crate::{place, process};
 
@@ -102,16 +103,21 @@ impl Workshop {
     }
 
     async fn update(&self, kind: &str) -> Result<()> {
+        /// The lists that this process has already fetched.
+        static FRESH: Mutex<BTreeSet<String>> = Mutex::const_new(BTreeSet::new());
         let mut lines = source_lines(&self.suite);
         if kind == "deb-src" {
             lines = of_sources(&lines, &self.suite);
         }
         let sources = self.folder.join("sources").join("debian.list");
-        fs::write(sources, lines).context("writing the sources")?;
-        process::run(self.apt(kind)?.arg("update"))
-            .await
-            .context("fetching the lists of packages")
-            .map(drop)
+        fs::write(sources, &lines).context("writing the sources")?;
+        if !FRESH.lock().await.contains(&lines) {
+            process::run(self.apt(kind)?.arg("update"))
+                .await
+                .context("fetching the lists of packages")?;
+            FRESH.lock().await.insert(lines);
+        }
+        Ok(())
     }
 
     fn apt(&self, kind: &str) -> Result<Command> {
@@ -127,6 +133,7 @@ impl Workshop {
             ("Dir::State::lists", &lists),
             ("Dir::State::status", &self.folder.join("status")),
             ("Dir::Cache", &self.folder),
+            ("Dir::Cache::srcpkgcache", &lists.with_extension("bin")),
             ("Dir::Cache::archives", &self.folder.join("archives")),
         ] {
             command.arg(format!("--option={key}={}", value.display()));

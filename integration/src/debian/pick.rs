@@ -24,6 +24,8 @@ pub(crate) struct Selection<'a> {
     pub(crate) packages: &'a [&'a str],
     /// A program's name and its path in the image.
     pub(crate) programs: &'a [(String, String)],
+    /// A conda prefix whose programs and libraries are added to Debian's.
+    pub(crate) overlay: Option<&'a Path>,
 }
 
 /// Fetches, unpacks and picks.
@@ -35,7 +37,23 @@ pub(crate) async fn layer(selection: &Selection<'_>) -> Result<Layer> {
     let workshop = Workshop::new(selection.suite, first).await?;
     let archives = workshop.packages(selection.packages).await?;
     let root = unpack(&archives, workshop.folder()).await?;
+    if let Some(prefix) = selection.overlay {
+        for (from, to) in [("bin", "usr/bin"), ("lib", "usr/lib/x86_64-linux-gnu")] {
+            let mut copy = Command::new("cp");
+            copy.args(["--archive", "--remove-destination", "--no-target-directory"]);
+            process::run(copy.arg(prefix.join(from)).arg(root.join(to))).await?;
+        }
+    }
     pick(selection, &root).await
+}
+
+/// Copies the program `name` out of a package to `target`, without its libraries.
+pub(crate) async fn program(suite: &str, package: &str, name: &str, target: &Path) -> Result<()> {
+    let workshop = Workshop::new(suite, package).await?;
+    let root = unpack(&workshop.packages(&[package]).await?, workshop.folder()).await?;
+    let source = resolve(&root, &Path::new("/usr/bin").join(name))?;
+    fs::copy(source, target).with_context(|| format!("writing {}", target.display()))?;
+    Ok(())
 }
 
 /// Unpacks all packages into one root folder.

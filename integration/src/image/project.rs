@@ -18,16 +18,14 @@ use super::{
     archive::{self, Config, Layer},
     located,
 };
-use crate::{build::source::Source, place, process, progress};
+use crate::{
+    bootstrap::{self, PROFILE, STATIC_PROGRAMS, TARGET},
+    build::source::Source,
+    place, process, progress,
+};
 
-/// Proc-macros cannot be built statically, so the target has to be named although it is the machine's own.
-const TARGET: &str = "x86_64-unknown-linux-gnu";
-/// The build profile, named in the workspace's `Cargo.toml`.
-const PROFILE: &str = "testbed";
 const OPERATOR_PROGRAM: &str = "pipeline-operator";
 const PROGRAMS: &[&str] = &[OPERATOR_PROGRAM, "duke", "duke-agent"];
-/// Those whose speed tests hold against bounds.
-const MEASURED: &[&str] = &["duke", "duke-agent"];
 
 /// Executable files, each with its path in the image.
 type Files = Vec<(String, Vec<u8>)>;
@@ -47,7 +45,7 @@ pub enum Build {
 /// When they do not compile.
 pub async fn ensure() -> Result<Archive> {
     let operator = operator().await?.join(OPERATOR_PROGRAM);
-    let mut files = read(&programs().await?, MEASURED)?;
+    let mut files = read(&programs().await?, STATIC_PROGRAMS)?;
     let stripped = tempfile::NamedTempFile::new()?;
     let mut strip = Command::new("strip");
     strip.arg("--strip-debug").arg(&operator);
@@ -147,7 +145,7 @@ fn read(folder: &Path, names: &[&str]) -> Result<Files> {
 /// When they do not compile.
 pub async fn programs() -> Result<PathBuf> {
     static BUILT: OnceCell<PathBuf> = OnceCell::const_new();
-    let built = BUILT.get_or_try_init(|| compile_own(MEASURED, Build::Quick));
+    let built = BUILT.get_or_try_init(|| compile_own(STATIC_PROGRAMS, Build::Quick));
     built.await.cloned()
 }
 
@@ -178,25 +176,11 @@ async fn compile_own(programs: &[&str], build: Build) -> Result<PathBuf> {
 
 /// Builds programs of the source tree in `folder`; returns the folder they lie in.
 async fn compile(folder: &Path, target: &Path, programs: &[&str], build: Build) -> Result<PathBuf> {
-    let mut command = Command::new("cargo");
-    process::by_hand(&mut command)
-        .current_dir(folder)
-        .env("RUSTFLAGS", "-C target-feature=+crt-static")
-        .env("CARGO_TARGET_DIR", target)
-        .args([
-            "build",
-            "--profile",
-            PROFILE,
-            "--locked",
-            "--target",
-            TARGET,
-        ]);
+    let mut command = Command::from(bootstrap::static_build(target, programs));
+    process::by_hand(&mut command).current_dir(folder);
     if build == Build::Optimised {
         let setting = format!("profile.{PROFILE}.package.pipeline-operator.opt-level=1");
         command.args(["--config", &setting]);
-    }
-    for program in programs {
-        command.args(["--package", program]);
     }
     let what = format!("building {}", programs.join(", "));
     progress::step(&what, process::run(&mut command)).await?;
