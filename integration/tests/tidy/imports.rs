@@ -6,6 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{assert_none, sources};
 
+/// Modules of the operator, lowest layer first. Within a list, a module may import only from those before it.
+const LAYERS: [&[&str]; 2] = [
+    &["api", "kubernetes", "render", "controller"],
+    &[
+        "controller::observe",
+        "controller::resolve",
+        "controller::plan",
+        "controller::apply",
+    ],
+];
+
 /// A module: the folder of its crate, and its path there.
 type Module = Vec<String>;
 
@@ -86,6 +97,53 @@ fn circular(known: &BTreeMap<Module, String>) -> Vec<String> {
         .filter(leads_back)
         .map(|module| module.join(" "))
         .collect()
+}
+
+/// The imports that lead from a lower one of [`LAYERS`] to a higher one.
+fn upward(known: &BTreeMap<Module, String>) -> Vec<String> {
+    let rank = |layers: &[&str], module: &Module| {
+        let path = module.join("::") + "::";
+        layers
+            .iter()
+            .position(|layer| path.starts_with(&format!("::{layer}::")))
+    };
+    let mut found = Vec::new();
+    for (from, targets) in imports(known) {
+        for to in targets {
+            let mut ranks = LAYERS
+                .iter()
+                .filter_map(|layers| rank(layers, from).zip(rank(layers, &to)));
+            if ranks.any(|(importer, imported)| importer < imported) {
+                found.push(format!(
+                    "{} imports {}",
+                    from[1..].join("::"),
+                    to[1..].join("::")
+                ));
+            }
+        }
+    }
+    found
+}
+
+#[test]
+fn no_layer_imports_a_higher_one() {
+    let sources = sources().into_iter();
+    let known = sources.filter_map(|(path, text)| Some((module(path.to_str()?)?, text)));
+    assert_none(
+        &upward(&known.collect()),
+        "move the imported item to the lower layer, or pass it in",
+    );
+}
+
+#[test]
+fn an_upward_import_is_found() {
+    let files = [
+        ("src/api.rs", ""),
+        ("src/controller.rs", "\nuse crate::kubernetes;"),
+        ("src/kubernetes.rs", "\nuse crate::{api, controller::Pass};"),
+    ];
+    let known = files.map(|(path, text)| (module(path).unwrap(), text.to_owned()));
+    assert_eq!(upward(&known.into()), ["kubernetes imports controller"]);
 }
 
 #[test]

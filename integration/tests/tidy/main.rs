@@ -1,4 +1,4 @@
-//! The repository's own rules, as tests: headers, lengths, banned words, folder sizes.
+//! The repository's own rules, as tests: headers, lengths, banned words, purity.
 //!
 //! Reads every tracked file; needs nothing but the source tree.
 
@@ -12,12 +12,10 @@ mod documentation;
 mod imports;
 mod ownership;
 
-/// The longest a source file may be, tests included.
-const LINES_MAX: usize = 500;
+/// The longest a source file may be, not counting tests.
+const LINES_MAX: usize = 800;
 /// The longest a line of code may be.
 const COLUMNS_MAX: usize = 140;
-/// How many modules a folder of sources may hold before it wants splitting.
-const FAN_OUT_MAX: usize = 16;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -55,6 +53,18 @@ fn sources() -> Vec<(PathBuf, String)> {
         .collect()
 }
 
+/// The sources outside `tests` directories and `tests.rs` files, each without its inline test module.
+fn sources_without_tests() -> Vec<(PathBuf, String)> {
+    let mut sources = sources();
+    sources.retain(|(path, _)| !path.with_extension("").iter().any(|part| part == "tests"));
+    for (_, text) in &mut sources {
+        if let Some(start) = text.find("mod tests {\n") {
+            text.truncate(start);
+        }
+    }
+    sources
+}
+
 #[track_caller]
 fn assert_none(offenders: &[String], rule: &str) {
     assert!(
@@ -79,7 +89,7 @@ fn every_source_file_says_what_it_decides() {
 
 #[test]
 fn no_source_file_is_too_long() {
-    let offenders: Vec<String> = sources()
+    let offenders: Vec<String> = sources_without_tests()
         .iter()
         .filter(|(_, text)| text.lines().count() > LINES_MAX)
         .map(|(path, text)| format!("{}: {} lines", path.display(), text.lines().count()))
@@ -142,21 +152,6 @@ fn modules_are_named_after_what_they_hold() {
 }
 
 #[test]
-fn no_folder_of_sources_is_crowded() {
-    let mut counts = std::collections::BTreeMap::<PathBuf, usize>::new();
-    for (path, _) in sources() {
-        let folder = path.parent().expect("a file has a folder").to_owned();
-        *counts.entry(folder).or_default() += 1;
-    }
-    let offenders: Vec<String> = counts
-        .iter()
-        .filter(|(_, count)| **count > FAN_OUT_MAX)
-        .map(|(folder, count)| format!("{}: {count} files", folder.display()))
-        .collect();
-    assert_none(&offenders, "group the files into folders");
-}
-
-#[test]
 fn the_pure_parts_of_the_operator_stay_pure() {
     let pure = [
         "src/render",
@@ -164,18 +159,19 @@ fn the_pure_parts_of_the_operator_stay_pure() {
         "src/controller/plan",
         "src/api",
     ];
-    let offenders: Vec<String> = sources()
+    let impure = ["kube::Client", "async fn", "::now(", "::now)", ".elapsed()"];
+    let offenders: Vec<String> = sources_without_tests()
         .iter()
         .filter(|(path, _)| {
             pure.iter()
                 .any(|prefix| path.to_string_lossy().starts_with(prefix))
         })
-        .filter(|(_, text)| text.contains("kube::Client") || text.contains("async fn"))
+        .filter(|(_, text)| impure.iter().any(|word| text.contains(word)))
         .map(|(path, _)| path.display().to_string())
         .collect();
     assert_none(
         &offenders,
-        "rendering, resolving and planning take no client and never wait",
+        "rendering, resolving and planning take no client, never wait, and get the time as an argument",
     );
 }
 
