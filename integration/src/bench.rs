@@ -8,6 +8,7 @@
 mod floor;
 mod footprint;
 mod group;
+pub mod load;
 mod record;
 mod secured;
 mod stock;

@@ -5,6 +5,7 @@
 pub mod bulk;
 pub mod discover;
 pub mod listen;
+pub mod load;
 pub mod message;
 pub mod probe;
 pub mod run;

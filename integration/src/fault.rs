@@ -24,7 +24,7 @@ const TASKS: &str = "/run/containerd/io.containerd.runtime.v2.task/k8s.io";
 /// The first process of a data pod's container, whose child the server is.
 const AGENT: &str = "duke-agent";
 /// How long an agent may be without a server: it passes clients on before it starts the next one.
-const RESTART: Duration = Duration::from_secs(10);
+const RESTART: Duration = Duration::from_mins(1);
 
 /// One direction of a node's cable, as the node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]

@@ -13,7 +13,7 @@ use integration::{
     demo,
     fault::Direction,
     image, place, progress,
-    verify::{self, clients, mixed, nemesis, switchovers, upstream},
+    verify::{self, clients, mixed, nemesis, simulator, switchovers, upstream},
 };
 
 /// A real Kubernetes on this machine, to try the operator on and to test it.
@@ -91,8 +91,16 @@ enum Verb {
     },
     /// Measures on a cluster, stock Sentinel beside Duke, and prints a table.
     Bench(bench::Plan),
-    /// Runs every suite of checks and tests.
+    /// Compares a Pipeline with Redis Sentinel, with up to 2 GB of data under constant writes.
+    BenchLoad(bench::load::Plan),
+    /// Runs a tier of checks and tests.
     Verify(verify::Choice),
+    /// Runs Duke's simulator without a release build.
+    Simulate {
+        /// The simulator's arguments.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        words: Vec<String>,
+    },
     /// Runs the Sentinel tests that Redis and Valkey publish, with Duke in the sentinel's place.
     Upstream(upstream::Plan),
     /// Unpacks the programs of a stock server, and prints the folder they are in.
@@ -105,7 +113,7 @@ enum Verb {
         /// Whose: redis-8.0, valkey-8.1, valkey-9.1; everybody's when not said.
         names: Vec<String>,
     },
-    /// Moves masters on loopback, with three servers and in both kinds of groups, and holds loss and gaps against their bounds.
+    /// Moves masters on loopback, with three servers and in both kinds of groups, and checks that no write is lost.
     Switchovers,
     /// Takes client libraries through failovers, ordered moves and replaced Dukes.
     Clients(clients::Plan),
@@ -212,18 +220,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
             debian::package::ensure_for_tests().await?;
         }
         Verb::Build { kubernetes } => prepare(&kubernetes).await?,
-        Verb::Up { nodes, kubernetes } => {
-            let settings = Settings {
-                nodes,
-                kubernetes,
-                ..Settings::new(name)?
-            };
-            let cluster = Cluster::up(&settings).await?;
-            progress::say(&format!(
-                "export KUBECONFIG={}",
-                cluster.kubeconfig().display()
-            ));
-        }
+        Verb::Up { nodes, kubernetes } => bring_up(name, nodes, kubernetes).await?,
         Verb::Down { all: false } => Cluster::down(&ClusterName::new(name)?).await?,
         Verb::Down { all: true } => take_all_down().await?,
         Verb::List => list()?,
@@ -255,7 +252,9 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
             Box::pin(cluster::provision(&kubeconfig, &folder)).await?;
         }
         Verb::Verify(choice) => return Ok(verdict(verify::run(&choice).await?)),
+        Verb::Simulate { words } => return pass(simulator::command().await?.args(words)).await,
         Verb::Bench(plan) => Box::pin(bench::run(name, &plan)).await?,
+        Verb::BenchLoad(plan) => Box::pin(bench::load::run(name, &plan)).await?,
         Verb::Upstream(plan) => return Ok(verdict(upstream::run(&plan).await?)),
         Verb::Stock { name } => {
             let unpacked = Stock::named(&name)?.ensure().await?;
@@ -272,6 +271,17 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::Enter { folder } => cluster::enter(&folder)?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn bring_up(name: &str, nodes: usize, kubernetes: String) -> Result<()> {
+    let settings = Settings {
+        nodes,
+        kubernetes,
+        ..Settings::new(name)?
+    };
+    let kubeconfig = Cluster::up(&settings).await?.kubeconfig();
+    progress::say(&format!("export KUBECONFIG={}", kubeconfig.display()));
+    Ok(())
 }
 
 async fn take_all_down() -> Result<()> {
@@ -294,9 +304,8 @@ async fn prepare(kubernetes: &str) -> Result<()> {
     debian::package::ensure().await?;
     let programs = async {
         let programs = build::ensure_programs(kubernetes).await?;
-        // No cluster needs them, but tests that run with theirs do.
+        // No cluster needs it, but the tests of the chart do.
         build::ensure_helm().await?;
-        build::ensure_operator_verify().await?;
         image::ensure(&programs).await
     };
     let (archives, own) = tokio::join!(programs, image::ensure_project());

@@ -1,5 +1,4 @@
-//! `cargo verify`: runs every suite of the project within its time budget: one after the other, and the simulator
-//! in the time that they spend waiting.
+//! `cargo verify`: runs the suites of a tier one after the other, and the simulator while they wait for servers.
 //!
 //! Decides the order (cheap first), the budgets and what counts as a test; the suites themselves
 //! are ordinary commands that anybody can run alone. Touches nothing but its child processes, and
@@ -27,14 +26,16 @@ pub mod nemesis;
 mod operator;
 pub mod policy;
 mod record;
+pub mod simulator;
 mod suite;
 pub mod switchovers;
 pub mod upstream;
 
+pub use self::suite::default_cluster_tests;
 use self::{
     complaints::Complaints,
     record::Tables,
-    suite::{SUITES, Suite, Turn, WHOLE},
+    suite::{SUITES, Suite, Tier},
 };
 use crate::{
     cluster::{Cluster, ClusterName},
@@ -46,22 +47,41 @@ const CLUSTER: &str = "verify";
 
 /// Which suites run, and what is left standing.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
 pub struct Choice {
-    /// Only these suites; all when not said.
-    #[arg(long)]
+    /// Run only these suites. A tier's name (quick, default, full, long) selects the suites that the tier adds.
+    #[arg(long, value_delimiter = ',')]
     pub only: Vec<String>,
-    /// Those that take long, too.
-    #[arg(long)]
+    /// Run format, lint, unit tests and tidy. Needs no root, servers or cluster.
+    #[arg(long, group = "tier")]
+    pub quick: bool,
+    /// Also run the remaining cluster tests, simulator seeds, upstream suites and fault injection.
+    #[arg(long, group = "tier")]
+    pub full: bool,
+    /// Run --full plus the soak tests and benchmarks, which take many hours.
+    #[arg(long, group = "tier")]
     pub long: bool,
     /// Leave the cluster of the tests standing, to look around or to run some of them again.
     #[arg(long)]
     pub keep: bool,
-    /// Those that measure instead, and their tables are written into docs/measurements.md. Together they take hours.
-    #[arg(long, conflicts_with = "long")]
+    /// Run the benchmarks and write their tables into the documentation. Together they take hours.
+    #[arg(long, group = "tier")]
     pub record: bool,
 }
 
 impl Choice {
+    const fn tier(&self) -> Tier {
+        if self.long || self.record {
+            Tier::Long
+        } else if self.full {
+            Tier::Full
+        } else if self.quick {
+            Tier::Quick
+        } else {
+            Tier::Default
+        }
+    }
+
     /// The suites that are meant, in the order in which they run.
     fn suites(&self) -> Result<Vec<&'static Suite>> {
         let mut known: Vec<&Suite> = SUITES.iter().collect();
@@ -70,22 +90,21 @@ impl Choice {
             known.retain(|suite| recorded.iter().any(|name| name == suite.name));
         }
         let names: Vec<&str> = known.iter().map(|suite| suite.name).collect();
-        if let Some(name) = self
-            .only
-            .iter()
-            .find(|name| !names.contains(&name.as_str()))
-        {
+        let selects =
+            |name: &String, suite: &Suite| name == suite.name || name == suite.tier.name();
+        let is_unknown = |name: &&String| !known.iter().any(|suite| selects(name, suite));
+        if let Some(name) = self.only.iter().find(is_unknown) {
             let which = if self.record { " that is recorded" } else { "" };
             anyhow::bail!(
                 "no suite{which} is called {name:?}: there are {}",
                 names.join(", ")
             );
         }
-        known.retain(|suite| {
-            let is_named = self.only.iter().any(|name| name == suite.name);
-            is_named
-                || (self.only.is_empty() && (self.long || self.record || suite.turn != Turn::Long))
-        });
+        if self.only.is_empty() {
+            known.retain(|suite| suite.is_in(self.tier()));
+        } else {
+            known.retain(|suite| self.only.iter().any(|name| selects(name, suite)));
+        }
         Ok(known)
     }
 }
@@ -149,8 +168,6 @@ struct Lane {
     complaints: Complaints,
     /// Of each its name and the seconds it took.
     times: Vec<String>,
-    /// How much of [`WHOLE`] is used up.
-    spent: Duration,
     /// Fires when suites that run aside no longer wait for others.
     has_machine: CancellationToken,
 }
@@ -159,13 +176,10 @@ impl Lane {
     /// Runs these suites, too.
     async fn run(&mut self, suites: &[&Suite], choice: &Choice) -> Result<()> {
         for suite in suites {
-            let is_long = suite.turn == Turn::Long;
-            let limit = Duration::from_mins(suite.longest_minutes);
-            let left = WHOLE.saturating_sub(self.spent);
-            let allowed = if is_long { limit } else { limit.min(left) };
+            let allowed = Duration::from_mins(suite.longest_minutes);
             let started = Instant::now();
             let out_of_time = async {
-                if suite.turn.is_beside() {
+                if suite.is_aside {
                     self.has_machine.cancelled().await;
                 }
                 tokio::time::sleep(allowed).await;
@@ -174,9 +188,6 @@ impl Lane {
             let took = started.elapsed();
             self.times
                 .push(format!("{} {}", suite.name, took.as_secs()));
-            if !is_long {
-                self.spent = self.spent.saturating_add(took);
-            }
             let Output { tally, tables } = output?;
             self.total.add(tally);
             if choice.record
@@ -189,12 +200,34 @@ impl Lane {
         Ok(())
     }
 
+    /// Runs these suites, with those that run aside in a second lane.
+    async fn run_overlapped(&mut self, suites: &[&Suite], choice: &Choice) -> Result<()> {
+        let (first, rest) =
+            suites.split_at(suites.iter().take_while(|suite| !suite.is_aside).count());
+        let (aside, rest): (Vec<&Suite>, Vec<&Suite>) =
+            rest.iter().copied().partition(|suite| suite.is_aside);
+        let (last, overlapped): (Vec<&Suite>, Vec<&Suite>) = rest
+            .into_iter()
+            .partition(|suite| suite.tier == Tier::Long || suite.needs_cluster());
+        self.run(first, choice).await?;
+
+        let mut side = Self::default();
+        let make_room = side.has_machine.clone().drop_guard();
+        let foreground = async {
+            let _at_its_end = make_room;
+            self.run(&overlapped, choice).await
+        };
+        let ends = tokio::join!(foreground, side.run(&aside, choice));
+        self.join(side);
+        ends.0.and(ends.1)?;
+        self.run(&last, choice).await
+    }
+
     /// Takes over what came of a lane that ran at the same time.
     fn join(&mut self, other: Self) {
         self.total.add(other.total);
         self.complaints.join(other.complaints);
         self.times.extend(other.times);
-        self.spent = self.spent.max(other.spent);
     }
 }
 
@@ -208,25 +241,8 @@ impl Lane {
 pub async fn run(choice: &Choice) -> Result<bool> {
     let suites = choice.suites()?;
     let has_cluster = suites.iter().any(|suite| suite.needs_cluster());
-    let (aside, in_order): (Vec<&Suite>, Vec<&Suite>) =
-        suites.into_iter().partition(|suite| suite.turn.is_beside());
-    let early = in_order
-        .iter()
-        .take_while(|suite| suite.turn == Turn::InOrder && !suite.needs_cluster());
-    let (early, late) = in_order.split_at(early.count());
-
-    let (mut main, mut side) = (Lane::default(), Lane::default());
-    let make_room = side.has_machine.clone().drop_guard();
-    let early = async {
-        let _at_its_end = make_room;
-        main.run(early, choice).await
-    };
-    let ends = tokio::join!(early, side.run(&aside, choice));
-    main.join(side);
-    let mut outcome = ends.0.and(ends.1);
-    if outcome.is_ok() {
-        outcome = main.run(late, choice).await;
-    }
+    let mut main = Lane::default();
+    let mut outcome = main.run_overlapped(&suites, choice).await;
     if choice.record {
         outcome = outcome.and(progress::step("drawing the pictures", record::redraw()).await);
     }
@@ -326,9 +342,10 @@ async fn follow(
             }
             output.tables.read(&line);
             complaints.read(suite, &line);
-            match suite.turn {
-                Turn::InOrder | Turn::Long => progress::say(&line),
-                Turn::Aside | Turn::Ahead => progress::say(&format!("{}: {line}", suite.name)),
+            if suite.is_aside {
+                progress::say(&format!("{}: {line}", suite.name));
+            } else {
+                progress::say(&line);
             }
         }
         child.wait().await.context("waiting for a suite")
@@ -350,6 +367,8 @@ async fn follow(
 
 #[cfg(test)]
 mod tests {
+    use clap::FromArgMatches as _;
+
     use super::*;
 
     #[test]
@@ -366,11 +385,31 @@ mod tests {
         assert_eq!(Tally::read("running 3 tests"), None);
     }
 
+    fn selected(arguments: &str) -> Result<Vec<&'static str>> {
+        let command = Choice::augment_args(clap::Command::new("verify").no_binary_name(true));
+        let matches = command.try_get_matches_from(arguments.split_whitespace())?;
+        let suites = Choice::from_arg_matches(&matches)?.suites()?;
+        let mut names: Vec<_> = suites.iter().map(|suite| suite.name).collect();
+        names.sort_unstable();
+        Ok(names)
+    }
+
     #[test]
-    fn no_suite_alone_takes_half_of_what_all_may_take() {
-        for suite in SUITES.iter().filter(|suite| suite.turn != Turn::Long) {
-            let limit = Duration::from_mins(suite.longest_minutes);
-            assert!(limit <= WHOLE / 2, "{}", suite.name);
+    fn a_tier_is_the_previous_one_plus_what_it_adds() -> Result<()> {
+        assert_eq!(selected("--quick")?, ["format", "lint", "unit"]);
+        assert_eq!(selected("")?, selected("--only format,lint,default")?);
+        for (previous, tier) in [("", "full"), ("--full", "long")] {
+            let mut both = [selected(previous)?, selected(&format!("--only {tier}"))?].concat();
+            both.sort_unstable();
+            assert_eq!(both, selected(&format!("--{tier}"))?);
         }
+        Ok(())
+    }
+
+    #[test]
+    fn unknown_suites_and_conflicting_tiers_are_refused() {
+        let error = selected("--only lint --only lnit").unwrap_err().to_string();
+        assert!(error.contains("lnit") && error.contains("lint"), "{error}");
+        assert!(selected("--quick --full").is_err());
     }
 }

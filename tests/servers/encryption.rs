@@ -25,7 +25,7 @@ use redis::cmd;
 
 use crate::{
     running::{Running, operator, passwords},
-    server,
+    server::{self, MISSING, PROGRAM},
 };
 
 const ANSWER: Duration = Duration::from_secs(5);
@@ -83,9 +83,9 @@ impl Server {
         );
         fs::write(folder.join("redis.conf"), conf).expect("the configuration can be written");
         mount(&folder, bundle);
-        let mut command = Command::new("/usr/bin/redis-server");
+        let mut command = Command::new(PROGRAM);
         command.arg(folder.join("redis.conf")).stdout(Stdio::null());
-        let process = command.spawn().expect("redis-server is installed");
+        let process = command.spawn().expect(MISSING);
         Self {
             ip,
             running: Running { folder, process },

@@ -1,5 +1,5 @@
 //! The operator against real servers, which listen on loopback addresses of this process. Needs
-//! `/usr/bin/redis-server`.
+//! `redis-server` on `PATH`.
 
 mod data;
 mod encryption;

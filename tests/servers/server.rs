@@ -4,7 +4,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     net::{IpAddr, Ipv4Addr, SocketAddr},
-    path::Path,
     process::{Child, Command, Stdio},
     sync::atomic::{AtomicU16, Ordering},
     time::{Duration, Instant},
@@ -22,9 +21,10 @@ use redis::cmd;
 
 use crate::running::{Running, operator, passwords};
 
-const PROGRAM: &str = "/usr/bin/redis-server";
+pub(crate) const PROGRAM: &str = "redis-server";
+pub(crate) const MISSING: &str = "redis-server is not on PATH: run `apt-get install redis-server`";
 /// Longest wait for one answer.
-pub(crate) const ANSWER: Duration = Duration::from_secs(5);
+pub(crate) const ANSWER: Duration = Duration::from_secs(30);
 /// Longest wait for a condition; far beyond what is needed even on a busy machine.
 const PATIENCE: Duration = Duration::from_mins(1);
 
@@ -47,10 +47,10 @@ fn anybody() -> Credentials {
 impl Server {
     pub(crate) async fn start(name: &str, persistence: &[&str]) -> Self {
         static SERVERS: AtomicU16 = AtomicU16::new(0);
-        assert!(
-            Path::new(PROGRAM).exists(),
-            "install the Debian package redis-server"
-        );
+        Command::new(PROGRAM)
+            .arg("--version")
+            .output()
+            .expect(MISSING);
         let port = SERVERS
             .fetch_add(1, Ordering::Relaxed)
             .saturating_add(7_000);

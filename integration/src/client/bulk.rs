@@ -74,7 +74,7 @@ pub async fn count(address: &str, prefix: &str, count: usize) -> Result<u64> {
 }
 
 /// A value that no server can compress: copies and snapshots are as large as the data.
-fn noise() -> String {
+pub(super) fn noise() -> String {
     let mut state = 0x9E37_79B9_7F4A_7C15_u64;
     let mut letter = || {
         state ^= state << 13;

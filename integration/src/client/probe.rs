@@ -372,7 +372,7 @@ async fn look(client: &Client, words: &[&str]) -> Result<u64> {
         };
         match attempt.await {
             Ok(number) => return Ok(number),
-            Err(error) if begun.elapsed() > Duration::from_secs(10) => return Err(error),
+            Err(error) if begun.elapsed() > Duration::from_mins(1) => return Err(error),
             Err(_) => tokio::time::sleep(PERIOD).await,
         }
     }

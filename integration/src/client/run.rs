@@ -16,14 +16,14 @@ use crate::process::Identity;
 
 /// A client that runs until it is told to end, or ends by itself.
 #[derive(Debug)]
-struct Run {
+pub(super) struct Run {
     child: Child,
     lines: Lines<BufReader<ChildStdout>>,
 }
 
 impl Run {
     /// Starts a client and waits until its first request was answered.
-    async fn start<R: DeserializeOwned>(mut command: Command) -> Result<Self> {
+    pub(super) async fn start<R: DeserializeOwned>(mut command: Command) -> Result<Self> {
         let mut child = command
             .stdout(Stdio::piped())
             .kill_on_drop(true)
@@ -47,14 +47,14 @@ impl Run {
     }
 
     /// What it found, once it has ended.
-    async fn report<R: DeserializeOwned>(&mut self) -> Result<R> {
+    pub(super) async fn report<R: DeserializeOwned>(&mut self) -> Result<R> {
         match self.message().await? {
             Message::Ended(report) => Ok(report),
             Message::Started => bail!("the client began twice"),
         }
     }
 
-    fn signal(&self, signal: Signal) -> Result<()> {
+    pub(super) fn signal(&self, signal: Signal) -> Result<()> {
         let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok());
         let identity = pid.and_then(Identity::of);
         identity.context("the client has ended")?.signal(signal)

@@ -6,7 +6,7 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 
 use super::{
-    bulk, discover, listen, message,
+    bulk, discover, listen, load, message,
     probe::{self, Client, Limit, Target},
 };
 use crate::progress;
@@ -19,6 +19,8 @@ const FILLED: &str = "filled";
 pub enum Verb {
     /// Writes without pause and reports, as JSON lines, how long nobody took its writes.
     Probe(Probe),
+    /// Overwrites the keys of `fill` at a fixed rate, and reports gaps and lost writes as JSON lines.
+    Load(load::Options),
     /// Writes as many keys of a kilobyte to a server, and waits until its replicas have them.
     Fill {
         /// The server, `host:port`.
@@ -113,6 +115,7 @@ impl Verb {
     pub async fn run(self) -> Result<()> {
         match self {
             Self::Probe(arguments) => arguments.run().await,
+            Self::Load(options) => Box::pin(load::run(options, FILLED)).await,
             Self::Fill {
                 address,
                 keys,

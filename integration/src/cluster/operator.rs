@@ -19,7 +19,7 @@ pub const DEPLOYMENT: (&str, &str) = ("pipelineoperator", "default");
 /// How many of it run as installed.
 pub const REPLICAS: i32 = 2;
 /// How long its pods may take to come and go; a busy machine, not a promise.
-const PATIENCE: Duration = Duration::from_secs(90);
+const PATIENCE: Duration = Duration::from_mins(5);
 
 /// The manifest that installs it, in the source tree in `folder`.
 ///
@@ -35,7 +35,7 @@ pub fn manifest(folder: &Path) -> Result<String> {
 /// Applies this tree's manifest and replaces the operator's pods: those of an earlier run may run an earlier build.
 ///
 /// # Errors
-/// When the API server refuses, or the new pods are not ready within two minutes.
+/// When the API server refuses, or the new pods are not ready within five minutes.
 pub async fn install(cluster: &Cluster) -> Result<()> {
     install_from(cluster, place::workspace()).await
 }
@@ -52,7 +52,7 @@ pub(crate) async fn install_from(cluster: &Cluster, folder: &Path) -> Result<()>
     kubectl(&["apply", "--server-side", "--force-conflicts", "-f", &file]).await?;
     kubectl(&["rollout", "restart", &deployment, "-n", namespace]).await?;
     let status = ["rollout", "status", &deployment, "-n", namespace];
-    kubectl(&[&status[..], &["--timeout=120s"]].concat()).await
+    kubectl(&[&status[..], &["--timeout=5m"]].concat()).await
 }
 
 /// Takes everything away that the manifest of the source tree in `folder` names, its definitions and all Pipelines, too.

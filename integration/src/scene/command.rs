@@ -116,7 +116,7 @@ impl Scene {
         let node = node
             .map(|node| format!("  nodeName: {node}\n"))
             .unwrap_or_default();
-        patiently("the client pod runs", Duration::from_mins(1), async || {
+        patiently("the client pod runs", Duration::from_mins(3), async || {
             // A new namespace may have no account for pods yet.
             if self.pod("client").await.is_err() {
                 self.apply(&format!("{CLIENT_POD}{node}")).await?;

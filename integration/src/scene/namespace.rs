@@ -11,7 +11,7 @@ use super::{Scene, patiently};
 use crate::cluster::Cluster;
 
 /// How long a namespace may take to go.
-const GOING: Duration = Duration::from_mins(2);
+const GOING: Duration = Duration::from_mins(5);
 
 impl Scene {
     /// Makes the namespace `name` anew.

@@ -192,7 +192,7 @@ async fn programs(schedules: &[Schedule], ours: &Path) -> Result<BTreeMap<&'stat
             continue;
         }
         let server_program = if *server == SERVERS[0] {
-            "/usr/bin/redis-server".into()
+            place::on_path("redis-server", "redis-server")?
         } else {
             let stock = Stock::named(server)?;
             let unpacked = stock.ensure().await?;

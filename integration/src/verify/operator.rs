@@ -24,7 +24,7 @@ use crate::{audit::acl_log, scene::eventually};
 /// How many Dukes must agree that the master is down, of the three that every group here has.
 const QUORUM: u32 = 2;
 /// How long a group may take to come to rest.
-pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+pub(super) const PATIENCE: Duration = Duration::from_mins(2);
 /// How long a server or Duke may take for an answer.
 const ANSWER: Duration = Duration::from_millis(250);
 

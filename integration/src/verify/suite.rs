@@ -1,7 +1,5 @@
 //! The one table of suites: what each runs, and how long it may take.
 
-use std::time::Duration;
-
 /// One suite: what runs, and how long it may take.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Suite {
@@ -13,59 +11,94 @@ pub(super) struct Suite {
     arguments: &'static str,
     /// Extra environment.
     pub(super) environment: &'static [(&'static str, &'static str)],
-    /// After so many minutes it is stopped, also on a new machine, where everything is still to be built.
+    /// After so many minutes it counts as hung. Allows for a slow machine with empty caches.
     pub(super) longest_minutes: u64,
     /// Whether the command is a test runner whose closing lines are added up.
     pub(super) counted: bool,
-    /// When it runs.
-    pub(super) turn: Turn,
+    /// The smallest tier that runs it.
+    pub(super) tier: Tier,
+    /// Whether larger tiers skip it, because another of their suites contains it.
+    is_subset: bool,
+    /// Whether it runs at idle priority while the suites after it wait for servers. It ends before a cluster or a long suite
+    /// starts, and its time limit counts from when it has the machine to itself. Its outcome must not depend on the clock.
+    pub(super) is_aside: bool,
+    /// What precedes each of [`default_cluster_tests`] on the command line, if they are listed.
+    selector: Option<&'static str>,
 }
 
-/// When a suite runs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Turn {
-    /// After the one before it in the table.
-    InOrder,
-    /// The same, but only when asked for, by name or with `--long`. Its time does not count towards [`WHOLE`].
+/// How much `cargo verify` runs. Each tier covers the ones before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Tier {
+    Quick,
+    Default,
+    Full,
     Long,
-    /// Beside those in order, whenever a core has nothing else to do, and to its end before a long one begins or a cluster
-    /// comes up. Its minutes count from when it has the machine for itself. For what only computes: its outcome must not
-    /// depend on the clock.
-    Aside,
-    /// The same without giving way: for what those aside need before they can use the time that others leave.
-    Ahead,
 }
 
-impl Turn {
-    /// Whether it runs at the same time as those in order.
-    pub(super) const fn is_beside(self) -> bool {
-        matches!(self, Self::Aside | Self::Ahead)
+impl Tier {
+    /// Its name for `--only`.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Quick => "quick",
+            Self::Default => "default",
+            Self::Full => "full",
+            Self::Long => "long",
+        }
     }
+}
+
+/// The names of the cluster tests in the default tier.
+pub fn default_cluster_tests() -> impl Iterator<Item = &'static str> {
+    let lines = include_str!("../../tests/cluster/default-tier.txt").lines();
+    lines.filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
 impl Suite {
-    /// The same, only when asked for.
+    const fn quick(self) -> Self {
+        Self {
+            tier: Tier::Quick,
+            ..self
+        }
+    }
+
+    const fn full(self) -> Self {
+        Self {
+            tier: Tier::Full,
+            ..self
+        }
+    }
+
     const fn long(self) -> Self {
         Self {
-            turn: Turn::Long,
+            tier: Tier::Long,
             ..self
         }
     }
 
-    /// The same, in the time that others leave.
+    const fn subset(self) -> Self {
+        Self {
+            is_subset: true,
+            ..self
+        }
+    }
+
     const fn aside(self) -> Self {
         Self {
-            turn: Turn::Aside,
+            is_aside: true,
             ..self
         }
     }
 
-    /// The same, at once.
-    const fn ahead(self) -> Self {
+    const fn selecting(self, selector: &'static str) -> Self {
         Self {
-            turn: Turn::Ahead,
+            selector: Some(selector),
             ..self
         }
+    }
+
+    /// Whether `tier` runs it.
+    pub(super) fn is_in(&self, tier: Tier) -> bool {
+        self.tier == tier || (self.tier < tier && !self.is_subset)
     }
 
     /// The same, with variables of its own.
@@ -78,17 +111,21 @@ impl Suite {
 
     /// Whether it brings the cluster of the tests up.
     pub(super) fn needs_cluster(&self) -> bool {
-        [CLUSTER_TESTS, CLUSTER_BENCH].contains(&self.runner)
+        [CLUSTER_TESTS, CLUSTER_BENCH, LOAD_BENCH].contains(&self.runner)
     }
 
     /// Its command line, word by word.
     pub(super) fn words(&self) -> impl Iterator<Item = &'static str> {
-        let program = match self.turn {
-            Turn::InOrder | Turn::Long | Turn::Ahead => "cargo",
-            Turn::Aside => "chrt --idle 0 cargo",
+        let program = if self.is_aside {
+            "chrt --idle 0 cargo"
+        } else {
+            "cargo"
         };
-        let parts = [program, self.runner, self.arguments].into_iter();
-        parts.flat_map(str::split_whitespace)
+        let select = |selector| default_cluster_tests().flat_map(move |test| [selector, test]);
+        [program, self.runner, self.arguments]
+            .into_iter()
+            .chain(self.selector.into_iter().flat_map(select))
+            .flat_map(str::split_whitespace)
     }
 }
 
@@ -101,7 +138,10 @@ const fn check(name: &'static str, longest_minutes: u64, arguments: &'static str
         environment: &[],
         longest_minutes,
         counted: false,
-        turn: Turn::InOrder,
+        tier: Tier::Default,
+        is_subset: false,
+        is_aside: false,
+        selector: None,
     }
 }
 
@@ -122,8 +162,7 @@ const fn simulate(name: &'static str, longest_minutes: u64, arguments: &'static 
 }
 
 /// What runs tests on a real cluster.
-const CLUSTER_TESTS: &str =
-    "test --package integration --features cluster --locked --test cluster --";
+const CLUSTER_TESTS: &str = "test --package integration --locked --test cluster --";
 
 /// Tests on a real cluster.
 const fn cluster(name: &'static str, longest_minutes: u64, arguments: &'static str) -> Suite {
@@ -142,6 +181,8 @@ const fn long_stories(name: &'static str, longest_minutes: u64, arguments: &'sta
 
 /// What measures on that cluster.
 const CLUSTER_BENCH: &str = "testbed --cluster verify bench";
+/// The benchmark with large data sets under load, on the same cluster.
+const LOAD_BENCH: &str = "testbed --cluster verify bench-load";
 
 /// A measurement on a real cluster.
 const fn cluster_bench(name: &'static str, longest_minutes: u64, arguments: &'static str) -> Suite {
@@ -159,40 +200,26 @@ const fn bench(name: &'static str, longest_minutes: u64, arguments: &'static str
     }
 }
 
-/// What all suites that are not long may take together on a new machine. With warm caches it is about half of that.
-pub(super) const WHOLE: Duration = Duration::from_mins(75);
-
 /// The one table of suites, in the order in which they run: cheap ones first.
 pub(super) const SUITES: &[Suite] = &[
-    check("packages", 5, "testbed packages"),
-    check("format", 1, "fmt --all --check"),
-    check("lint", 10, "lint"),
-    tests("test", 25, "test --workspace --locked --no-fail-fast"),
-    check("document", 5, "doc --workspace --no-deps --locked --quiet")
-        .with(&[("RUSTDOCFLAGS", "-D warnings")]),
-    check("dependencies", 10, "testbed policy"),
-    check("build", 35, "testbed build"),
-    check(
-        "simulator-build",
-        10,
-        "build --release --package duke-sim --locked",
-    )
-    .ahead(),
-    simulate("simulate", 15, "swarm --from 2000000 --seeds 10000").aside(),
+    check("packages", 20, "testbed packages"),
+    check("format", 10, "fmt --all --check").quick(),
+    check("lint", 45, "lint").quick(),
+    tests("unit", 60, "test --workspace --locked --no-fail-fast --lib --test tidy --test generated --test compatibility").quick().subset(),
+    tests("test", 60, "test --workspace --locked --no-fail-fast"),
+    check("document", 30, "doc --workspace --no-deps --locked --quiet")
+        .with(&[("RUSTDOCFLAGS", "-D warnings")]).full(),
+    check("dependencies", 30, "testbed policy").full(),
+    check("build", 90, "testbed build"),
+    check("cluster-build", 30, "test --package integration --locked --test cluster --no-run"),
+    check("simulator-build", 30, "build --release --package duke-sim --locked").full(),
+    tests("simulate", 30, "testbed simulate swarm --from 2000000 --seeds 1500").aside(),
+    tests("simulate-open", 30, "testbed simulate swarm --open --from 2000000 --seeds 500").aside(),
+    simulate("simulate-full", 45, "swarm --from 2001500 --seeds 8500").full().aside(),
     // Not last, since it uses one core only: what is left when the others are done is to use all.
-    simulate("endure", 8, "endure --hours 24").aside(),
-    simulate(
-        "simulate-open",
-        8,
-        "swarm --open --from 2000000 --seeds 5000",
-    )
-    .aside(),
-    simulate(
-        "enumerate",
-        10,
-        "enumerate --deviations 2 --points 36 --reach 1",
-    )
-    .aside(),
+    simulate("endure", 30, "endure --hours 24").full().aside(),
+    simulate("simulate-open-full", 30, "swarm --open --from 2000500 --seeds 4500").full().aside(),
+    simulate("enumerate", 30, "enumerate --deviations 2 --points 36 --reach 1").full().aside(),
     simulate(
         "simulate-long",
         300,
@@ -239,7 +266,8 @@ pub(super) const SUITES: &[Suite] = &[
     )
     .long()
     .with(&[("EMPTY_RESTARTS", "100")]),
-    tests("upstream", 8, "testbed upstream"),
+    tests("upstream", 30, "testbed upstream redis-8.0"),
+tests("upstream-full", 30, "testbed upstream valkey-8.1 valkey-9.1").full(),
     tests("upstream-often", 20, "testbed upstream --times 3").long(),
     tests(
         "upstream-isolated",
@@ -247,8 +275,8 @@ pub(super) const SUITES: &[Suite] = &[
         "testbed upstream --isolate --times 3",
     )
     .long(),
-    tests("mixed", 5, "testbed mixed"),
-    tests("nemesis", 8, "testbed nemesis"),
+    tests("mixed", 30, "testbed mixed").full(),
+    tests("nemesis", 30, "testbed nemesis").full(),
     // Two hundred of each class.
     tests(
         "nemesis-long",
@@ -293,12 +321,8 @@ pub(super) const SUITES: &[Suite] = &[
         "scale --seconds 0 --starved 10 --patience 20 --rounds 3 --only duke",
     ),
     check("release", 90, "testbed release --twice").long(),
-    check(
-        "cluster-build",
-        10,
-        "test --package integration --features cluster --locked --test cluster --no-run",
-    ),
-    cluster("cluster", 37, "--test-threads=2"),
+    cluster("cluster", 60, "--test-threads=2 --exact").selecting(""),
+    cluster("cluster-full", 180, "--test-threads=2 --exact").selecting("--skip").full(),
     long_stories(
         "stories-long",
         240,
@@ -325,4 +349,8 @@ pub(super) const SUITES: &[Suite] = &[
         .long()
         .with(&[("NEMESIS_SEED", "200"), ("NEMESIS_RUNS", "28")]),
     cluster_bench("bench", 40, "--rounds 8 --kills 20"),
+    Suite {
+        runner: LOAD_BENCH,
+        ..check("bench-load", 180, "").long()
+    },
 ];

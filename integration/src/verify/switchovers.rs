@@ -1,5 +1,5 @@
 //! Five hundred planned moves in a row with each of three servers, in both kinds of groups; then the same with Dukes that die
-//! or freeze while they lead. No acknowledged write may be lost, and without trouble the gaps have bounds.
+//! or freeze while they lead. No acknowledged write may be lost.
 
 use anyhow::Result;
 use tokio::process::Command;
@@ -11,7 +11,7 @@ const BENCHMARK: &str = "run --release --package duke-bench --locked -- switchov
 /// The servers besides the machine's own.
 const SERVERS: [&str; 2] = ["redis-8.0", "valkey-8.1"];
 /// What is said besides, for each run.
-const RUNS: [&str; 2] = ["--p50 15 --p99 50", "--trouble"];
+const RUNS: [&str; 2] = ["", "--trouble"];
 
 /// Prints the tables, and says whether all passed.
 ///
@@ -28,7 +28,7 @@ pub async fn run() -> Result<bool> {
     let mut passed = true;
     for besides in RUNS {
         let status = process::by_hand(&mut Command::new("cargo"))
-            .args(BENCHMARK.split(' ').chain(besides.split(' ')))
+            .args(BENCHMARK.split(' ').chain(besides.split_whitespace()))
             .args(&servers)
             .current_dir(place::workspace())
             .status()

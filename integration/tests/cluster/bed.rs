@@ -15,6 +15,7 @@ use integration::{
     cluster::{Cluster, Settings, diary, operator},
     place, process, progress,
     scene::{Scene, patiently},
+    servers::{REDIS_7_0, REDIS_7_2, REDIS_8_0, VALKEY_8_1},
 };
 use k8s_openapi::api::{
     coordination::v1::Lease,
@@ -36,12 +37,13 @@ mod policy;
 mod shell;
 
 /// How long a group may take to settle; a busy machine, not a promise.
-pub(crate) const SETTLE: Duration = Duration::from_secs(90);
+pub(crate) const SETTLE: Duration = Duration::from_mins(3);
 /// The servers that the main stories are told with.
-pub(crate) const IMAGES: [(&str, &str); 3] = [
-    ("redis-7", "docker.io/library/redis:7.0"),
-    ("redis-8", "docker.io/library/redis:8.0"),
-    ("valkey-8", "docker.io/valkey/valkey:8.1"),
+pub(crate) const IMAGES: [(&str, &str); 4] = [
+    ("redis-7", REDIS_7_0.image),
+    ("redis-8", REDIS_8_0.image),
+    ("valkey-8", VALKEY_8_1.image),
+    ("default", REDIS_7_2.image),
 ];
 /// The cluster's name, unless `TESTBED_CLUSTER` gives another; `TESTBED_KUBERNETES` gives its version.
 const NAME: &str = "verify";
@@ -126,7 +128,8 @@ impl Bed {
     async fn at(place: Place) -> Result<Self> {
         let name = Self::name();
         let mut ready = READY.get_or_init(|| Mutex::new(false)).lock().await;
-        if *ready {
+        // `TESTBED_REUSE` skips rebuilding and reinstalling the operator, for work on a test alone.
+        if *ready || std::env::var_os("TESTBED_REUSE").is_some() {
             return Ok(Self {
                 cluster: Cluster::open(&name).await?,
                 _place: place,

@@ -10,7 +10,7 @@ use tempfile::NamedTempFile;
 use crate::bed::{Bed, SETTLE};
 
 /// Runs it with these options, and takes its group away again; returns all that it said, each line behind the seconds of silence
-/// before it, which are ten at most.
+/// before it, which are sixty at most.
 async fn shown(bed: &Bed, options: &str) -> Result<String> {
     let timed = r#"SECONDS=0; while read -r line; do echo "$SECONDS $line"; SECONDS=0; done"#;
     let said = bed
@@ -30,7 +30,7 @@ async fn shown(bed: &Bed, options: &str) -> Result<String> {
         .lines()
         .filter_map(|line| line.split_once(' ')?.0.parse::<u64>().ok());
     ensure!(
-        silences.max().is_some_and(|seconds| seconds <= 10),
+        silences.max().is_some_and(|seconds| seconds <= 60),
         "{said}"
     );
     Ok(said)

@@ -25,9 +25,9 @@ const OBJECTS: &[(&str, &str, &str, &str)] = &[
 #[tokio::test(flavor = "multi_thread")]
 async fn an_empty_spec_becomes_a_group_that_clients_can_use() -> Result<()> {
     let bed = Bed::get().await?;
-    with_servers("redis-7", async |name, image| {
+    with_servers("default", async |name, image| {
         let scene = bed.scene(&format!("discover-{name}")).await?;
-        let spec = if name == "redis-7" {
+        let spec = if name == "default" {
             json!({})
         } else {
             json!({ "pipeline": { "image": image } })

@@ -19,3 +19,4 @@ mod quickstart;
 mod recovery;
 mod rest;
 mod stories;
+mod tiers;

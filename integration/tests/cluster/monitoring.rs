@@ -77,7 +77,7 @@ impl<'a> Prometheus<'a> {
             format!("--web.listen-address={ADDRESS}"),
             "--log.level=error".to_owned(),
         ];
-        let mut command = bed.program_on(NODE, "/usr/bin/prometheus")?;
+        let mut command = bed.program_on(NODE, "prometheus")?;
         let process = command.args(words).kill_on_drop(true).spawn();
         Ok(Self {
             bed,
@@ -96,7 +96,7 @@ impl<'a> Prometheus<'a> {
     async fn ask(&self, query: &str) -> Result<String> {
         let server = format!("http://{ADDRESS}");
         let words = ["query", "instant", &server, query];
-        let mut command = self.bed.program_on(NODE, "/usr/bin/promtool")?;
+        let mut command = self.bed.program_on(NODE, "promtool")?;
         process::run(command.args(words)).await
     }
 

@@ -119,11 +119,11 @@ async fn a_wrong_spec_is_refused_with_the_field_and_the_remedy() -> Result<()> {
         ),
         (
             json!({ "durability": "Acked", "pipeline": { "replicas": 1 } }),
-            "nobody confirms",
+            "needs a replica",
         ),
         (
             json!({ "tls": { "secretName": "mine", "issuerRef": { "name": "theirs" } } }),
-            "take one of them out",
+            "mutually exclusive",
         ),
         (json!({ "pipelin": {} }), "pipelin"),
     ];

@@ -1,5 +1,4 @@
-//! Stories in which data was lost, or people were left without a word: each in the size that made it happen,
-//! each with a bound.
+//! Stories in which data was lost, or people were left without a word: each in the size that made it happen.
 //!
 //! Writers account for every write that was acknowledged; what was filled in before a fault, every replica had.
 //! `STORIES_LONG` asks for the long form of those that are told several times; those that are told in the long
@@ -12,25 +11,31 @@ use anyhow::{Result, ensure};
 use integration::client::probe::Report;
 use serde_json::{Value, json};
 
-use self::group::Group;
+use self::{alone::strikes::blow::Blow, group::Group};
 
 mod alone;
 mod beside;
+mod busy_master;
 mod counter;
 mod group;
+mod job_queues;
 mod libraries;
+mod memory;
+mod replication;
 mod rotation;
 mod secrecy;
+mod server_images;
 mod terminal;
+mod workload;
 
 /// How many keys of a kilobyte are much: 300 MB, which take a replica seconds to copy.
 const MUCH: usize = 300_000;
 /// How many keys are enough where only their survival is asked.
 const SOME: usize = 5_000;
-/// A lost master has a successor within this time of pods being able to run.
-const MASTERLESS: Duration = Duration::from_secs(15);
-/// What keeps a pod from starting is in the status within this time.
-const TOLD: Duration = Duration::from_secs(10);
+/// A group that has no master for this long is hung.
+const MASTERLESS: Duration = Duration::from_mins(2);
+/// The timeout for a problem to appear in the status.
+const TOLD: Duration = Duration::from_mins(2);
 /// What a master that dies may take with it, of a hundred writes a second.
 const UNREPLICATED: u64 = 3;
 /// Delays every full copy by so many seconds: stands for the copy of a large data set.

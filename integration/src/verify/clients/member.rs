@@ -14,7 +14,7 @@ use tokio::process::{Child, Command};
 use super::protection::{PASSWORD, Protection, write};
 use crate::place;
 
-const SERVER: &str = "/usr/bin/redis-server";
+const SERVER: &str = "redis-server";
 
 /// A data server.
 #[derive(Debug)]

@@ -27,8 +27,8 @@ pub(super) fn markdown(
     });
     let last = if is_protected { "for TLS" } else { "settings" };
     let mut lines = vec![
-        format!("| library | version | {} | {last} |", heads.join(" | ")),
-        format!("|---|---|---|{}", "---|".repeat(kinds.len())),
+        format!("| library | {} | {last} |", heads.join(" | ")),
+        format!("|---|---|{}", "---|".repeat(kinds.len())),
     ];
     for library in libraries {
         let cell = |event| {
@@ -43,7 +43,7 @@ pub(super) fn markdown(
         } else {
             library.settings
         };
-        lines.push(format!("| {title} | {version} | {cells} | {settings} |"));
+        lines.push(format!("| {title} {version} | {cells} | {settings} |"));
     }
     Ok(lines.join("\n") + "\n")
 }

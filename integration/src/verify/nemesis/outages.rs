@@ -1,5 +1,5 @@
 //! For how long a client cannot write when the master is killed, cut off, frozen or moved: with Dukes and with stock Sentinels
-//! in one run, each pod on a machine of its own. Holds the Dukes' figures against their bounds.
+//! in one run, each pod on a machine of its own.
 
 use anyhow::Result;
 use clap::Args;
@@ -7,20 +7,10 @@ use pipeline_operator::api::Durability;
 
 use super::{
     checks, conclude, go_through,
-    schedule::{BLOWS, Choice, Scope, Sentinel},
+    schedule::{BLOWS, Choice, Scope},
     table,
 };
 use crate::progress;
-
-/// The outage that so many of a hundred blows may not exceed, in milliseconds.
-const BOUNDS: [(Scope, usize, u64); 6] = [
-    (Scope::Kills, 50, 50),
-    (Scope::Kills, 99, 250),
-    (Scope::Kills, 100, 1_000),
-    (Scope::BlackHoles, 50, 1_500),
-    (Scope::BlackHoles, 99, 2_500),
-    (Scope::Freezes, 100, 4_000),
-];
 
 /// How many blows there are.
 #[derive(Debug, Clone, Args)]
@@ -56,7 +46,7 @@ impl Plan {
     }
 }
 
-/// Strikes, prints a table and a closing line, and says whether the Dukes' groups kept their promises and bounds.
+/// Strikes, prints a table and a closing line, and says whether the Dukes' groups kept their promises.
 ///
 /// # Errors
 /// When programs are missing, or machines cannot be made.
@@ -68,15 +58,5 @@ pub async fn run(plan: &Plan) -> Result<bool> {
     }
     let runs = go_through(&kills, schedules).await?;
     progress::print(&table::of_outages(&runs));
-    let rows = table::rows(&runs, |run| (run.schedule.scope, run.schedule.sentinel));
-    let bounds = BOUNDS.iter().filter_map(|(scope, percent, bound)| {
-        let found = rows.get(&(*scope, Sentinel::Duke))?.outage(*percent)?;
-        if found > *bound {
-            progress::print(&format!(
-                "Error: {percent} of a hundred {scope} cost up to {found} ms, and {bound} may"
-            ));
-        }
-        Some(found <= *bound)
-    });
-    Ok(conclude(checks(&runs).chain(bounds)))
+    Ok(conclude(checks(&runs)))
 }

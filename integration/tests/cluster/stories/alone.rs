@@ -14,5 +14,5 @@ mod rotation;
 mod rotation_load;
 mod secret_lost;
 mod split;
-mod strikes;
+pub(super) mod strikes;
 mod upgrade;

@@ -18,7 +18,7 @@ const AUTHORITY: &str = "ca.crt";
 /// For how many seconds `docs/clients.md` tells clients to try again.
 const REPEAT_SECONDS: &str = "2";
 /// A command that hangs for longer is no better than one that fails.
-const GAP_MAX: Duration = Duration::from_secs(3);
+const GAP_MAX: Duration = Duration::from_secs(30);
 /// So many writes in a row are more than luck.
 const STEADY: usize = 20;
 

@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 
 use super::{Group, counter::REFUSED_LOGINS};
 
-/// All are changed within this time, if nobody is missing.
-pub(super) const EFFECT: Duration = Duration::from_mins(1);
+/// The timeout for a rotation while all pods are reachable.
+pub(super) const EFFECT: Duration = Duration::from_mins(3);
 /// The group's own users.
 const USERS: [&str; 6] = ["agent", "duke", "exporter", "operator", "peer", "replica"];
 /// A Pipeline with a certificate of its user's, in the Secret that [`renew`] writes.

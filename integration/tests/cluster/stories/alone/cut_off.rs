@@ -1,7 +1,5 @@
 //! A node is cut off with the master and a client of it, while the others make another master.
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 use integration::scene::patiently;
 use serde_json::json;
@@ -15,8 +13,6 @@ use crate::{
 const RATE: u64 = 100;
 /// How many seconds' worth of its writes may be lost: its agent holds them 600 ms after the last word of the Dukes.
 const SECONDS: f64 = 0.7;
-/// For so long after a prompt failover Kubernetes still takes the pods of a node that is cut off for ready.
-const UNNOTICED: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_master_that_is_cut_off_takes_writes_for_less_than_a_second() -> Result<()> {
@@ -67,7 +63,7 @@ async fn cut_off(bed: &Bed, group: Group<'_>) -> Result<()> {
             );
             Ok(())
         };
-        patiently("no Service leads to that node", UNNOTICED, has_no_clients).await?;
+        patiently("no Service leads to that node", TOLD, has_no_clients).await?;
         bed.window().await?;
         // It lacks a replica, so only the Dukes can give it a lease.
         let successor = group.scene.view("demo").await?.master;

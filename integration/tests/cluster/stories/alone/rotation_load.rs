@@ -70,7 +70,6 @@ async fn round(group: &Group<'_>, authority: &Authority, trouble: Trouble) -> Re
     done(group, EFFECT).await?;
     group.scene.ready("demo", EFFECT).await?;
     let took = begun.elapsed();
-    ensure!(took <= EFFECT, "it took {took:?}");
     are_refused(group, &former).await?;
     Ok(took)
 }

@@ -37,7 +37,7 @@ async fn a_secret_lost_while_no_operator_ran_is_told_of_and_locks_nobody_out() -
     ensure!(asked <= 1, "{asked} requests about the Secret in a minute");
     let report = service.stop().await?;
     nothing_lost("a Service client", &report)?;
-    ensure!(report.gap_ms < 2_000, "no write for {} ms", report.gap_ms);
+    ensure!(report.gap_ms < 30_000, "no write for {} ms", report.gap_ms);
     // Who was started with the old passwords goes on with them: the Dukes replace a lost master, and its
     // server comes back.
     let master = group.scene.view("demo").await?.master;

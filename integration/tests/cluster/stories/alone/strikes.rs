@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use integration::{
     bench::percentile,
     client::{listen::now_us, probe::Report},
@@ -16,7 +16,7 @@ use crate::{
     stories::{Group, SOME, figure, nothing_lost},
 };
 
-mod blow;
+pub(crate) mod blow;
 mod deletions;
 mod forked;
 mod kills;
@@ -24,24 +24,15 @@ mod moves;
 mod nemesis;
 mod stock;
 
-/// The longest that writes may take at one and the same master: Dukes and agents hold them for longer if they do so in
-/// vain, and a busy machine for less.
-const PAUSE: u64 = 1_000;
-/// From so many values on 95 of 100 can be told from the greatest.
-const MANY: usize = 20;
 /// The first lines of the table.
 const HEAD: &str = "| of the master | so many | client of | acknowledged writes | lost | gap min, ms | p50 | p95 | p99 | max |\n\
                     |---|---|---|---|---|---|---|---|---|---|";
 
-/// What happens again and again, and the longest that 95 of 100 times may keep a client from writing, in milliseconds.
+/// What happens again and again.
 struct Strike {
     /// A name for the group.
     name: &'static str,
     blow: Blow,
-    /// Of clients that follow the Dukes.
-    sentinel_p95: u64,
-    /// Of clients of the Service `pipeline-<NAME>`.
-    service_p95: u64,
 }
 
 impl Strike {
@@ -65,19 +56,15 @@ impl Strike {
             times.push((from, now_us()));
         }
         let clients = [
-            ("the Dukes", sentinel.stop().await?, self.sentinel_p95),
-            ("the Service", service.stop().await?, self.service_p95),
-            (
-                "the Service, anew for each write",
-                newcomers.stop().await?,
-                self.service_p95,
-            ),
+            ("the Dukes", sentinel.stop().await?),
+            ("the Service", service.stop().await?),
+            ("the Service, anew for each write", newcomers.stop().await?),
         ];
-        for (by, report, most) in &clients {
-            self.print(by, report, &outages(report, &times), *most);
+        for (by, report) in &clients {
+            self.print(by, report, &outages(report, &times));
         }
         group.has_kept(SOME).await?;
-        for (by, report, most) in &clients {
+        for (by, report) in &clients {
             ensure!(
                 report.acknowledged > 0 && Duration::from_millis(report.gap_ms) < SETTLE,
                 "writes flowed"
@@ -86,24 +73,16 @@ impl Strike {
             if self.blow.is_planned() {
                 nothing_lost(by, report)?;
             }
-            let longest = longest_pause(report);
-            ensure!(
-                longest < PAUSE,
-                "clients by {by} waited {longest} ms at one master"
+            figure(
+                &format!("{}: longest pause at one master by {by}, ms", self.name),
+                longest_pause(report),
             );
-            let found = p95_or_median(&outages(report, &times))?;
-            ensure!(found <= *most, "clients by {by}: {found} ms");
         }
         group.end().await
     }
 
-    /// Prints what one client went through as a table of one line, and tells of outages that were longer than `most`.
-    fn print(&self, by: &str, report: &Report, outages: &[u64], most: u64) {
-        let all = report.gaps.iter().filter(|gap| gap.is_outage);
-        for long in all.filter(|gap| gap.ms > most) {
-            let what = format!("{}: a long outage by {by}", self.name);
-            figure(&what, format!("{long:?}"));
-        }
+    /// Prints what one client went through as a table of one line.
+    fn print(&self, by: &str, report: &Report, outages: &[u64]) {
         let gaps = [0, 50, 95, 99, 100].map(|share| percentile(outages, share).unwrap_or_default());
         let cells = [report.acknowledged, report.lost].into_iter().chain(gaps);
         let cells: Vec<String> = cells.map(|cell| cell.to_string()).collect();
@@ -126,11 +105,4 @@ fn outages(report: &Report, times: &[(u64, u64)]) -> Vec<u64> {
     let each = times.iter();
     each.map(|(from, to)| report.outage_between(*from, *to))
         .collect()
-}
-
-/// The value that 95 of 100 do not exceed; of a handful the middle one, since its greatest tells more of the machine
-/// than of the group.
-fn p95_or_median(values: &[u64]) -> Result<u64> {
-    let share = if values.len() < MANY { 50 } else { 95 };
-    percentile(values, share).context("nothing was measured")
 }

@@ -165,7 +165,7 @@ async fn a_person_looks_at_a_group_moves_its_master_and_has_it_restarted() -> Re
 
     let said = ask(&["explain"]).await?;
     ensure!(said.contains("ChoseMaster, "), "{said}");
-    ensure!(said.contains("It waits for nothing."), "{said}");
+    ensure!(said.contains("No problems or pending steps."), "{said}");
     ask(&["cli", "demo", "--", "SET", "tea", "green"]).await?;
     let said = ask(&["cli", "demo", "--", "GET", "tea"]).await?;
     ensure!(said == "green\n", "{said}");
@@ -251,7 +251,7 @@ async fn whoever_watches_sees_the_master_move() -> Result<()> {
     shows_the_master().await?;
     group.scene.delete_pipeline("demo").await?;
     terminal
-        .shows("This may be old: there is no Pipeline demo")
+        .shows("This may be out of date: there is no Pipeline demo")
         .await?;
     group.end().await
 }

@@ -119,7 +119,7 @@ async fn the_only_server_that_comes_back_empty_is_not_called_ready() -> Result<(
         .plugin(&verb)
         .await
         .map_err(|error| format!("{error:#}"));
-    ensure!(unasked.is_err_and(|said| said.contains("there is nobody to ask")));
+    ensure!(unasked.is_err_and(|said| said.contains("Pass --yes")));
     let terminal = Terminal::with(&group, &verb).await?;
     terminal.answer("Type the pod's name", &only).await?;
     terminal.answer("Type 'lose data'", "lose data").await?;

@@ -14,7 +14,7 @@ use crate::{
 
 /// What happens to a pod, mostly to the master's.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Blow {
+pub(in crate::stories) enum Blow {
     /// The Dukes are told to move the master.
     Order,
     /// Its pod is deleted as people do it.
@@ -54,7 +54,11 @@ impl Blow {
     }
 
     /// Strikes the master's pod, and waits until the group is whole with another one.
-    pub(super) async fn move_master(self, group: &Group<'_>, master: &str) -> Result<()> {
+    pub(in crate::stories) async fn move_master(
+        self,
+        group: &Group<'_>,
+        master: &str,
+    ) -> Result<()> {
         let epoch = group.scene.view("demo").await?.epoch;
         self.strike(group, master).await?;
         if self == Self::Drain {

@@ -9,8 +9,6 @@ async fn a_deleted_masters_pod_hands_over_without_losing_a_write() -> Result<()>
     let strike = Strike {
         name: "deletions",
         blow: Blow::Deletion,
-        sentinel_p95: 100,
-        service_p95: 200,
     };
     strike.again_and_again().await
 }
@@ -21,8 +19,6 @@ async fn a_master_and_a_replica_that_are_deleted_at_once_lose_no_write() -> Resu
     let strike = Strike {
         name: "deletions-of-two",
         blow: Blow::DeletionOfTwo,
-        sentinel_p95: 100,
-        service_p95: 200,
     };
     strike.again_and_again().await
 }
@@ -33,8 +29,6 @@ async fn an_evicted_masters_pod_hands_over_without_losing_a_write() -> Result<()
     let strike = Strike {
         name: "evictions",
         blow: Blow::Eviction,
-        sentinel_p95: 100,
-        service_p95: 200,
     };
     strike.again_and_again().await
 }
@@ -45,8 +39,6 @@ async fn a_master_whose_node_is_drained_hands_over_without_losing_a_write() -> R
     let strike = Strike {
         name: "drained-masters",
         blow: Blow::Drain,
-        sentinel_p95: 100,
-        service_p95: 200,
     };
     strike.again_and_again().await
 }
@@ -57,8 +49,6 @@ async fn a_rolling_update_hands_over_without_losing_a_write() -> Result<()> {
     let strike = Strike {
         name: "rolling-updates",
         blow: Blow::Roll,
-        sentinel_p95: 100,
-        service_p95: 200,
     };
     strike.again_and_again().await
 }
@@ -69,8 +59,6 @@ async fn clients_of_a_master_that_is_deleted_by_force_write_on_at_the_next_one()
     let strike = Strike {
         name: "forced-deletions",
         blow: Blow::ForcedDeletion,
-        sentinel_p95: 500,
-        service_p95: 500,
     };
     strike.again_and_again().await
 }

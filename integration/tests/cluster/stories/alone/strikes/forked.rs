@@ -1,6 +1,7 @@
 //! The master is moved while all servers write snapshots. Redis 7.0 then leaves the connections open that it cuts off.
 
 use anyhow::{Result, ensure};
+use integration::servers::REDIS_7_0;
 use serde_json::json;
 
 use super::blow::Blow;
@@ -17,7 +18,12 @@ const DELAY: &str = "60000";
 #[ignore = "told in the long form"]
 async fn a_master_that_is_moved_amid_snapshots_stays_where_it_is_put() -> Result<()> {
     let bed = Bed::alone().await?;
-    let group = Group::whole(&bed, "forked", &json!({})).await?;
+    let group = Group::whole(
+        &bed,
+        "forked",
+        &json!({ "pipeline": { "image": REDIS_7_0.image } }),
+    )
+    .await?;
     group.fill(KEYS).await?;
     let master = group.settled().await?;
     let clients = [

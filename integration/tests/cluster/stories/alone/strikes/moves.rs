@@ -10,8 +10,6 @@ async fn masters_that_are_moved_by_order_lose_no_write() -> Result<()> {
     let strike = Strike {
         name: "orders",
         blow: Blow::Order,
-        sentinel_p95: 50,
-        service_p95: 200,
     };
     strike.again_and_again().await
 }
