@@ -27,8 +27,6 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, field::Empty, info_span, warn};
 
 use self::{
-    cache::NamespacedName,
-    caches::{Caches, Guarded, Source},
     desired_state::{encryption::Known, passwords::KnownPasswords},
     memory::Memory,
     pass::pass,
@@ -37,6 +35,10 @@ use self::{
 };
 use crate::{
     api::FIELD_MANAGER,
+    kubernetes::{
+        cache::NamespacedName,
+        store::{self, Caches, Guarded, Source},
+    },
     metrics::{Metrics, Outcome},
     redis_client::{
         Pool,
@@ -46,20 +48,18 @@ use crate::{
 };
 
 pub mod apply;
-pub mod backoff;
-pub mod cache;
-pub mod caches;
 pub mod client_access;
 pub mod desired_state;
-pub mod drift;
 pub mod memory;
-pub mod object;
 pub mod observe;
-pub mod ownership;
 mod pass;
 pub mod plan;
 pub mod report;
 pub mod resolve;
+
+// Released paths of the modules that are now part of the Kubernetes layer.
+#[doc(hidden)]
+pub use crate::kubernetes::{backoff, cache, drift, kind as object, ownership, store as caches};
 
 /// How many Pipelines have a whole pass at once.
 const CONCURRENCY: usize = 16;
@@ -269,7 +269,7 @@ impl Controller {
         }
         // What was dropped half-way is begun anew.
         for pipeline in context.caches.pipelines.references() {
-            caches::tell(wake, pipeline);
+            store::tell(wake, pipeline);
         }
         let stopped = async {
             stop.cancelled().await;

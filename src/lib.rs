@@ -1,7 +1,7 @@
 //! The Pipeline operator: the Kubernetes side.
 //!
 //! `api` and `render` say what a Pipeline is and which objects it has; `controller` keeps the
-//! cluster so: observe → resolve → plan → apply → report. `kubernetes_client` talks to the API server, `redis_client` to
+//! cluster so: observe → resolve → plan → apply → report. `kubernetes` talks to the API server, `redis_client` to
 //! data nodes and Dukes, `leadership` decides which replica of the operator works, `serve`, `metrics`,
 //! `telemetry` and `shutdown` are what every server needs. `plugin` is another program, for people at a
 //! terminal. Nothing here decides who is master.
@@ -10,7 +10,7 @@ pub mod api;
 pub mod certificate;
 pub mod cli;
 pub mod controller;
-mod kubernetes_client;
+pub mod kubernetes;
 pub mod leadership;
 pub mod metrics;
 pub mod plugin;

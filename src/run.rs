@@ -15,7 +15,7 @@ use tracing::{error, info, warn};
 use crate::{
     cli::Run,
     controller::{Controller, Setup, resolve::Defaults},
-    kubernetes_client,
+    kubernetes,
     leadership::{Leader, LeaseLost, isolation::Isolation},
     metrics::Metrics,
     serve::{self, Readiness},
@@ -47,10 +47,10 @@ pub async fn run(arguments: Run) -> anyhow::Result<()> {
     allow_all_files();
     let config = Config::infer().await.context("finding the API server")?;
     let metrics = Arc::new(Metrics::new());
-    let requests = kubernetes_client::for_requests(config.clone(), &metrics)
+    let requests = kubernetes::client::for_requests(config.clone(), &metrics)
         .context("creating the API client")?;
     let watches =
-        kubernetes_client::for_watches(config, &metrics).context("creating the watch client")?;
+        kubernetes::client::for_watches(config, &metrics).context("creating the watch client")?;
     let readiness = Arc::new(Readiness::default());
     // Probes are answered until the very end: giving the lease back takes a moment.
     let serving = serve::serve(

@@ -18,15 +18,17 @@ use kube::Client;
 use tracing::{debug, debug_span, field::Empty, info, warn};
 
 use super::{
-    caches::Caches,
     memory::Memory,
-    object::{Kind, Object},
     observe::ANSWER_LIMIT,
-    ownership::Owner,
     plan::step::{Action, Step},
 };
 use crate::{
     api::label::ROLE_MASTER,
+    kubernetes::{
+        kind::{Kind, Object},
+        ownership::Owner,
+        store::Caches,
+    },
     metrics::{Metrics, Outcome},
     redis_client::{Credentials, Pool, duke, node},
     render::user::Identity,

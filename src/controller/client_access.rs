@@ -8,9 +8,9 @@ use std::fmt;
 
 use k8s_openapi::api::core::v1::Secret;
 
-use super::caches::named_secret::Reading;
 use crate::{
     api::{access::ClientAccess, condition::Reason, resolved::Auth},
+    kubernetes::store::named_secret::Reading,
     render::client,
 };
 

@@ -13,10 +13,8 @@ use kube::ResourceExt as _;
 
 use self::{encryption::Wish, passwords::KnownPasswords};
 use super::{
-    caches::Caches,
     client_access::{Login, overwritten::PasswordHistory},
     observe::{self, PodFacts, Questions},
-    ownership::{Owner, Ownership},
     plan::{Requirements, config_file::ConfigFile, credentials::PasswordStatus},
     resolve::{Defaults, resolve},
 };
@@ -30,6 +28,10 @@ use crate::{
         resolved::Resolved,
     },
     certificate::Authority,
+    kubernetes::{
+        ownership::{Owner, Ownership},
+        store::Caches,
+    },
     redis_client::{Credentials, Tls, node},
     render::{
         AddressFamily, Passwords, server_config,

@@ -12,12 +12,15 @@ use std::{
 use jiff::Timestamp;
 
 pub use self::unkept::Unkept;
-use super::{
-    backoff::{Refusal, doubled},
-    object::{Kind, ObjectId},
-    observe::{Kubelet, Observation, warning::Warning},
+use super::observe::{Kubelet, Observation, warning::Warning};
+use crate::{
+    api::names::Names,
+    kubernetes::{
+        backoff::{Refusal, doubled},
+        kind::{Kind, ObjectId},
+    },
+    redis_client::duke::Member,
 };
-use crate::{api::names::Names, redis_client::duke::Member};
 
 mod unkept;
 

@@ -16,16 +16,16 @@ use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Pod, discovery::v1::Endp
 use kube::ResourceExt as _;
 use tracing::{debug_span, field::Empty};
 
-use super::{
-    caches::Caches,
-    object::{Object, ObjectId},
-    ownership::{Owner, Ownership},
-};
 use crate::{
     api::{
         DUKE_PORT, Pipeline, PipelineStatus, REDIS_PORT,
         label::{self, Component},
         names::Names,
+    },
+    kubernetes::{
+        kind::{Object, ObjectId},
+        ownership::{Owner, Ownership},
+        store::Caches,
     },
     redis_client::{
         Credentials, Error, Pool,
@@ -36,10 +36,11 @@ use crate::{
     telemetry::traces::within,
 };
 
+pub use crate::kubernetes::pod::has_ended;
 pub use agent::{Lineage, LineageEnd, PodPasswords};
 pub use claim::ClaimFacts;
 pub use kubelet::{Kubelet, ask as ask_kubelets};
-pub use pod::{Hindrance, MainContainer, Phase, PodFacts, has_ended};
+pub use pod::{Hindrance, MainContainer, Phase, PodFacts};
 pub use switch::observe_urgently;
 
 pub mod warning;

@@ -11,7 +11,6 @@ use tracing::debug;
 use super::{
     Context, Error, Group,
     apply::{self, Execution, Executor},
-    cache::NamespacedName,
     desired_state::{DesiredState, InvalidSpec, passwords::KnownPasswords},
     group,
     memory::Inquiry,
@@ -21,6 +20,7 @@ use super::{
 };
 use crate::{
     api::{Pipeline, PipelineSpec, names::Names},
+    kubernetes::cache::NamespacedName,
     redis_client::{Credentials, listen::Targets},
 };
 

@@ -26,16 +26,16 @@ use self::{
     situation::Situation,
     status::{Decisions, figures::Figures, phase},
     step::Step,
+    tls::Wish,
 };
 use super::{
     client_access::{Decision, overwritten::PasswordHistory, user::UserDecision},
-    desired_state::encryption::Wish,
     memory::Memory,
-    object::{Kind, Object, ObjectId},
     observe::Observation,
 };
 use crate::{
     api::{Durability, PipelineStatus, label, names::Names},
+    kubernetes::kind::{Kind, Object, ObjectId},
     render::{ApplicationUser, server_config::Files, tls::Bundle, user::rotation::NextStage},
 };
 
@@ -54,6 +54,7 @@ pub mod settings;
 pub mod situation;
 pub mod status;
 pub mod step;
+pub(super) mod tls;
 
 #[cfg(test)]
 mod tests;

@@ -15,9 +15,6 @@ use self::api::{Api, EvictionRefusal, Fault};
 use super::{
     Context, Groups, NamespacedName,
     apply::Executor,
-    backoff,
-    cache::Cache,
-    caches::{Caches, OnDemand, named_secret::NamedSecrets, terminated_pods::TerminatedPods},
     desired_state::passwords::KnownPasswords,
     group,
     memory::Memory,
@@ -25,7 +22,16 @@ use super::{
     plan::step::{Action, Removal, Step},
     resolve::Defaults,
 };
-use crate::{api::Pipeline, metrics::Metrics, redis_client::listen::Listeners};
+use crate::{
+    api::Pipeline,
+    kubernetes::{
+        backoff,
+        cache::Cache,
+        store::{Caches, OnDemand, named_secret::NamedSecrets, terminated_pods::TerminatedPods},
+    },
+    metrics::Metrics,
+    redis_client::listen::Listeners,
+};
 
 mod api;
 mod auth;

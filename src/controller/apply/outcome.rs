@@ -5,10 +5,10 @@ use std::time::Instant;
 use super::Error;
 use crate::{
     controller::{
-        backoff::{self, Refusal},
         memory::{AcceptedMove, Attempt, Memory, Setting},
         plan::step::{Action, Step},
     },
+    kubernetes::backoff::{self, Refusal},
     render::ApplicationUser,
 };
 

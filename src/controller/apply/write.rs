@@ -19,12 +19,12 @@ use super::{
 };
 use crate::{
     api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label},
-    controller::{
+    controller::plan::step::Removal,
+    kubernetes::{
         cache::Cache,
-        caches::Caches,
-        object::{Kind, Object, Owned},
+        kind::{Kind, Object, Owned},
         ownership::Ownership,
-        plan::step::Removal,
+        store::Caches,
     },
 };
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::{FIELD, passwords};
 use crate::{
     api::access::ClientAccess,
-    controller::caches::named_secret::Reading,
+    kubernetes::store::named_secret::Reading,
     render::{client, user::rotation::end_of_former},
 };
 

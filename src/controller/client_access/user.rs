@@ -4,7 +4,7 @@
 use super::passwords;
 use crate::{
     api::{condition::Reason, resolved::User},
-    controller::caches::named_secret::Reading,
+    kubernetes::store::named_secret::Reading,
     render::{ApplicationUser, client},
 };
 

@@ -11,14 +11,12 @@ use crate::{
         access::CLIENT_USER,
         resolved::{Auth, Resolved},
     },
-    controller::{
-        caches::{Caches, named_secret::Reading},
-        client_access::{
-            self, Decision, Facts, Login,
-            overwritten::{PasswordHistory, Source},
-            user::UserDecision,
-        },
+    controller::client_access::{
+        self, Decision, Facts, Login,
+        overwritten::{PasswordHistory, Source},
+        user::UserDecision,
     },
+    kubernetes::store::{Caches, named_secret::Reading},
     render::{
         Passwords,
         user::{Identity, application},

@@ -14,9 +14,9 @@ use crate::{
     api::{label, resolved::Resolved},
     controller::{
         client_access::{Login, overwritten::HISTORY_JSON},
-        object::Object,
         plan::{Kept, Render, RenderInput, RenderSlices, roles::Endpoints},
     },
+    kubernetes::kind::Object,
     render::{self, AddressFamily, Objects, Slices, hash, server_config, tls::Bundle},
 };
 

@@ -13,7 +13,7 @@ use crate::{
         label::{self, Component},
         names::{DATA_VOLUME, Names},
     },
-    controller::caches::{Caches, Claim},
+    kubernetes::store::{Caches, Claim},
 };
 
 /// A volume claim, as far as it tells of data.

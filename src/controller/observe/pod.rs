@@ -9,6 +9,7 @@ use kube::ResourceExt as _;
 use super::trouble;
 use crate::{
     api::{label, names::DATA_VOLUME},
+    kubernetes::pod::{is_terminated, main_status},
     render::{pod::HTTPS, server_config::DATA_FOLDER},
 };
 
@@ -225,13 +226,6 @@ fn main_container(status: Option<&ContainerStatus>) -> MainContainer {
     }
 }
 
-/// The main container bears the name of the pod's component.
-fn main_status(pod: &Pod) -> Option<&ContainerStatus> {
-    let component = pod.metadata.labels.as_ref()?.get(label::COMPONENT)?;
-    let mut all = pod.status.as_ref()?.container_statuses.iter().flatten();
-    all.find(|status| status.name == *component)
-}
-
 fn hindrance(pod: &Pod) -> Option<Hindrance> {
     main_status(pod).filter(|main| main.ready)?;
     let status = pod.status.as_ref()?;
@@ -259,11 +253,6 @@ fn is_running(status: &ContainerStatus) -> bool {
     state.is_some_and(|state| state.running.is_some())
 }
 
-fn is_terminated(status: &ContainerStatus) -> bool {
-    let state = status.state.as_ref();
-    state.is_some_and(|state| state.terminated.is_some())
-}
-
 fn ran_before(status: &ContainerStatus) -> bool {
     let before = status.last_state.as_ref();
     status.restart_count > 0
@@ -281,13 +270,6 @@ fn claim(pod: &Pod) -> Option<String> {
     let name = data.map_or(DATA_VOLUME, |mount| &mount.name);
     let volume = spec.volumes.iter().flatten().find(|it| it.name == name)?;
     Some(volume.persistent_volume_claim.as_ref()?.claim_name.clone())
-}
-
-/// Whether the kubelet saw the main container's process end for good before the pod was removed. A pod
-/// that was removed by force, without its kubelet, still says that it runs.
-#[must_use]
-pub fn has_ended(pod: &Pod) -> bool {
-    pod.metadata.deletion_timestamp.is_some() && main_status(pod).is_some_and(is_terminated)
 }
 
 #[cfg(test)]

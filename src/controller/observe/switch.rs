@@ -10,7 +10,7 @@ use futures::{StreamExt as _, stream::FuturesUnordered};
 use super::{Answer, Observation, Questions, ask_duke, read};
 use crate::{
     api::Pipeline,
-    controller::caches::Caches,
+    kubernetes::store::Caches,
     redis_client::{Pool, duke::DukeReport},
 };
 

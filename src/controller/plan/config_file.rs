@@ -19,10 +19,8 @@ use duke_core::settings::Durability;
 use super::{settings::outcome::Settings, situation::Situation};
 use crate::{
     api::condition::Reason,
-    controller::{
-        object::{Kind, Object, ObjectId},
-        observe::{DataPod, MainContainer},
-    },
+    controller::observe::{DataPod, MainContainer},
+    kubernetes::kind::{Kind, Object, ObjectId},
     redis_client::node::{NodeReport, WriteLog},
     render::server_config::{Candidate, Files, name_of, speaks_tls, told_name, with_tls},
 };

@@ -7,11 +7,9 @@ use super::{
     situation::Situation,
     status::{self, figures::Figures},
 };
-use crate::controller::{
-    desired_state::encryption::Wish,
-    memory::Memory,
-    object::{Kind, Object},
-    observe::Observation,
+use crate::{
+    controller::{memory::Memory, observe::Observation, plan::tls::Wish},
+    kubernetes::kind::{Kind, Object},
 };
 
 /// Why a group is only served as it is.

@@ -13,10 +13,12 @@ use super::{
 use crate::{
     api::names::Names,
     controller::{
-        drift,
         memory::{Drift, Memory},
-        object::{Kind, Object, ObjectId},
         observe::Observation,
+    },
+    kubernetes::{
+        drift,
+        kind::{Kind, Object, ObjectId},
     },
 };
 

@@ -32,7 +32,8 @@ use crate::{
         condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
         label::{self, Component},
     },
-    controller::{memory::Memory, object::Kind, observe::DataPod},
+    controller::{memory::Memory, observe::DataPod},
+    kubernetes::kind::Kind,
     redis_client::node::Role,
 };
 

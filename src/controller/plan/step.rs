@@ -6,10 +6,8 @@ use jiff::Timestamp;
 
 use crate::{
     api::{PipelineStatus, access::ClientAccess},
-    controller::{
-        object::{Kind, Object, ObjectId},
-        observe::PodFacts,
-    },
+    controller::observe::PodFacts,
+    kubernetes::kind::{Kind, Object, ObjectId},
     redis_client::{
         duke::{Member, Roster, Seed},
         node::Expected,

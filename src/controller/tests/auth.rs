@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use super::{PIPELINE, SECRET, api::Api, caches, cluster, key, operator, settle};
 use crate::{
     api::{access::ClientAccess, rights},
-    controller::{Context, caches::named_secret::Reading},
+    controller::Context,
+    kubernetes::store::named_secret::Reading,
     render::{ApplicationUser, client, user::access_in_force},
 };
 

@@ -8,7 +8,7 @@ use super::{
     auth::{BINDING, has_served, held, operator_reading},
     caches, cluster, key, operator, settle,
 };
-use crate::controller::caches::named_secret::Reading;
+use crate::kubernetes::store::named_secret::Reading;
 
 const MOUNTED: &str = "/api/v1/namespaces/tea/secrets/pipeline-oolong-tls";
 const AUTHORITY: &str = "/api/v1/namespaces/tea/secrets/pipeline-oolong-ca";

@@ -8,14 +8,16 @@ use std::time::Duration;
 
 use k8s_openapi::api::apps::v1::Deployment;
 
-use crate::controller::{
-    backoff::doubled,
-    memory::{Crowding, Memory},
-    plan::{
-        situation::Situation,
-        status::spread::Crowd,
-        step::{Action, Removal, Step},
+use crate::{
+    controller::{
+        memory::{Crowding, Memory},
+        plan::{
+            situation::Situation,
+            status::spread::Crowd,
+            step::{Action, Removal, Step},
+        },
     },
+    kubernetes::backoff::doubled,
 };
 
 /// How long a node has to be crowded: the others may be about to get their Dukes.

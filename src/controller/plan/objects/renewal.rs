@@ -11,16 +11,18 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 
 use super::{Changes, mounts};
-use crate::controller::{
-    memory::Memory,
-    object::Kind,
-    observe::PodFacts,
-    plan::{
-        order::rotation,
-        settings::encryption,
-        situation::Situation,
-        step::{Action, Step},
+use crate::{
+    controller::{
+        memory::Memory,
+        observe::PodFacts,
+        plan::{
+            order::rotation,
+            settings::encryption,
+            situation::Situation,
+            step::{Action, Step},
+        },
     },
+    kubernetes::kind::Kind,
 };
 
 /// How long kubelets are given to hear of a Secret. One that is asked before that writes the old files again.

@@ -17,10 +17,10 @@ use serde_json::Value;
 
 use crate::{
     api::label::{MADE_FOR, RESTARTED_AT, TEMPLATE},
-    controller::{
+    controller::observe::Observation,
+    kubernetes::{
         drift,
-        object::{Kind, Object},
-        observe::Observation,
+        kind::{Kind, Object},
     },
     render::hash,
 };

@@ -2,14 +2,16 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use crate::controller::{
-    backoff,
-    memory::Memory,
-    observe::DataPod,
-    plan::{
-        situation::Situation,
-        step::{Action, Step},
+use crate::{
+    controller::{
+        memory::Memory,
+        observe::DataPod,
+        plan::{
+            situation::Situation,
+            step::{Action, Step},
+        },
     },
+    kubernetes::backoff,
 };
 
 /// How long a Duke that was asked to move the master is given before it is asked again.

@@ -27,12 +27,12 @@ use crate::{
     },
     certificate::Certificate,
     controller::{
-        desired_state::encryption::Wish,
         memory::Memory,
         observe::{DataPod, DukePod, MainContainer, Phase, PodFacts},
         plan::{
             situation::Situation,
             step::{Action, Step},
+            tls::Wish,
         },
     },
     redis_client::{

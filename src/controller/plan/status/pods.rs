@@ -13,10 +13,10 @@ use crate::{
         label,
     },
     controller::{
-        object::Kind,
         observe::{DataPod, PodFacts},
         plan::{membership, roll::Roll, situation::Situation},
     },
+    kubernetes::kind::Kind,
     redis_client::node::Unwritten,
 };
 

@@ -11,11 +11,13 @@ use crate::{
         condition::{ConditionType, Reason},
     },
     certificate::Certificate,
-    controller::{
-        desired_state::encryption::{Offer, Wish},
-        object::{Kind, Object, ObjectId},
-        plan::{settings::encryption, situation::Situation, step::Action},
+    controller::plan::{
+        settings::encryption,
+        situation::Situation,
+        step::Action,
+        tls::{Offer, Wish},
     },
+    kubernetes::kind::{Kind, Object, ObjectId},
     redis_client::node::Role,
     render::tls::Bundle,
 };

@@ -19,7 +19,6 @@ use crate::{
     controller::{
         client_access::overwritten::PasswordHistory,
         memory::Memory,
-        object::{Kind, Object, ObjectId},
         observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase},
         plan::{
             Halt, Kept, Plan, Render, RenderInput, RenderSlices, Requirements,
@@ -27,6 +26,7 @@ use crate::{
             step::Action,
         },
     },
+    kubernetes::kind::{Kind, Object, ObjectId},
     redis_client::{
         duke::{DukeReport, KnownNode},
         node::NodeReport,

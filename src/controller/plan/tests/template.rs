@@ -16,10 +16,8 @@ use crate::{
         condition::{ConditionType, Reason},
         label,
     },
-    controller::{
-        object::{Kind, Object},
-        plan::objects::template::keep,
-    },
+    controller::plan::objects::template::keep,
+    kubernetes::kind::{Kind, Object},
 };
 
 fn template(image: &str, policy: Option<&str>) -> PodTemplateSpec {

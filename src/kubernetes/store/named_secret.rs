@@ -22,7 +22,7 @@ use tokio::{
 };
 
 use super::{Guarded, tell};
-use crate::controller::cache::{NamespacedName, answer, is_refusal};
+use crate::kubernetes::cache::{NamespacedName, answer, is_refusal};
 
 /// How long a pass waits for a Secret that was never read; a change wakes the next pass anyway.
 const FIRST_READING: Duration = Duration::from_secs(1);

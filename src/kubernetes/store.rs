@@ -28,7 +28,7 @@ use tokio::{
 use self::{named_secret::NamedSecrets, terminated_pods::TerminatedPods};
 use super::{
     cache::{Cache, Change},
-    object::{Object, Owned},
+    kind::{Object, Owned},
     ownership::{Owner, Ownership},
 };
 use crate::api::{
@@ -268,7 +268,7 @@ fn owners_of(claim: &Claim) -> Vec<ObjectRef<Guarded>> {
 }
 
 /// A receiver that is gone means that the work is over.
-pub(super) fn tell(wake: &UnboundedSender<ObjectRef<Guarded>>, pipeline: ObjectRef<Guarded>) {
+pub(crate) fn tell(wake: &UnboundedSender<ObjectRef<Guarded>>, pipeline: ObjectRef<Guarded>) {
     if wake.send(pipeline).is_err() {
         tracing::debug!("dropped a wake-up during shutdown");
     }

@@ -310,7 +310,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
 }
 
 /// What the API server said to a watch that did not begin, if it answered.
-pub(in crate::controller) fn answer(error: &watcher::Error) -> Option<&Status> {
+pub(super) fn answer(error: &watcher::Error) -> Option<&Status> {
     if let watcher::Error::InitialListFailed(kube::Error::Api(status))
     | watcher::Error::WatchStartFailed(kube::Error::Api(status)) = error
     {
@@ -321,7 +321,7 @@ pub(in crate::controller) fn answer(error: &watcher::Error) -> Option<&Status> {
 }
 
 /// Whether we lack the right to a watch.
-pub(in crate::controller) fn is_refusal(error: &watcher::Error) -> bool {
+pub(super) fn is_refusal(error: &watcher::Error) -> bool {
     answer(error).is_some_and(|status| status.code == 403)
 }
 

@@ -11,7 +11,7 @@ use std::{
 
 use k8s_openapi::api::core::v1::Pod;
 
-use crate::controller::observe::has_ended;
+use crate::kubernetes::pod::has_ended;
 
 /// How many pods are remembered; the oldest are forgotten first.
 const REMEMBERED: usize = 4_096;
