@@ -325,7 +325,7 @@ fn listeners(
 impl Context {
     fn forget(&self, key: &NamespacedName) {
         let (namespace, name) = key;
-        self.listeners.retain(|other| other != key);
+        self.listeners.forget(key);
         self.caches.named_secrets.forget(key);
         self.groups
             .lock()

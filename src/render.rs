@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, fmt};
 
 use duke_core::settings::Encryption;
 use k8s_openapi::{
+    ByteString,
     api::{
         apps::v1::{Deployment, StatefulSet},
         core::v1::{ConfigMap, Secret, Service},
@@ -41,12 +42,17 @@ pub use user::{
 };
 
 use self::server_config::Files;
-use crate::api::{
-    access::ClientAccess,
-    cert_manager::Certificate,
-    label::{self, Component},
-    prometheus::{PodMonitor, PrometheusRule},
-    resolved::{Auth, Resolved},
+use crate::{
+    api::{
+        Durability, IssuerRef,
+        access::ClientAccess,
+        cert_manager::Certificate,
+        label::{self, Component},
+        prometheus::{PodMonitor, PrometheusRule},
+        resolved::{Auth, Resolved},
+    },
+    certificate::Authority,
+    kubernetes::kind::Object,
 };
 
 /// All objects of a Pipeline that do not follow the pods of the moment, in an order in which they
@@ -95,6 +101,57 @@ pub struct Objects {
     pub prometheus_rule: Option<PrometheusRule>,
 }
 
+impl Objects {
+    /// Lists the objects in the order in which they are applied.
+    pub(crate) fn into_list(self) -> Vec<Object> {
+        let Self {
+            users,
+            tls,
+            authority,
+            certificate,
+            data_config,
+            duke_config,
+            data_service,
+            replicas_service,
+            pods_service,
+            duke_service,
+            data_budget,
+            duke_budget,
+            data_policy,
+            duke_policy,
+            stateful_set,
+            deployment,
+            client,
+            binding,
+            pod_monitor,
+            prometheus_rule,
+        } = self;
+        let all = [
+            certificate.map(Object::from),
+            Some(users.into()),
+            authority.map(Object::from),
+            tls.map(Object::from),
+            data_policy.map(Object::from),
+            duke_policy.map(Object::from),
+            Some(data_config.into()),
+            Some(duke_config.into()),
+            Some(pods_service.into()),
+            Some(stateful_set.into()),
+            Some(deployment.into()),
+            Some(data_service.into()),
+            Some(duke_service.into()),
+            Some(replicas_service.into()),
+            Some(data_budget.into()),
+            Some(duke_budget.into()),
+            client.map(Object::from),
+            binding.map(Object::from),
+            pod_monitor.map(Object::from),
+            prometheus_rule.map(Object::from),
+        ];
+        all.into_iter().flatten().collect()
+    }
+}
+
 impl fmt::Debug for Objects {
     /// Names them only: one of them holds passwords.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -105,7 +162,44 @@ impl fmt::Debug for Objects {
     }
 }
 
+/// What the objects depend on besides the spec: credentials, and how far each change has progressed.
+pub(crate) struct State<'a> {
+    pub(crate) passwords: &'a Passwords,
+    pub(crate) clients: &'a ClientAccess,
+    pub(crate) users: &'a BTreeMap<String, ApplicationUser>,
+    /// The key and content of the record of overwritten passwords.
+    pub(crate) password_history: Option<(&'a str, &'a [u8])>,
+    /// What the binding Secret contains, once that is known.
+    pub(crate) binding: Option<Binding<'a>>,
+    pub(crate) files: &'a Files,
+    pub(crate) data_replicas: u16,
+    pub(crate) duke_replicas: u32,
+    /// Whether the Dukes have no state, so that all can be replaced at once.
+    pub(crate) has_blank_dukes: bool,
+    /// The durability class that Dukes start with.
+    pub(crate) durability: Durability,
+    /// The TLS mode that Dukes start with.
+    pub(crate) encryption: Encryption,
+    /// Why no data pod may be evicted, if so.
+    pub(crate) data_budget_closed: Option<&'a str>,
+    /// Why no Duke may be evicted, if so.
+    pub(crate) duke_budget_closed: Option<&'a str>,
+    pub(crate) tls: Option<&'a tls::Bundle>,
+    /// The CA, if the operator issues the certificate.
+    pub(crate) authority: Option<&'a Authority>,
+    /// The issuer, if cert-manager does.
+    pub(crate) issuer: Option<&'a IssuerRef>,
+}
+
+/// How the binding Secret tells applications to authenticate.
+#[derive(Clone, Copy)]
+pub(crate) struct Binding<'a> {
+    pub(crate) password: Option<&'a [u8]>,
+}
+
 /// Renders all objects of a Pipeline whose clients may log in as given, or as one of the users of applications.
+///
+/// Assumes that no change is in progress, and omits the objects that need a certificate or a client password.
 #[must_use]
 pub fn objects(
     resolved: &Resolved,
@@ -113,35 +207,86 @@ pub fn objects(
     clients: &ClientAccess,
     users: &BTreeMap<String, ApplicationUser>,
 ) -> Objects {
+    let state = State {
+        passwords,
+        clients,
+        users,
+        password_history: None,
+        binding: None,
+        files: &Files::of(resolved),
+        data_replicas: resolved.data.replicas,
+        duke_replicas: resolved.duke.replicas.into(),
+        has_blank_dukes: false,
+        durability: resolved.durability,
+        encryption: Encryption::default(),
+        data_budget_closed: None,
+        duke_budget_closed: None,
+        tls: None,
+        authority: None,
+        issuer: None,
+    };
+    objects_with(resolved, &state)
+}
+
+/// Renders each object of a Pipeline for the given state.
+pub(crate) fn objects_with(resolved: &Resolved, state: &State<'_>) -> Objects {
+    let mut stateful_set = stateful_set::stateful_set(resolved);
+    stateful_set.spec.replicas = Some(state.data_replicas.into());
+    let mut deployment = deployment::deployment(resolved);
+    deployment.spec.replicas = i32::try_from(state.duke_replicas).ok();
+    if state.has_blank_dukes {
+        deployment::replace_at_once(&mut deployment);
+    }
+    let for_dukes = Resolved {
+        durability: state.durability,
+        ..resolved.clone()
+    };
     let is_generated = resolved.auth == Auth::Generated;
     let access = resolved.network.as_ref();
     Objects {
-        users: hash::stamp(user::secret(resolved, passwords, clients, users)),
-        tls: None,
-        authority: None,
-        certificate: None,
-        data_config: hash::stamp(server_config::config_map(resolved, &Files::of(resolved))),
-        duke_config: hash::stamp(duke_config::config_map(resolved, Encryption::default())),
+        users: users_secret(resolved, state),
+        tls: state.tls.map(|bundle| hash::stamp(bundle.secret(resolved))),
+        authority: state.authority.zip(state.tls).map(|(ca, bundle)| {
+            hash::stamp(tls::authority_secret(resolved, ca, &bundle.authorities))
+        }),
+        certificate: state
+            .issuer
+            .map(|issuer| hash::stamp(tls::certificate::wanted(resolved, issuer))),
+        data_config: hash::stamp(server_config::config_map(resolved, state.files)),
+        duke_config: hash::stamp(duke_config::config_map(&for_dukes, state.encryption)),
         data_service: hash::stamp(service::data(resolved)),
         replicas_service: hash::stamp(service::replicas(resolved)),
         pods_service: hash::stamp(service::pods(resolved)),
         duke_service: hash::stamp(service::duke(resolved)),
-        data_budget: hash::stamp(budget::data(resolved, None)),
-        duke_budget: hash::stamp(budget::duke(resolved, None)),
+        data_budget: hash::stamp(budget::data(resolved, state.data_budget_closed)),
+        duke_budget: hash::stamp(budget::duke(resolved, state.duke_budget_closed)),
         data_policy: access.map(|access| hash::stamp(network_policy::data(resolved, access))),
         duke_policy: access.map(|access| hash::stamp(network_policy::duke(resolved, access))),
-        stateful_set: hash::stamp(stateful_set::stateful_set(resolved)),
-        deployment: hash::stamp(deployment::deployment(resolved)),
+        stateful_set: hash::stamp(stateful_set),
+        deployment: hash::stamp(deployment),
         client: is_generated.then(|| {
             hash::stamp(client::secret(
                 resolved,
-                passwords.of(user::Identity::Client),
+                state.passwords.of(user::Identity::Client),
             ))
         }),
-        binding: None,
+        binding: state
+            .binding
+            .map(|it| hash::stamp(binding::secret(resolved, it.password, state.tls))),
         pod_monitor: monitoring::pod_monitor(resolved).map(hash::stamp),
         prometheus_rule: monitoring::prometheus_rule(resolved).map(hash::stamp),
     }
+}
+
+fn users_secret(resolved: &Resolved, state: &State<'_>) -> Secret {
+    let mut secret = user::secret(resolved, state.passwords, state.clients, state.users);
+    if let Some((key, history)) = state.password_history {
+        // Released operators hash in two stages. Another hash would rewrite the Secret on upgrade.
+        secret = hash::stamp(secret);
+        let data = secret.data.get_or_insert_default();
+        data.insert(key.to_owned(), ByteString(history.to_vec()));
+    }
+    hash::stamp(secret)
 }
 
 /// The metadata of an owned object.

@@ -21,6 +21,8 @@ pub enum ConditionType {
     TlsReady,
     /// There is a master, and it takes writes.
     MasterAvailable,
+    /// The Dukes are performing a planned switchover. Present only while they are.
+    SwitchingOver,
     /// A majority of the Dukes is alive, has memory, and agrees.
     DukesAgree,
     /// Every wanted replica follows the master.
@@ -63,6 +65,7 @@ impl ConditionType {
             Self::CredentialsApplied => "CredentialsApplied",
             Self::TlsReady => "TLSReady",
             Self::MasterAvailable => "MasterAvailable",
+            Self::SwitchingOver => "SwitchingOver",
             Self::DukesAgree => "DukesAgree",
             Self::ReplicasInSync => "ReplicasInSync",
             Self::ConfigApplied => "ConfigApplied",

@@ -231,7 +231,7 @@ impl Executor<'_> {
                 id,
                 uid,
                 resource_version,
-            } => self.delete(id.kind, &id.name, uid, resource_version).await,
+            } => self.delete(id, uid, resource_version).await,
             Action::DeletePod { name, uid, removal } => self.delete_pod(name, uid, removal).await,
             Action::LabelPod {
                 name,

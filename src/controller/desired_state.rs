@@ -8,6 +8,7 @@ use std::{
     sync::Arc,
 };
 
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
 
@@ -56,6 +57,8 @@ pub struct DesiredState {
     resolved: Resolved,
     /// What the next passwords are made from.
     random: [u8; RANDOM_BYTES],
+    /// The time for rendering, which reads no clock.
+    now: Timestamp,
     /// Whether the group's own passwords are being changed, or are to be.
     is_being_changed: bool,
     clients: ClientAccess,
@@ -164,6 +167,7 @@ impl DesiredState {
             clients: logins.clients.access,
             login: logins.login,
             random: rand::random(),
+            now: Timestamp::now(),
             is_being_changed: is_ordered || !passwords.are_at_rest(),
             family,
             resolved,

@@ -23,7 +23,7 @@ use crate::{
         names::Names,
     },
     kubernetes::{
-        kind::{Object, ObjectId},
+        kind::{Kind, Object, ObjectId},
         ownership::{Owner, Ownership},
         store::Caches,
     },
@@ -161,22 +161,10 @@ impl Observation {
     #[must_use]
     pub fn stateful_set(&self, names: &Names) -> Option<&StatefulSet> {
         let id = ObjectId {
-            kind: super::object::Kind::StatefulSet,
+            kind: Kind::StatefulSet,
             name: names.data(),
         };
-        match self.live.get(&id)? {
-            Object::StatefulSet(live) => Some(live),
-            Object::Certificate(_)
-            | Object::ConfigMap(_)
-            | Object::Deployment(_)
-            | Object::DisruptionBudget(_)
-            | Object::EndpointSlice(_)
-            | Object::NetworkPolicy(_)
-            | Object::PodMonitor(_)
-            | Object::PrometheusRule(_)
-            | Object::Secret(_)
-            | Object::Service(_) => None,
-        }
+        self.live.get(&id)?.downcast()
     }
 
     /// The data pod at an address, the one that is not ended if there are several.
@@ -398,7 +386,9 @@ fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
 /// The ready pods that the EndpointSlice controller has found for the master's port, also while they are being deleted.
 fn selected(caches: &Caches, namespace: &str, names: &Names) -> BTreeSet<IpAddr> {
     let service = names.data();
-    let found = caches.slices.select(|slice| {
+    // Kubernetes copies the labels of a Service to its slices.
+    let mut found = caches.slices.of_pipeline(namespace, names.pipeline());
+    found.retain(|slice| {
         let labels = slice.metadata.labels.as_ref();
         let is = |key: &str, value: &str| {
             labels
@@ -406,9 +396,7 @@ fn selected(caches: &Caches, namespace: &str, names: &Names) -> BTreeSet<IpAddr>
                 .map(String::as_str)
                 == Some(value)
         };
-        slice.metadata.namespace.as_deref() == Some(namespace)
-            && is(label::SERVICE_NAME, &service)
-            && is(label::SLICE_MANAGER, label::SLICE_CONTROLLER)
+        is(label::SERVICE_NAME, &service) && is(label::SLICE_MANAGER, label::SLICE_CONTROLLER)
     });
     let leads_to_master = |slice: &&Arc<EndpointSlice>| {
         let mut ports = slice.ports.iter().flatten();
@@ -437,11 +425,11 @@ pub(super) fn pods(
     component: Component,
 ) -> Vec<Arc<Pod>> {
     let wanted = label::selector(names.pipeline(), component);
-    caches.pods.select(|pod| {
-        let labels = pod.metadata.labels.as_ref();
-        pod.metadata.namespace.as_deref() == Some(namespace)
-            && wanted
-                .iter()
-                .all(|(key, value)| labels.and_then(|labels| labels.get(key)) == Some(value))
-    })
+    let mut pods = caches.pods.of_pipeline(namespace, names.pipeline());
+    pods.retain(|pod| {
+        wanted
+            .iter()
+            .all(|(key, value)| pod.labels().get(key) == Some(value))
+    });
+    pods
 }

@@ -25,7 +25,7 @@ use self::{
     seeding::Seeding,
     situation::Situation,
     status::{Decisions, figures::Figures, phase},
-    step::Step,
+    step::{Action, Step},
     tls::Wish,
 };
 use super::{
@@ -189,7 +189,7 @@ impl Plan {
     pub fn records_seed(&self) -> bool {
         self.steps
             .iter()
-            .any(|step| step.action.name() == "RecordSeed")
+            .any(|step| matches!(step.action, Action::RecordSeed { .. }))
     }
 
     /// Whether it takes back an object that has lost its owner.

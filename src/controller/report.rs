@@ -3,40 +3,21 @@
 //! The status is written only when it differs from what is there, and over the version it was
 //! computed from: of two operators, the one that looked at something older is refused.
 
-use std::time::Duration;
-
-use k8s_openapi::api::core::v1::ObjectReference;
-use kube::runtime::events::{Event, Recorder};
-use tokio::time::timeout;
-use tracing::{Instrument as _, debug, info, warn};
+use tracing::{debug, info, warn};
 
 use super::{
     apply::{Error, Executor},
     memory::Unkept,
     plan::{Plan, order::OrderAnswer, step::Step},
 };
-use crate::api::PipelineStatus;
+use crate::{
+    api::PipelineStatus,
+    kubernetes::event::{publish, send},
+};
 
 pub mod event;
 
-/// How long a pass waits for an event to be taken.
-const EVENT_PATIENCE: Duration = Duration::from_millis(200);
-
-/// Where events go.
-pub struct EventSink<'a> {
-    /// Shared by all passes: repeats are counted only by one and the same recorder.
-    pub recorder: &'a Recorder,
-    /// The Pipeline.
-    pub subject: ObjectReference,
-}
-
-impl std::fmt::Debug for EventSink<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("EventSink")
-            .field("subject", &self.subject)
-            .finish_non_exhaustive()
-    }
-}
+pub use crate::kubernetes::event::EventSink;
 
 /// Writes the status, if it differs from the one `before`, and shows it in the metrics.
 ///
@@ -119,18 +100,4 @@ pub async fn publish_answer(sink: &EventSink<'_>, answer: &OrderAnswer) {
 /// Says that a Pipeline is left alone, since this operator cannot read it.
 pub async fn publish_unreadable(sink: &EventSink<'_>, error: &impl std::fmt::Display) {
     publish(sink, event::of_unreadable(&error.to_string())).await;
-}
-
-/// An event that takes long is left to arrive by itself: the pass may have a new master to follow.
-async fn publish(sink: &EventSink<'_>, event: Event) {
-    let (recorder, subject) = (sink.recorder.clone(), sink.subject.clone());
-    let sending = async move { send(&recorder, &event, &subject).await };
-    drop(timeout(EVENT_PATIENCE, tokio::spawn(sending.in_current_span())).await);
-}
-
-/// An event that could not be published is lost; the status says the same.
-async fn send(recorder: &Recorder, event: &Event, subject: &ObjectReference) {
-    if let Err(error) = recorder.publish(event, subject).await {
-        warn!(reason = event.reason, %error, "failed to publish an event");
-    }
 }

@@ -5,11 +5,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use kube::{
     Client,
-    core::DeserializeGuard,
     runtime::events::{Recorder, Reporter},
 };
 use serde_json::{Value, json};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::Semaphore;
 
 use self::api::{Api, EvictionRefusal, Fault};
 use super::{
@@ -23,12 +22,7 @@ use super::{
     resolve::Defaults,
 };
 use crate::{
-    api::Pipeline,
-    kubernetes::{
-        backoff,
-        cache::Cache,
-        store::{Caches, OnDemand, named_secret::NamedSecrets, terminated_pods::TerminatedPods},
-    },
+    kubernetes::{backoff, store::Caches},
     metrics::Metrics,
     redis_client::listen::Listeners,
 };
@@ -74,30 +68,9 @@ fn operator(api: &Api) -> Context {
 }
 
 fn caches(api: &Api) -> Caches {
-    let pipelines: Vec<Pipeline> = api.list("pipeline");
-    Caches {
-        pipelines: Cache::of(
-            pipelines
-                .into_iter()
-                .map(|one| DeserializeGuard(Ok(one)))
-                .collect(),
-        ),
-        pods: Cache::of(api.list("pods")),
-        claims: Cache::of(Vec::new()),
-        ended: TerminatedPods::default(),
-        certificates: OnDemand::new(Cache::of(api.list("certificates"))),
-        pod_monitors: OnDemand::new(Cache::of(api.list("podmonitors"))),
-        prometheus_rules: OnDemand::new(Cache::of(api.list("prometheusrules"))),
-        config_maps: Cache::of(api.list("configmaps")),
-        deployments: Cache::of(api.list("deployments")),
-        budgets: Cache::of(api.list("poddisruptionbudgets")),
-        slices: Cache::of(api.list("endpointslices")),
-        network_policies: Cache::of(api.list("networkpolicies")),
-        secrets: Cache::of(api.list("secrets")),
-        named_secrets: NamedSecrets::new(api.client(), mpsc::unbounded_channel().0),
-        services: Cache::of(api.list("services")),
-        stateful_sets: Cache::of(api.list("statefulsets")),
-    }
+    Caches::of(api.client(), |plural| {
+        serde_json::to_vec(&api.list::<Value>(plural)).unwrap()
+    })
 }
 
 fn key() -> NamespacedName {

@@ -5,7 +5,7 @@
 //! returned for our write stands in for the older one, so that one decision is not taken twice.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt::Debug,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
@@ -14,22 +14,30 @@ use std::{
 use futures::{Stream, StreamExt as _};
 use kube::{
     Api, Resource, ResourceExt as _,
-    core::Status,
+    core::{ObjectMeta, Status},
     runtime::{
         WatchStreamExt as _,
-        reflector::{self, ObjectRef, Store},
+        reflector::{self, ObjectRef, Store, store::Writer},
         utils::Backoff,
         watcher,
     },
 };
-use serde::de::DeserializeOwned;
+use serde::{Serialize, de::DeserializeOwned};
 use tokio::sync::watch;
+
+use self::index::{Index, Owners};
+use crate::api::label;
+
+mod index;
 
 /// Namespace and name.
 pub type NamespacedName = (String, String);
 
 /// After so long a watch is made anew, from where it was. That is how an API server is noticed whose machine has lost its power.
 const WATCH_SECONDS: u32 = 30;
+
+/// Objects per page of a list. A page is decoded whole, and all kinds are listed at the same time.
+const PAGE_SIZE: u32 = 100;
 
 /// How long an object that we created may be missing from the watch before we believe that it is
 /// gone again.
@@ -52,6 +60,7 @@ impl Backoff for WatchPauses {
 }
 
 /// What the server returned for a write of ours.
+#[derive(Clone)]
 struct OwnWrite<K> {
     object: Arc<K>,
     at: Instant,
@@ -64,21 +73,15 @@ impl<K> OwnWrite<K> {
 }
 
 /// One kind's cache.
+#[derive(Clone)]
 pub struct Cache<K: Resource<DynamicType = ()> + Clone + 'static> {
+    /// Signals the first complete list, and holds the objects if there is no index.
     store: Store<K>,
+    index: Option<Arc<Mutex<Index<K>>>>,
+    owners: Owners,
     written: Arc<Mutex<BTreeMap<NamespacedName, OwnWrite<K>>>>,
     /// Whether the API server does not let us list the kind.
     refused: watch::Sender<bool>,
-}
-
-impl<K: Resource<DynamicType = ()> + Clone + 'static> Clone for Cache<K> {
-    fn clone(&self) -> Self {
-        Self {
-            store: self.store.clone(),
-            written: Arc::clone(&self.written),
-            refused: self.refused.clone(),
-        }
-    }
 }
 
 impl<K: Resource<DynamicType = ()> + Clone + 'static> Debug for Cache<K> {
@@ -118,14 +121,35 @@ where
         config: watcher::Config,
         keep: fn(K) -> Option<K>,
     ) -> (Self, impl Stream<Item = Change<K>> + Send) {
-        let (store, mut writer) = reflector::store();
-        let cache = Self {
-            store,
-            written: Arc::default(),
-            refused: watch::Sender::default(),
-        };
+        Self::start(api, config, keep, Self::empty(None, by_label))
+    }
+
+    /// Like [`Self::watch_some`], stored compactly and indexed by Pipeline.
+    pub(super) fn watch_indexed(
+        api: Api<K>,
+        config: watcher::Config,
+        keep: fn(K) -> Option<K>,
+        owners: Owners,
+    ) -> (Self, impl Stream<Item = Change<K>> + Send)
+    where
+        K: Serialize,
+    {
+        Self::start(
+            api,
+            config,
+            keep,
+            Self::empty(Some(Index::new(owners)), owners),
+        )
+    }
+
+    fn start(
+        api: Api<K>,
+        config: watcher::Config,
+        keep: fn(K) -> Option<K>,
+        (cache, mut writer): (Self, Writer<K>),
+    ) -> (Self, impl Stream<Item = Change<K>> + Send) {
         let watched = cache.clone();
-        let stream = watcher(api, config.timeout(WATCH_SECONDS))
+        let stream = watcher(api, config.timeout(WATCH_SECONDS).page_size(PAGE_SIZE))
             .backoff(WatchPauses)
             .filter_map(move |event| {
                 watched
@@ -133,7 +157,7 @@ where
                     .send_replace(event.as_ref().is_err_and(is_refusal));
                 let change = match event {
                     Ok(event) => kept(event, keep).and_then(|event| {
-                        writer.apply_watcher_event(&event);
+                        watched.apply(&event, &mut writer);
                         watched.see(event)
                     }),
                     Err(error) if is_refusal(&error) => {
@@ -187,20 +211,49 @@ where
 }
 
 impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
-    /// A cache that nothing fills, for tests and for what we write ourselves.
+    fn empty(index: Option<Index<K>>, owners: Owners) -> (Self, Writer<K>) {
+        let (store, writer) = reflector::store();
+        let cache = Self {
+            store,
+            index: index.map(|index| Arc::new(Mutex::new(index))),
+            owners,
+            written: Arc::default(),
+            refused: watch::Sender::default(),
+        };
+        (cache, writer)
+    }
+
+    /// A cache without a watch.
     #[cfg(test)]
     #[must_use]
     pub fn of(objects: Vec<K>) -> Self {
-        let (store, mut writer) = reflector::store();
-        writer.apply_watcher_event(&watcher::Event::Init);
-        for object in objects {
-            writer.apply_watcher_event(&watcher::Event::InitApply(object));
+        Self::listing(None, objects)
+    }
+
+    /// An indexed cache without a watch.
+    #[cfg(test)]
+    pub(super) fn indexed(objects: Vec<K>) -> Self
+    where
+        K: Serialize + DeserializeOwned,
+    {
+        Self::listing(Some(Index::new(by_label)), objects)
+    }
+
+    fn listing(index: Option<Index<K>>, objects: Vec<K>) -> Self {
+        let (cache, mut writer) = Self::empty(index, by_label);
+        let listed = objects.into_iter().map(watcher::Event::InitApply);
+        for event in listed.chain([watcher::Event::InitDone]) {
+            cache.apply(&event, &mut writer);
         }
-        writer.apply_watcher_event(&watcher::Event::InitDone);
-        Self {
-            store,
-            written: Arc::default(),
-            refused: watch::Sender::default(),
+        cache
+    }
+
+    fn apply(&self, event: &watcher::Event<K>, writer: &mut Writer<K>) {
+        if let Some(mut index) = self.index() {
+            index.apply(event);
+        }
+        if self.index.is_none() || matches!(event, watcher::Event::InitDone) {
+            writer.apply_watcher_event(event);
         }
     }
 
@@ -228,36 +281,73 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
     /// The newest version of an object that we know of.
     #[must_use]
     pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
-        let seen = self.store.get(&ObjectRef::new(name).within(namespace));
-        let written = self.written();
-        let Some(ours) = written.get(&(namespace.to_owned(), name.to_owned())) else {
+        let key = (namespace.to_owned(), name.to_owned());
+        // In this order: the watch stores a version before it drops our write of it.
+        let ours = self.written().get(&key).cloned();
+        let seen = self.seen(&key);
+        let Some(ours) = ours else {
             return seen;
         };
         match seen {
             Some(seen) if !is_newer(ours.object.as_ref(), &seen) => Some(seen),
             None if !ours.may_be_unseen() => None,
-            Some(_) | None => Some(Arc::clone(&ours.object)),
+            Some(_) | None => Some(ours.object),
         }
     }
 
     /// The newest versions of all objects that `wanted` names, in order of their names.
+    ///
+    /// Reads every object of the kind, so a reconcile must not call it.
     pub fn select(&self, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
-        let mut found: BTreeMap<NamespacedName, Arc<K>> = self
-            .store
-            .state_filter(|object| wanted(object))
-            .into_iter()
-            .map(|object| (key(object.as_ref()), object))
+        self.newest(Index::keys, wanted)
+    }
+
+    /// The newest versions of one Pipeline's objects, in order of their names.
+    pub(crate) fn of_pipeline(&self, namespace: &str, pipeline: &str) -> Vec<Arc<K>> {
+        let belongs = |object: &K| {
+            object.meta().namespace.as_deref() == Some(namespace)
+                && self.owners(object).contains(&pipeline)
+        };
+        self.newest(|index| index.keys_of(namespace, pipeline), belongs)
+    }
+
+    /// The Pipelines that an object may belong to.
+    pub(super) fn owners<'o>(&self, object: &'o K) -> Vec<&'o str> {
+        (self.owners)(object.meta())
+    }
+
+    fn newest(
+        &self,
+        candidates: impl Fn(&Index<K>) -> Vec<NamespacedName>,
+        wanted: impl Fn(&K) -> bool,
+    ) -> Vec<Arc<K>> {
+        let mut keys: BTreeSet<NamespacedName> = self
+            .written()
+            .iter()
+            .filter(|(_, ours)| wanted(&ours.object))
+            .map(|(key, _)| key.clone())
             .collect();
-        for (key, ours) in self.written().iter() {
-            let newer = match found.get(key) {
-                Some(seen) => is_newer(ours.object.as_ref(), seen),
-                None => ours.may_be_unseen(),
-            };
-            if newer && wanted(&ours.object) {
-                found.insert(key.clone(), Arc::clone(&ours.object));
-            }
+        match self.index() {
+            Some(index) => keys.extend(candidates(&index)),
+            None => keys.extend(self.store.state().iter().map(|it| key(it.as_ref()))),
         }
-        found.into_values().collect()
+        keys.iter()
+            .filter_map(|(namespace, name)| self.get(namespace, name))
+            .filter(|object| wanted(object))
+            .collect()
+    }
+
+    /// The version that the watch delivered last.
+    fn seen(&self, key: &NamespacedName) -> Option<Arc<K>> {
+        match self.index() {
+            Some(mut index) => index.get(key),
+            None => self.store.get(&ObjectRef::new(&key.1).within(&key.0)),
+        }
+    }
+
+    fn index(&self) -> Option<MutexGuard<'_, Index<K>>> {
+        let index = self.index.as_ref()?;
+        Some(index.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// References to all objects.
@@ -269,33 +359,38 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
             .collect()
     }
 
-    /// The store that the watch fills, for a controller to read from.
+    /// The store that the watch fills, for a controller to read from. An indexed cache returns a
+    /// snapshot.
     #[must_use]
     pub fn store(&self) -> Store<K> {
-        self.store.clone()
+        if self.index.is_none() {
+            return self.store.clone();
+        }
+        let objects = self.select(|_| true).into_iter().map(Arc::unwrap_or_clone);
+        Self::listing(None, objects.collect()).store
     }
 
     /// Keeps what the server returned for a change of ours until the watch has caught up.
     ///
     /// An object that the watch has lost meanwhile was deleted by somebody: it stays gone.
     pub fn remember_changed(&self, object: K) {
-        let reference = ObjectRef::from_obj(&object);
-        if self.store.get(&reference).is_some() {
-            self.remember(object);
-        }
+        self.remember(object, false);
     }
 
     /// Keeps what the server returned for an object that we made until the watch tells of it.
     pub fn remember_created(&self, object: K) {
-        self.remember(object);
+        self.remember(object, true);
     }
 
-    fn remember(&self, object: K) {
-        let written = OwnWrite {
-            object: Arc::new(lean(object)),
-            at: Instant::now(),
-        };
-        self.written().insert(key(written.object.as_ref()), written);
+    /// Keeps nothing if the watch was faster than the response: no later event would release it.
+    pub(super) fn remember(&self, object: K, is_created: bool) {
+        let key = key(&object);
+        let mut written = self.written();
+        let seen = self.seen(&key);
+        if seen.map_or(is_created, |seen| is_newer(&object, &seen)) {
+            let (object, at) = (Arc::new(lean(object)), Instant::now());
+            written.insert(key, OwnWrite { object, at });
+        }
     }
 
     /// Forgets what we wrote, after the object was deleted by us.
@@ -307,6 +402,15 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
     fn written(&self) -> MutexGuard<'_, BTreeMap<NamespacedName, OwnWrite<K>>> {
         self.written.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The Pipeline that an object names in its label.
+pub(super) fn by_label(meta: &ObjectMeta) -> Vec<&str> {
+    let name = meta
+        .labels
+        .as_ref()
+        .and_then(|all| all.get(label::PIPELINE));
+    name.map(String::as_str).into_iter().collect()
 }
 
 /// What the API server said to a watch that did not begin, if it answered.
@@ -454,6 +558,15 @@ mod tests {
         assert_eq!(version(&cache).as_deref(), Some("9"));
         cache.see(watcher::Event::Apply(object("a", "9", "u")));
         assert!(cache.written().is_empty());
+    }
+
+    #[test]
+    fn a_write_that_the_watch_has_delivered_is_not_kept_twice() {
+        let cache = Cache::indexed(vec![object("a", "9", "u")]);
+        cache.remember_changed(object("a", "9", "u"));
+        cache.remember_created(object("a", "8", "u"));
+        assert!(cache.written().is_empty());
+        assert_eq!(cache.store().len(), 1);
     }
 
     #[test]

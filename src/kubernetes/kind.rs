@@ -1,28 +1,66 @@
-//! One type for every kind of object a Pipeline owns, so that plan, apply and caches can speak of
-//! them alike. Pure.
+//! The table of the kinds that a Pipeline owns, and the types generated from it. Pure.
+//!
+//! To add a kind, add a row to `owned_kinds!`, render its objects, and grant the operator access to
+//! it. Watches, writes, pruning and the plugin's report follow from the row.
 
-use std::{fmt::Debug, sync::Arc};
+use std::{any::Any, fmt::Debug, sync::Arc};
 
 use k8s_openapi::{
     NamespaceResourceScope,
-    api::{
-        apps::v1::{Deployment, StatefulSet},
-        core::v1::{ConfigMap, Pod, Secret, Service},
-        discovery::v1::EndpointSlice,
-        networking::v1::NetworkPolicy,
-        policy::v1::PodDisruptionBudget,
-    },
+    api::{apps::v1::Deployment, core::v1::Pod},
     apimachinery::pkg::apis::meta::v1::ObjectMeta,
 };
-use kube::Resource;
+use kube::{Resource, core::ApiResource};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use crate::api::{
-    cert_manager::Certificate,
-    label,
-    prometheus::{PodMonitor, PrometheusRule},
-};
+use crate::api::label;
+
+/// Passes the table to the macro `$generate`.
+///
+/// A row has the variant, the kind's name in the API, its type, its field in `Caches`, and the
+/// method that the operator awaits at start-up. `OnDemand` is for kinds that a CRD provides.
+/// `ready_or_refused` is for kinds that the `ClusterRole` of an earlier release does not cover.
+macro_rules! owned_kinds {
+    ($generate:ident) => {
+        $generate! {
+            /// Certificates that cert-manager issues.
+            Certificate "Certificate" $crate::api::cert_manager::Certificate
+                => certificates: OnDemand, ready;
+            /// Configuration files.
+            ConfigMap "ConfigMap" k8s_openapi::api::core::v1::ConfigMap
+                => config_maps: Cache, ready;
+            /// The Dukes.
+            Deployment "Deployment" k8s_openapi::api::apps::v1::Deployment
+                => deployments: Cache, ready;
+            /// Limits on evictions.
+            DisruptionBudget "PodDisruptionBudget" k8s_openapi::api::policy::v1::PodDisruptionBudget
+                => budgets: Cache, ready;
+            /// Backends of Services.
+            EndpointSlice "EndpointSlice" k8s_openapi::api::discovery::v1::EndpointSlice
+                => slices: Cache, ready;
+            /// Ingress rules for the pods.
+            NetworkPolicy "NetworkPolicy" k8s_openapi::api::networking::v1::NetworkPolicy
+                => network_policies: Cache, ready_or_refused;
+            /// Prometheus scrape targets.
+            PodMonitor "PodMonitor" $crate::api::prometheus::PodMonitor
+                => pod_monitors: OnDemand, ready;
+            /// Prometheus alerts.
+            PrometheusRule "PrometheusRule" $crate::api::prometheus::PrometheusRule
+                => prometheus_rules: OnDemand, ready;
+            /// Passwords and keys.
+            Secret "Secret" k8s_openapi::api::core::v1::Secret
+                => secrets: Cache, ready;
+            /// Addresses for clients.
+            Service "Service" k8s_openapi::api::core::v1::Service
+                => services: Cache, ready;
+            /// The data pods.
+            StatefulSet "StatefulSet" k8s_openapi::api::apps::v1::StatefulSet
+                => stateful_sets: Cache, ready;
+        }
+    };
+}
+pub(super) use owned_kinds;
 
 /// A type of objects that belong to a Pipeline.
 pub trait Owned:
@@ -37,92 +75,101 @@ pub trait Owned:
 {
 }
 
-impl Owned for Certificate {}
-impl Owned for ConfigMap {}
-impl Owned for Deployment {}
-impl Owned for EndpointSlice {}
-impl Owned for NetworkPolicy {}
 impl Owned for Pod {}
-impl Owned for PodDisruptionBudget {}
-impl Owned for PodMonitor {}
-impl Owned for PrometheusRule {}
-impl Owned for Secret {}
-impl Owned for Service {}
-impl Owned for StatefulSet {}
 
-/// The kinds of objects a Pipeline owns.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Kind {
-    /// What cert-manager is to issue.
-    Certificate,
-    /// Configuration files.
-    ConfigMap,
-    /// The Dukes.
-    Deployment,
-    /// How many pods may be taken down at once.
-    DisruptionBudget,
-    /// Where a Service leads.
-    EndpointSlice,
-    /// Who may connect to pods.
-    NetworkPolicy,
-    /// Which pods Prometheus scrapes.
-    PodMonitor,
-    /// Which alerts it raises.
-    PrometheusRule,
-    /// Passwords.
-    Secret,
-    /// Addresses for clients.
-    Service,
-    /// The data pods.
-    StatefulSet,
-}
-
-impl Kind {
-    /// The kind's name in the API.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Certificate => "Certificate",
-            Self::ConfigMap => "ConfigMap",
-            Self::Deployment => "Deployment",
-            Self::DisruptionBudget => "PodDisruptionBudget",
-            Self::EndpointSlice => "EndpointSlice",
-            Self::NetworkPolicy => "NetworkPolicy",
-            Self::PodMonitor => "PodMonitor",
-            Self::PrometheusRule => "PrometheusRule",
-            Self::Secret => "Secret",
-            Self::Service => "Service",
-            Self::StatefulSet => "StatefulSet",
+macro_rules! kinds_and_objects {
+    ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident, $ready:ident;)*) => {
+        /// The kinds of objects a Pipeline owns.
+        #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+        pub enum Kind {
+            $(#[$doc] $kind,)*
         }
-    }
-}
 
-/// An object of one of those kinds, wanted or live.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Object {
-    /// See [`Kind::Certificate`].
-    Certificate(Arc<Certificate>),
-    /// See [`Kind::ConfigMap`].
-    ConfigMap(Arc<ConfigMap>),
-    /// See [`Kind::Deployment`].
-    Deployment(Arc<Deployment>),
-    /// See [`Kind::DisruptionBudget`].
-    DisruptionBudget(Arc<PodDisruptionBudget>),
-    /// See [`Kind::EndpointSlice`].
-    EndpointSlice(Arc<EndpointSlice>),
-    /// See [`Kind::NetworkPolicy`].
-    NetworkPolicy(Arc<NetworkPolicy>),
-    /// See [`Kind::PodMonitor`].
-    PodMonitor(Arc<PodMonitor>),
-    /// See [`Kind::PrometheusRule`].
-    PrometheusRule(Arc<PrometheusRule>),
-    /// See [`Kind::Secret`].
-    Secret(Arc<Secret>),
-    /// See [`Kind::Service`].
-    Service(Arc<Service>),
-    /// See [`Kind::StatefulSet`].
-    StatefulSet(Arc<StatefulSet>),
+        /// An object of one of those kinds, desired or live.
+        #[derive(Clone, Debug, PartialEq)]
+        pub enum Object {
+            $(#[$doc] $kind(Arc<$type>),)*
+        }
+
+        $(
+            impl Owned for $type {}
+
+            impl From<$type> for Object {
+                fn from(object: $type) -> Self {
+                    Self::$kind(Arc::new(object))
+                }
+            }
+        )*
+
+        impl Kind {
+            pub(crate) const ALL: &[Self] = &[$(Self::$kind),*];
+
+            /// The kind's name in the API.
+            #[must_use]
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $name,)*
+                }
+            }
+
+            /// Where the API server serves the kind.
+            pub(crate) fn resource(self) -> ApiResource {
+                match self {
+                    $(Self::$kind => ApiResource::erase::<$type>(&()),)*
+                }
+            }
+
+            /// Reads an object of this kind from JSON.
+            pub(super) fn parse(self, json: &[u8]) -> Result<Object, serde_json::Error> {
+                match self {
+                    $(Self::$kind => serde_json::from_slice::<$type>(json).map(Object::from),)*
+                }
+            }
+        }
+
+        impl Object {
+            /// Its kind.
+            #[must_use]
+            pub fn kind(&self) -> Kind {
+                match self {
+                    $(Self::$kind(_) => Kind::$kind,)*
+                }
+            }
+
+            /// The typed object, if it is a `K`.
+            pub(crate) fn downcast<K: Owned>(&self) -> Option<&K> {
+                match self {
+                    $(Self::$kind(object) => <dyn Any>::downcast_ref(&**object),)*
+                }
+            }
+
+            /// Its metadata.
+            #[must_use]
+            pub fn meta(&self) -> &ObjectMeta {
+                match self {
+                    $(Self::$kind(object) => &object.metadata,)*
+                }
+            }
+
+            pub(super) fn meta_mut(&mut self) -> &mut ObjectMeta {
+                match self {
+                    $(Self::$kind(object) => &mut Arc::make_mut(object).metadata,)*
+                }
+            }
+
+            /// It as the API server reads it.
+            ///
+            /// # Errors
+            /// When it cannot be written as JSON, which types of the API always can.
+            pub fn to_value(&self) -> Result<Value, serde_json::Error> {
+                match self {
+                    $(Self::$kind(object) => serde_json::to_value(object.as_ref()),)*
+                }
+            }
+        }
+    };
 }
+owned_kinds!(kinds_and_objects);
 
 /// An object's place within one Pipeline's namespace.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -139,44 +186,7 @@ impl std::fmt::Display for ObjectId {
     }
 }
 
-/// Runs the same expression on whatever kind the object is.
-macro_rules! for_kind {
-    ($object:expr, $inner:ident => $body:expr) => {
-        match $object {
-            Object::Certificate($inner) => $body,
-            Object::ConfigMap($inner) => $body,
-            Object::Deployment($inner) => $body,
-            Object::DisruptionBudget($inner) => $body,
-            Object::EndpointSlice($inner) => $body,
-            Object::NetworkPolicy($inner) => $body,
-            Object::PodMonitor($inner) => $body,
-            Object::PrometheusRule($inner) => $body,
-            Object::Secret($inner) => $body,
-            Object::Service($inner) => $body,
-            Object::StatefulSet($inner) => $body,
-        }
-    };
-}
-
 impl Object {
-    /// Its kind.
-    #[must_use]
-    pub fn kind(&self) -> Kind {
-        match self {
-            Self::Certificate(_) => Kind::Certificate,
-            Self::ConfigMap(_) => Kind::ConfigMap,
-            Self::Deployment(_) => Kind::Deployment,
-            Self::DisruptionBudget(_) => Kind::DisruptionBudget,
-            Self::EndpointSlice(_) => Kind::EndpointSlice,
-            Self::NetworkPolicy(_) => Kind::NetworkPolicy,
-            Self::PodMonitor(_) => Kind::PodMonitor,
-            Self::PrometheusRule(_) => Kind::PrometheusRule,
-            Self::Secret(_) => Kind::Secret,
-            Self::Service(_) => Kind::Service,
-            Self::StatefulSet(_) => Kind::StatefulSet,
-        }
-    }
-
     /// How many pods it asks for, if it is a StatefulSet or a Deployment.
     #[must_use]
     pub fn replicas(&self) -> Option<i32> {
@@ -189,17 +199,7 @@ impl Object {
     /// It, if it is a Deployment.
     #[must_use]
     pub fn as_deployment(&self) -> Option<&Deployment> {
-        if let Self::Deployment(deployment) = self {
-            Some(deployment)
-        } else {
-            None
-        }
-    }
-
-    /// Its metadata.
-    #[must_use]
-    pub fn meta(&self) -> &ObjectMeta {
-        for_kind!(self, inner => &inner.metadata)
+        self.downcast()
     }
 
     /// The same object, to be written over one live object only; a Secret only over what was seen of it, because an
@@ -209,10 +209,8 @@ impl Object {
         let is_secret = self.kind() == Kind::Secret;
         let version = live.meta().resource_version.clone().filter(|_| is_secret);
         let uid = live.meta().uid.clone();
-        for_kind!(&mut self, inner => {
-            let metadata = &mut Arc::make_mut(inner).metadata;
-            (metadata.uid, metadata.resource_version) = (uid, version);
-        });
+        let metadata = self.meta_mut();
+        (metadata.uid, metadata.resource_version) = (uid, version);
         self
     }
 
@@ -223,14 +221,6 @@ impl Object {
             kind: self.kind(),
             name: self.meta().name.clone().unwrap_or_default(),
         }
-    }
-
-    /// It as the API server reads it.
-    ///
-    /// # Errors
-    /// When it cannot be written as JSON, which types of the API always can.
-    pub fn to_value(&self) -> Result<Value, serde_json::Error> {
-        for_kind!(self, inner => serde_json::to_value(inner.as_ref()))
     }
 
     /// The hash in its annotation, empty if there is none.
@@ -247,5 +237,17 @@ impl Object {
     #[must_use]
     pub fn resource_version(&self) -> &str {
         self.meta().resource_version.as_deref().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_row_names_the_kind_of_its_type() {
+        for kind in Kind::ALL {
+            assert_eq!(kind.as_str(), kind.resource().kind);
+        }
     }
 }

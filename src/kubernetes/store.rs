@@ -8,17 +8,14 @@ use std::{
 
 use futures::{FutureExt as _, Stream, StreamExt as _, future::try_join_all};
 use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::{
-    apps::v1::{Deployment, StatefulSet},
-    core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service},
-    discovery::v1::EndpointSlice,
-    networking::v1::NetworkPolicy,
-    policy::v1::PodDisruptionBudget,
-};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{
     Api, Client, Resource,
-    core::{DeserializeGuard, PartialObjectMeta},
-    runtime::{reflector::ObjectRef, watcher},
+    core::{DeserializeGuard, ObjectMeta, PartialObjectMeta},
+    runtime::{
+        reflector::{ObjectRef, store::WriterDropped},
+        watcher,
+    },
 };
 use tokio::{
     sync::{mpsc::UnboundedSender, watch},
@@ -27,16 +24,11 @@ use tokio::{
 
 use self::{named_secret::NamedSecrets, terminated_pods::TerminatedPods};
 use super::{
-    cache::{Cache, Change},
-    kind::{Object, Owned},
+    cache::{Cache, Change, by_label},
+    kind::{Kind, Object, ObjectId, Owned, owned_kinds},
     ownership::{Owner, Ownership},
 };
-use crate::api::{
-    Pipeline, PipelineSpec,
-    cert_manager::Certificate,
-    label,
-    prometheus::{PodMonitor, PrometheusRule},
-};
+use crate::api::{Pipeline, PipelineSpec};
 
 pub mod named_secret;
 pub mod terminated_pods;
@@ -54,41 +46,132 @@ const CLAIMS: &str = "-pipeline-";
 /// What is known of a volume claim.
 pub type Claim = PartialObjectMeta<PersistentVolumeClaim>;
 
-/// The caches.
-#[derive(Clone, Debug)]
-pub struct Caches {
-    /// The Pipelines themselves.
-    pub pipelines: Cache<Guarded>,
-    /// Data pods and Dukes.
-    pub pods: Cache<Pod>,
-    /// The data pods' volume claims, which outlive Pipelines.
-    pub claims: Cache<Claim>,
-    /// Data pods whose end a kubelet has confirmed.
-    pub ended: TerminatedPods,
-    /// Owned objects, of a kind that not every cluster has.
-    pub certificates: OnDemand<Certificate>,
-    /// Owned objects, of a kind that not every cluster has.
-    pub pod_monitors: OnDemand<PodMonitor>,
-    /// Owned objects, of a kind that not every cluster has.
-    pub prometheus_rules: OnDemand<PrometheusRule>,
-    /// Owned objects.
-    pub config_maps: Cache<ConfigMap>,
-    /// Owned objects.
-    pub deployments: Cache<Deployment>,
-    /// Owned objects.
-    pub budgets: Cache<PodDisruptionBudget>,
-    /// Owned objects.
-    pub slices: Cache<EndpointSlice>,
-    /// Owned objects.
-    pub network_policies: Cache<NetworkPolicy>,
-    /// Owned objects.
-    pub secrets: Cache<Secret>,
-    /// Secrets of the users, which specs name.
-    pub named_secrets: NamedSecrets,
-    /// Owned objects.
-    pub services: Cache<Service>,
-    /// Owned objects.
-    pub stateful_sets: Cache<StatefulSet>,
+macro_rules! caches {
+    ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident, $ready:ident;)*) => {
+        /// The caches.
+        #[derive(Clone, Debug)]
+        pub struct Caches {
+            /// The Pipelines themselves.
+            pub pipelines: Cache<Guarded>,
+            /// Data pods and Dukes.
+            pub pods: Cache<Pod>,
+            /// The data pods' volume claims, which outlive Pipelines.
+            pub claims: Cache<Claim>,
+            /// Data pods whose end a kubelet has confirmed.
+            pub ended: TerminatedPods,
+            /// Secrets of the users, which specs name.
+            pub named_secrets: NamedSecrets,
+            $(#[$doc] pub $field: $cache<$type>,)*
+        }
+
+        impl Caches {
+            /// Starts all watches.
+            #[must_use]
+            pub fn watch(source: &Source<'_>) -> Self {
+                let (pipelines, ended) = (source.pipelines(), TerminatedPods::default());
+                Self {
+                    pods: source.pods(&pipelines, &ended),
+                    claims: source.claims(&pipelines),
+                    named_secrets: NamedSecrets::new(source.client.clone(), source.wake.clone()),
+                    $($field: OwnedCache::start(source, &pipelines),)*
+                    pipelines,
+                    ended,
+                }
+            }
+
+            /// Caches without watches; `list` returns the objects of a resource as a JSON array.
+            #[cfg(test)]
+            pub(crate) fn of(client: Client, list: impl Fn(&str) -> Vec<u8>) -> Self {
+                use serde_json::from_slice;
+                let (wake, _) = tokio::sync::mpsc::unbounded_channel();
+                Self {
+                    pipelines: Cache::of(from_slice(&list("pipeline")).unwrap()),
+                    pods: Cache::indexed(from_slice(&list("pods")).unwrap()),
+                    claims: Cache::of(Vec::new()),
+                    ended: TerminatedPods::default(),
+                    named_secrets: NamedSecrets::new(client, wake),
+                    $($field: {
+                        let listed = list(&Kind::$kind.resource().plural);
+                        Cache::<$type>::indexed(from_slice(&listed).unwrap()).into()
+                    },)*
+                }
+            }
+
+            /// Waits until every cache has its first complete list.
+            pub async fn ready(&self) {
+                let lists = [
+                    self.pipelines.ready().boxed(),
+                    self.pods.ready().boxed(),
+                    self.claims.ready().boxed(),
+                    $(self.$field.$ready().boxed(),)*
+                ];
+                if let Err(error) = try_join_all(lists).await {
+                    tracing::error!(%error, "a watch ended before its first list");
+                }
+            }
+
+            /// The objects of all owned kinds that carry a Pipeline's label.
+            fn labelled(&self, namespace: &str, pipeline: &str) -> Vec<Object> {
+                let mut all = Vec::new();
+                $(
+                    let found = self.$field.cache().of_pipeline(namespace, pipeline);
+                    all.extend(found.into_iter().map(Object::$kind));
+                )*
+                all
+            }
+
+            /// Keeps the response to a write until the watch delivers it.
+            pub(super) fn remember(&self, object: Object, is_created: bool) {
+                match object {
+                    $(Object::$kind(object) => {
+                        self.$field.cache().remember(Arc::unwrap_or_clone(object), is_created);
+                    })*
+                }
+            }
+
+            /// Drops the kept response of an object that the operator deleted.
+            pub(super) fn forget(&self, namespace: &str, id: &ObjectId) {
+                match id.kind {
+                    $(Kind::$kind => self.$field.cache().forget(namespace, &id.name),)*
+                }
+            }
+        }
+    };
+}
+owned_kinds!(caches);
+
+/// The cache of an owned kind, whether its watch starts at once or on demand.
+trait OwnedCache<K: Owned> {
+    fn start(source: &Source<'_>, pipelines: &Cache<Guarded>) -> Self;
+
+    fn cache(&self) -> &Cache<K>;
+}
+
+impl<K: Owned> OwnedCache<K> for Cache<K> {
+    fn start(source: &Source<'_>, pipelines: &Cache<Guarded>) -> Self {
+        source.owned(pipelines)
+    }
+
+    fn cache(&self) -> &Self {
+        self
+    }
+}
+
+impl<K: Owned> OwnedCache<K> for OnDemand<K> {
+    fn start(source: &Source<'_>, pipelines: &Cache<Guarded>) -> Self {
+        source.owned_on_demand(pipelines)
+    }
+
+    fn cache(&self) -> &Cache<K> {
+        &self.cache
+    }
+}
+
+#[cfg(test)]
+impl<K: Owned> From<Cache<K>> for OnDemand<K> {
+    fn from(cache: Cache<K>) -> Self {
+        Self::new(cache)
+    }
 }
 
 /// The cache of a kind that a cluster may not have. There it is not watched before somebody wants such objects.
@@ -105,6 +188,12 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> OnDemand<K> {
     pub fn new(cache: Cache<K>) -> Self {
         let is_wanted = watch::Sender::default();
         Self { cache, is_wanted }
+    }
+
+    /// Start-up does not wait for the kind. An attempt to create an object finds an existing one.
+    #[expect(clippy::unused_self, reason = "called like `Cache::ready`")]
+    fn ready(&self) -> std::future::Ready<Result<(), WriterDropped>> {
+        std::future::ready(Ok(()))
     }
 
     /// Has them watched from now on.
@@ -150,144 +239,12 @@ impl Source<'_> {
         tasks.spawn(watch);
     }
 
-    /// A cache of owned objects, and the watch that fills it as long as it is followed.
-    fn owned_by_label<K: Owned>(
-        &self,
-    ) -> (Cache<K>, impl Stream<Item = Change<K>> + Send + use<K>) {
-        Cache::watch(self.api(), watcher::Config::default().labels(OWNED))
-    }
-
-    /// Starts one watch of owned objects.
-    fn owned<K: Owned>(&self, pipelines: &Cache<Guarded>) -> Cache<K> {
-        let (cache, stream) = self.owned_by_label();
-        self.follow(stream, pipelines);
-        cache
-    }
-
-    /// The same of a kind that the cluster may not have: then the API server is not asked for any before somebody wants them.
-    fn owned_on_demand<K: Owned>(&self, pipelines: &Cache<Guarded>) -> OnDemand<K> {
-        let (cache, stream) = self.owned_by_label();
-        let demand = OnDemand::new(cache);
-        let mut is_wanted = demand.is_wanted.subscribe();
-        let client = self.client.clone();
-        let begun = async move {
-            if !has_group(&client, &K::group(&())).await {
-                // The work is over when there is nobody left who could want any.
-                drop(is_wanted.wait_for(|is_wanted| *is_wanted).await);
-            }
-            stream
-        };
-        self.follow(begun.flatten_stream(), pipelines);
-        demand
-    }
-
-    /// Starts the watch of the volume claims: all are listed, metadata only, and of those that may be
-    /// a data pod's what is looked at is kept.
-    fn claims(&self, pipelines: &Cache<Guarded>) -> Cache<Claim> {
-        let config = watcher::Config::default();
-        let (cache, stream) = Cache::watch_some(self.api::<Claim>(), config, claim);
+    /// Starts the watch of the Pipelines.
+    fn pipelines(&self) -> Cache<Guarded> {
+        let (pipelines, stream) = Cache::<Guarded>::watch(self.api(), watcher::Config::default());
         let (wake, all) = (self.wake.clone(), pipelines.clone());
-        self.spawn(stream.for_each(move |change| {
-            match change {
-                Change::Applied(claim) | Change::Deleted(claim) => {
-                    for owner in owners_of(&claim) {
-                        tell(&wake, owner);
-                    }
-                }
-                Change::Relisted => all
-                    .references()
-                    .into_iter()
-                    .for_each(|one| tell(&wake, one)),
-            }
-            std::future::ready(())
-        }));
-        cache
-    }
-
-    /// Starts the watch of the pods, and notes whose end was confirmed.
-    fn pods(&self, pipelines: &Cache<Guarded>, ended: &TerminatedPods) -> Cache<Pod> {
-        let (cache, stream) = self.owned_by_label();
-        let ended = ended.clone();
-        let noting = stream.inspect(move |change| match change {
-            Change::Applied(pod) | Change::Deleted(pod) => ended.note(pod),
-            Change::Relisted => {}
-        });
-        self.follow(noting, pipelines);
-        cache
-    }
-
-    /// Wakes the Pipelines that the watched objects name in their label.
-    fn follow<K: Resource>(
-        &self,
-        stream: impl Stream<Item = Change<K>> + Send + 'static,
-        pipelines: &Cache<Guarded>,
-    ) {
-        let (wake, pipelines) = (self.wake.clone(), pipelines.clone());
-        self.spawn(stream.for_each(move |change| {
-            match change {
-                Change::Applied(object) | Change::Deleted(object) => {
-                    if let Some(owner) = owner(&object) {
-                        tell(&wake, owner);
-                    }
-                }
-                Change::Relisted => {
-                    for reference in pipelines.references() {
-                        tell(&wake, reference);
-                    }
-                }
-            }
-            std::future::ready(())
-        }));
-    }
-}
-
-/// Whether the API server says that it has this group of kinds.
-async fn has_group(client: &Client, group: &str) -> bool {
-    let groups = client.list_api_groups().await;
-    groups.is_ok_and(|known| known.groups.iter().any(|known| known.name == group))
-}
-
-/// What is kept of a volume claim: its name, age and labels, if it may be a data pod's.
-fn claim(mut claim: Claim) -> Option<Claim> {
-    claim.metadata.name.as_ref()?.contains(CLAIMS).then(|| {
-        claim.metadata.annotations = None;
-        claim
-    })
-}
-
-/// The Pipelines whose data pod a claim may belong to, by its name.
-fn owners_of(claim: &Claim) -> Vec<ObjectRef<Guarded>> {
-    let (Some(name), Some(namespace)) = (&claim.metadata.name, &claim.metadata.namespace) else {
-        return Vec::new();
-    };
-    let name = name.rsplit_once('-').map_or("", |(name, _ordinal)| name);
-    name.match_indices(CLAIMS)
-        .filter_map(|(at, _)| name.get(at.saturating_add(CLAIMS.len())..))
-        .map(|pipeline| ObjectRef::new(pipeline).within(namespace))
-        .collect()
-}
-
-/// A receiver that is gone means that the work is over.
-pub(crate) fn tell(wake: &UnboundedSender<ObjectRef<Guarded>>, pipeline: ObjectRef<Guarded>) {
-    if wake.send(pipeline).is_err() {
-        tracing::debug!("dropped a wake-up during shutdown");
-    }
-}
-
-/// The Pipeline that an object names in its label.
-fn owner<K: Resource>(object: &K) -> Option<ObjectRef<Guarded>> {
-    let name = object.meta().labels.as_ref()?.get(label::PIPELINE)?;
-    Some(ObjectRef::new(name).within(object.meta().namespace.as_deref()?))
-}
-
-impl Caches {
-    /// Starts all watches.
-    #[must_use]
-    pub fn watch(source: &Source<'_>) -> Self {
-        let (pipelines, stream) = Cache::<Guarded>::watch(source.api(), watcher::Config::default());
-        let (wake, all) = (source.wake.clone(), pipelines.clone());
         let mut known = HashMap::new();
-        source.spawn(stream.for_each(move |change| {
+        self.spawn(stream.for_each(move |change| {
             match change {
                 Change::Applied(pipeline) => {
                     // A new status alone, which we write ourselves, is no news.
@@ -317,27 +274,120 @@ impl Caches {
             }
             std::future::ready(())
         }));
-        let ended = TerminatedPods::default();
-        Self {
-            pods: source.pods(&pipelines, &ended),
-            ended,
-            claims: source.claims(&pipelines),
-            certificates: source.owned_on_demand(&pipelines),
-            pod_monitors: source.owned_on_demand(&pipelines),
-            prometheus_rules: source.owned_on_demand(&pipelines),
-            config_maps: source.owned(&pipelines),
-            deployments: source.owned(&pipelines),
-            budgets: source.owned(&pipelines),
-            slices: source.owned(&pipelines),
-            network_policies: source.owned(&pipelines),
-            secrets: source.owned(&pipelines),
-            named_secrets: NamedSecrets::new(source.client.clone(), source.wake.clone()),
-            services: source.owned(&pipelines),
-            stateful_sets: source.owned(&pipelines),
-            pipelines,
-        }
+        pipelines
     }
 
+    /// A cache of owned objects, and the watch that fills it as long as it is followed.
+    fn owned_by_label<K: Owned>(
+        &self,
+    ) -> (Cache<K>, impl Stream<Item = Change<K>> + Send + use<K>) {
+        let config = watcher::Config::default().labels(OWNED);
+        Cache::watch_indexed(self.api(), config, Some, by_label)
+    }
+
+    /// Starts one watch of owned objects.
+    fn owned<K: Owned>(&self, pipelines: &Cache<Guarded>) -> Cache<K> {
+        let (cache, stream) = self.owned_by_label();
+        self.follow(&cache, stream, pipelines);
+        cache
+    }
+
+    /// The same of a kind that the cluster may not have: then the API server is not asked for any before somebody wants them.
+    fn owned_on_demand<K: Owned>(&self, pipelines: &Cache<Guarded>) -> OnDemand<K> {
+        let (cache, stream) = self.owned_by_label();
+        let demand = OnDemand::new(cache);
+        let mut is_wanted = demand.is_wanted.subscribe();
+        let client = self.client.clone();
+        let begun = async move {
+            if !has_group(&client, &K::group(&())).await {
+                // The work is over when there is nobody left who could want any.
+                drop(is_wanted.wait_for(|is_wanted| *is_wanted).await);
+            }
+            stream
+        };
+        self.follow(&demand.cache, begun.flatten_stream(), pipelines);
+        demand
+    }
+
+    /// Starts the watch of the volume claims: all are listed, metadata only, and of those that may be
+    /// a data pod's what is looked at is kept.
+    fn claims(&self, pipelines: &Cache<Guarded>) -> Cache<Claim> {
+        let config = watcher::Config::default();
+        let (cache, stream) = Cache::watch_indexed(self.api(), config, claim, owners_of);
+        self.follow(&cache, stream, pipelines);
+        cache
+    }
+
+    /// Starts the watch of the pods, and notes whose end was confirmed.
+    fn pods(&self, pipelines: &Cache<Guarded>, ended: &TerminatedPods) -> Cache<Pod> {
+        let (cache, stream) = self.owned_by_label();
+        let ended = ended.clone();
+        let noting = stream.inspect(move |change| match change {
+            Change::Applied(pod) | Change::Deleted(pod) => ended.note(pod),
+            Change::Relisted => {}
+        });
+        self.follow(&cache, noting, pipelines);
+        cache
+    }
+
+    /// Wakes the Pipelines that the watched objects belong to.
+    fn follow<K: Resource<DynamicType = ()> + Clone + Send + Sync + 'static>(
+        &self,
+        cache: &Cache<K>,
+        stream: impl Stream<Item = Change<K>> + Send + 'static,
+        pipelines: &Cache<Guarded>,
+    ) {
+        let (wake, pipelines, cache) = (self.wake.clone(), pipelines.clone(), cache.clone());
+        self.spawn(stream.for_each(move |change| {
+            match change {
+                Change::Applied(object) | Change::Deleted(object) => {
+                    let namespace = object.meta().namespace.as_deref().unwrap_or_default();
+                    for owner in cache.owners(&object) {
+                        tell(&wake, ObjectRef::new(owner).within(namespace));
+                    }
+                }
+                Change::Relisted => {
+                    for reference in pipelines.references() {
+                        tell(&wake, reference);
+                    }
+                }
+            }
+            std::future::ready(())
+        }));
+    }
+}
+
+/// Whether the API server says that it has this group of kinds.
+async fn has_group(client: &Client, group: &str) -> bool {
+    let groups = client.list_api_groups().await;
+    groups.is_ok_and(|known| known.groups.iter().any(|known| known.name == group))
+}
+
+/// What is kept of a volume claim: its name, age and labels, if it may be a data pod's.
+fn claim(mut claim: Claim) -> Option<Claim> {
+    claim.metadata.name.as_ref()?.contains(CLAIMS).then(|| {
+        claim.metadata.annotations = None;
+        claim
+    })
+}
+
+/// The Pipelines whose data pod a claim may belong to, by its name.
+fn owners_of(claim: &ObjectMeta) -> Vec<&str> {
+    let name = claim.name.as_deref().unwrap_or_default();
+    let name = name.rsplit_once('-').map_or("", |(name, _ordinal)| name);
+    name.match_indices(CLAIMS)
+        .filter_map(|(at, _)| name.get(at.saturating_add(CLAIMS.len())..))
+        .collect()
+}
+
+/// A receiver that is gone means that the work is over.
+pub(crate) fn tell(wake: &UnboundedSender<ObjectRef<Guarded>>, pipeline: ObjectRef<Guarded>) {
+    if wake.send(pipeline).is_err() {
+        tracing::debug!("dropped a wake-up during shutdown");
+    }
+}
+
+impl Caches {
     /// Has those kinds watched that not every cluster has, and that a spec asks for.
     pub fn want_kinds_of(&self, spec: &PipelineSpec) {
         if spec
@@ -355,114 +405,25 @@ impl Caches {
         }
     }
 
-    /// Waits until every cache has its first complete list.
-    pub async fn ready(&self) {
-        let Self {
-            pipelines,
-            pods,
-            claims,
-            ended: _,
-            // Whoever asks for the first one finds out whether there are any.
-            certificates: _,
-            pod_monitors: _,
-            prometheus_rules: _,
-            config_maps,
-            deployments,
-            budgets,
-            slices,
-            network_policies,
-            secrets,
-            named_secrets: _,
-            services,
-            stateful_sets,
-        } = self;
-        let lists = [
-            pipelines.ready().boxed(),
-            pods.ready().boxed(),
-            claims.ready().boxed(),
-            config_maps.ready().boxed(),
-            deployments.ready().boxed(),
-            budgets.ready().boxed(),
-            slices.ready().boxed(),
-            // A ClusterRole of before there were any does not name them.
-            network_policies.ready_or_refused().boxed(),
-            secrets.ready().boxed(),
-            services.ready().boxed(),
-            stateful_sets.ready().boxed(),
-        ];
-        if let Err(error) = try_join_all(lists).await {
-            tracing::error!(%error, "lost a watch before its first list");
-        }
-    }
-
     /// The objects of one Pipeline whose ownership is the given one.
     #[must_use]
     pub fn objects(&self, namespace: &str, owner: Owner<'_>, ownership: &Ownership) -> Vec<Object> {
-        let mut all = Vec::new();
-        let filter = ObjectFilter {
-            namespace,
-            owner,
-            ownership,
-        };
-        let Self {
-            pipelines: _,
-            pods: _,
-            claims: _,
-            ended: _,
-            certificates,
-            pod_monitors,
-            prometheus_rules,
-            config_maps,
-            deployments,
-            budgets,
-            slices,
-            network_policies,
-            secrets,
-            named_secrets: _,
-            services,
-            stateful_sets,
-        } = self;
-        all.extend(filter.of(&certificates.cache).map(Object::Certificate));
-        all.extend(filter.of(&pod_monitors.cache).map(Object::PodMonitor));
-        all.extend(
-            filter
-                .of(&prometheus_rules.cache)
-                .map(Object::PrometheusRule),
-        );
-        all.extend(filter.of(config_maps).map(Object::ConfigMap));
-        all.extend(filter.of(deployments).map(Object::Deployment));
-        all.extend(filter.of(budgets).map(Object::DisruptionBudget));
-        all.extend(filter.of(slices).map(Object::EndpointSlice));
-        all.extend(filter.of(network_policies).map(Object::NetworkPolicy));
-        all.extend(filter.of(secrets).map(Object::Secret));
-        all.extend(filter.of(services).map(Object::Service));
-        all.extend(filter.of(stateful_sets).map(Object::StatefulSet));
+        let mut all = self.labelled(namespace, owner.pipeline);
+        all.retain(|object| owner.ownership(object.meta()) == *ownership);
         all
     }
 }
 
-struct ObjectFilter<'a> {
-    namespace: &'a str,
-    owner: Owner<'a>,
-    ownership: &'a Ownership,
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-impl ObjectFilter<'_> {
-    fn of<K: Resource<DynamicType = ()> + Clone + 'static>(
-        &self,
-        cache: &Cache<K>,
-    ) -> impl Iterator<Item = Arc<K>> + use<K> {
-        cache
-            .select(|object| {
-                let meta = object.meta();
-                let label = meta
-                    .labels
-                    .as_ref()
-                    .and_then(|labels| labels.get(label::PIPELINE));
-                meta.namespace.as_deref() == Some(self.namespace)
-                    && label.is_some_and(|name| name == self.owner.pipeline)
-                    && self.owner.ownership(meta) == *self.ownership
-            })
-            .into_iter()
+    #[test]
+    fn a_claim_is_indexed_under_every_pipeline_that_its_name_fits() {
+        let claim = ObjectMeta {
+            name: Some("data-pipeline-a-pipeline-b-2".to_owned()),
+            ..ObjectMeta::default()
+        };
+        assert_eq!(owners_of(&claim), ["a-pipeline-b", "b"]);
     }
 }

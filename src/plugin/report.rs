@@ -13,20 +13,15 @@ use anyhow::Context as _;
 use flate2::{Compression, write::GzEncoder};
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use k8s_openapi::{
-    NamespaceResourceScope,
-    api::{
-        apps::v1::{ControllerRevision, Deployment, ReplicaSet, StatefulSet},
-        core::v1::{ConfigMap, Event, PersistentVolumeClaim, Pod, Secret, Service},
-        discovery::v1::EndpointSlice,
-        policy::v1::PodDisruptionBudget,
-    },
+use k8s_openapi::api::{
+    apps::v1::{ControllerRevision, ReplicaSet},
+    core::v1::{Event, PersistentVolumeClaim, Pod, Secret},
 };
 use kube::{
-    Api, Resource, ResourceExt as _,
-    api::{ListParams, LogParams},
+    Api, ResourceExt as _,
+    api::{ApiResource, DynamicObject, ListParams, LogParams, TypeMeta},
 };
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
 use serde_json::json;
 
 use super::{
@@ -35,7 +30,10 @@ use super::{
     history::History,
     screen::Overview,
 };
-use crate::api::names::Names;
+use crate::{
+    api::names::Names,
+    kubernetes::{error::is_unknown_kind, kind::Kind},
+};
 
 mod redaction;
 
@@ -107,38 +105,28 @@ impl Report {
     }
 
     async fn add_objects(&mut self, cluster: &Cluster, name: &str) -> anyhow::Result<()> {
-        self.add_kind::<StatefulSet>(cluster, name).await?;
-        self.add_kind::<ControllerRevision>(cluster, name).await?;
-        self.add_kind::<Deployment>(cluster, name).await?;
-        self.add_kind::<ReplicaSet>(cluster, name).await?;
-        self.add_kind::<ConfigMap>(cluster, name).await?;
-        self.add_kind::<Service>(cluster, name).await?;
-        self.add_kind::<EndpointSlice>(cluster, name).await?;
-        self.add_kind::<PodDisruptionBudget>(cluster, name).await?;
-        self.add_kind::<PersistentVolumeClaim>(cluster, name).await
-    }
-
-    /// All objects of a kind that belong to the group.
-    async fn add_kind<K>(&mut self, cluster: &Cluster, name: &str) -> anyhow::Result<()>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-            + Clone
-            + DeserializeOwned
-            + Serialize
-            + std::fmt::Debug,
-    {
-        let kind = K::plural(&());
-        let all: Api<K> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
-        match all
-            .list(&ListParams::default().labels(&of_group(name)))
-            .await
-        {
-            Ok(found) => self.add_object(&format!("{kind}.yaml"), &found.items),
-            Err(error) => {
-                self.missing.push(format!("{kind}: {error}"));
-                Ok(())
+        let ours = ListParams::default().labels(&of_group(name));
+        for resource in resources() {
+            let plural = &resource.plural;
+            let all: Api<DynamicObject> =
+                Api::namespaced_with(cluster.client.clone(), &cluster.namespace, &resource);
+            match all.list(&ours).await {
+                Ok(mut found) => {
+                    // The items of a list do not carry their kind.
+                    for object in &mut found.items {
+                        object.types = Some(TypeMeta {
+                            api_version: resource.api_version.clone(),
+                            kind: resource.kind.clone(),
+                        });
+                    }
+                    self.add_object(&format!("{plural}.yaml"), &found.items)?;
+                }
+                // Without the CRD there are no such objects to miss.
+                Err(error) if is_unknown_kind(&error) => {}
+                Err(error) => self.missing.push(format!("{plural}: {error}")),
             }
         }
+        Ok(())
     }
 
     /// Which Secrets there are; what is in them is not asked for.
@@ -278,6 +266,17 @@ impl Report {
     }
 }
 
+/// The kinds that a report contains in full: the owned ones except Secrets, and those that Kubernetes
+/// creates for them.
+fn resources() -> impl Iterator<Item = ApiResource> {
+    let owned = Kind::ALL.iter().filter(|kind| **kind != Kind::Secret);
+    owned.map(|kind| kind.resource()).chain([
+        ApiResource::erase::<ControllerRevision>(&()),
+        ApiResource::erase::<ReplicaSet>(&()),
+        ApiResource::erase::<PersistentVolumeClaim>(&()),
+    ])
+}
+
 /// Where a report is written unless somebody says otherwise.
 pub(super) fn default_file(name: &str, now: Timestamp) -> PathBuf {
     let time = now.strftime("%Y%m%dT%H%M%SZ");
@@ -313,6 +312,13 @@ mod tests {
     use flate2::read::GzDecoder;
 
     use super::*;
+
+    #[test]
+    fn every_owned_kind_but_secrets_is_reported_in_full() {
+        let is_reported = |kind: &Kind| resources().any(|it| it.kind == kind.as_str());
+        let omitted: Vec<_> = Kind::ALL.iter().filter(|it| !is_reported(it)).collect();
+        assert_eq!(omitted, [&Kind::Secret]);
+    }
 
     #[test]
     fn an_archive_holds_its_files_and_is_never_written_over_another() {

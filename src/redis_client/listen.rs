@@ -118,6 +118,14 @@ impl<K: Clone + Ord + Send + Sync + 'static> Listeners<K> {
         );
     }
 
+    /// Ends the listener of one Pipeline.
+    pub(crate) fn forget(&self, key: &K) {
+        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(listener) = running.remove(key) {
+            listener.task.abort();
+        }
+    }
+
     /// Ends the listeners of all Pipelines that `keep` does not name.
     pub fn retain(&self, keep: impl Fn(&K) -> bool) {
         let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);

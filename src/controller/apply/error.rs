@@ -1,8 +1,9 @@
 //! Why a step could not be taken, and what that means for the next pass.
 
-use kube::core::response::StatusCause;
-
-use crate::redis_client;
+use crate::{
+    kubernetes::error::{is_budget_spent, is_conflict, is_gone},
+    redis_client,
+};
 
 /// Why a step could not be taken.
 #[derive(Debug, thiserror::Error)]
@@ -107,70 +108,5 @@ impl Error {
             | Self::NoCredentials { .. }
             | Self::Server { .. } => self.to_string(),
         }
-    }
-}
-
-fn status_code(error: &kube::Error) -> Option<u16> {
-    if let kube::Error::Api(status) = error {
-        Some(status.code)
-    } else {
-        None
-    }
-}
-
-pub(super) fn is_conflict(error: &kube::Error) -> bool {
-    status_code(error) == Some(409)
-}
-
-pub(super) fn is_gone(error: &kube::Error) -> bool {
-    status_code(error) == Some(404)
-}
-
-/// Whether a pod is not evicted because another one was, or because its budget has only just been written.
-fn is_budget_spent(error: &kube::Error) -> bool {
-    let kube::Error::Api(status) = error else {
-        return false;
-    };
-    let causes = status.details.iter().flat_map(|details| &details.causes);
-    let names_budget = |cause: &StatusCause| cause.reason == "DisruptionBudget";
-    status.code == 429 && causes.into_iter().any(names_budget)
-}
-
-/// Whether a pod is evicted for nobody. The API server has no word for it but its message.
-pub(super) fn has_two_budgets(error: &kube::Error) -> bool {
-    let kube::Error::Api(status) = error else {
-        return false;
-    };
-    status.code == 500 && status.message.contains("more than one PodDisruptionBudget")
-}
-
-/// Whether there is no such kind: a missing object or namespace is named in the answer.
-pub(super) fn is_unknown_kind(error: &kube::Error) -> bool {
-    let kube::Error::Api(status) = error else {
-        return false;
-    };
-    let details = status.details.as_ref();
-    status.code == 404 && details.is_none_or(|details| details.name.is_empty())
-}
-
-#[cfg(test)]
-mod tests {
-    use kube::core::Status;
-
-    use super::*;
-
-    #[test]
-    fn a_kind_that_is_not_there_is_told_from_an_object_that_is_not() {
-        let answer = |text: &str| {
-            let status: Status = serde_json::from_str(text).unwrap();
-            kube::Error::Api(status.boxed())
-        };
-        let object =
-            answer(r#"{ "code": 404, "details": { "name": "tea", "kind": "namespaces" } }"#);
-        assert!(!is_unknown_kind(&object));
-        for kind in [r#"{ "code": 404 }"#, r#"{ "code": 404, "details": {} }"#] {
-            assert!(is_unknown_kind(&answer(kind)));
-        }
-        assert!(!is_unknown_kind(&answer(r#"{ "code": 403 }"#)));
     }
 }

@@ -56,7 +56,7 @@ fn record_refusal(memory: &mut Memory, action: &Action, error: Option<&Error>, a
 
 /// Keeps in mind what a step's outcome means for the next pass.
 pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Error>, at: Instant) {
-    let Step { action, why } = step;
+    let Step { action, why, .. } = step;
     record_refusal(memory, action, error, at);
     match action {
         Action::FailOver { duke: _, from, to } => {

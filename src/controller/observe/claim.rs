@@ -32,11 +32,9 @@ pub struct ClaimFacts {
 
 /// The claims of a Pipeline's data pods, by ordinal.
 pub(super) fn of(caches: &Caches, pipeline: &Pipeline, names: &Names) -> BTreeMap<u16, ClaimFacts> {
-    let namespace = pipeline.metadata.namespace.as_deref();
+    let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
     let born = pipeline.metadata.creation_timestamp.as_ref();
-    let found = caches.claims.select(|claim| {
-        claim.metadata.namespace.as_deref() == namespace && ordinal(claim, names).is_some()
-    });
+    let found = caches.claims.of_pipeline(namespace, names.pipeline());
     let found = found
         .iter()
         .filter_map(|claim| Some((ordinal(claim, names)?, facts(claim, names, born)?)));

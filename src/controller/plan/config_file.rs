@@ -20,7 +20,7 @@ use super::{settings::outcome::Settings, situation::Situation};
 use crate::{
     api::condition::Reason,
     controller::observe::{DataPod, MainContainer},
-    kubernetes::kind::{Kind, Object, ObjectId},
+    kubernetes::kind::{Kind, ObjectId},
     redis_client::node::{NodeReport, WriteLog},
     render::server_config::{Candidate, Files, name_of, speaks_tls, told_name, with_tls},
 };
@@ -42,19 +42,7 @@ pub fn present(now: &Situation<'_>) -> Option<Files> {
         kind: Kind::ConfigMap,
         name: names.data(),
     };
-    match now.seen.live.get(&id)? {
-        Object::ConfigMap(live) => Files::read(names, live),
-        Object::Certificate(_)
-        | Object::Deployment(_)
-        | Object::DisruptionBudget(_)
-        | Object::EndpointSlice(_)
-        | Object::NetworkPolicy(_)
-        | Object::PodMonitor(_)
-        | Object::PrometheusRule(_)
-        | Object::Secret(_)
-        | Object::Service(_)
-        | Object::StatefulSet(_) => None,
-    }
+    Files::read(names, now.seen.live.get(&id)?.downcast()?)
 }
 
 /// Why a server's first log of writes is not whole, if that is so. Whoever starts with the directive reads that log and

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Instant};
 
 use super::{
     Requirements,
-    step::{Action, Step},
+    step::{Action, Cause, Step},
 };
 use crate::{
     api::names::Names,
@@ -71,14 +71,12 @@ impl Changes {
 pub fn changes(wanted: Vec<Object>, seen: &Observation, memory: &mut Memory) -> Changes {
     let mut changes = Changes::default();
     for object in wanted {
-        let id = object.id();
-        changes.wanted.insert(id.clone());
+        changes.wanted.insert(object.id());
         let kind = object.kind();
-        let Some((action, why)) = change(object, seen, memory) else {
+        let Some(step) = change(object, seen, memory) else {
             continue;
         };
         changes.touches_pods |= matches!(kind, Kind::StatefulSet);
-        let step = Step::new(action, format!("{id} {why}"));
         if kind == Kind::EndpointSlice {
             changes.slices.push(step);
         } else {
@@ -89,15 +87,18 @@ pub fn changes(wanted: Vec<Object>, seen: &Observation, memory: &mut Memory) -> 
 }
 
 /// How an object has to be written, and why, if it has to.
-fn change(wanted: Object, seen: &Observation, memory: &mut Memory) -> Option<(Action, String)> {
+fn change(wanted: Object, seen: &Observation, memory: &mut Memory) -> Option<Step> {
     let id = wanted.id();
     if let Some(live) = seen.live.get(&id) {
-        let why = difference(&wanted, live, memory, seen.at)?;
-        let wanted = wanted.over(live);
-        return Some((Action::Apply(Box::new(wanted)), why));
+        let (cause, why) = difference(&wanted, live, memory, seen.at)?;
+        let apply = Action::Apply(Box::new(wanted.over(live)));
+        return Some(Step::new(apply, format!("{id} {why}")).caused_by(cause));
     }
     let Some(lost) = seen.lost.get(&id) else {
-        return Some((Action::Create(Box::new(wanted)), "is missing".to_owned()));
+        return Some(Step::new(
+            Action::Create(Box::new(wanted)),
+            format!("{id} is missing"),
+        ));
     };
     if lost.meta().deletion_timestamp.is_some() {
         return None;
@@ -107,23 +108,31 @@ fn change(wanted: Object, seen: &Observation, memory: &mut Memory) -> Option<(Ac
         uid: lost.meta().uid.clone().unwrap_or_default(),
         resource_version: lost.resource_version().to_owned(),
     };
-    Some((adopt, "has lost its owner".to_owned()))
+    Some(Step::new(adopt, format!("{id} has lost its owner")))
 }
 
 /// Why an object is rendered otherwise than it was written last.
-fn what_changes(wanted: &Object, live: &Object) -> String {
+fn what_changes(wanted: &Object, live: &Object) -> (Cause, String) {
     let order = template::restarted_at(wanted);
     if let Some(time) = order.filter(|_| order != template::restarted_at(live)) {
-        return format!("{RESTART_ORDERED} at {time}");
+        return (Cause::Restart, format!("{RESTART_ORDERED} at {time}"));
     }
     match (live.replicas(), wanted.replicas()) {
-        (Some(from), Some(to)) if from != to => format!("{IS_SCALED} from {from} to {to} pods"),
-        _ => "is rendered otherwise now".to_owned(),
+        (Some(from), Some(to)) if from != to => (
+            Cause::Scaling,
+            format!("{IS_SCALED} from {from} to {to} pods"),
+        ),
+        _ => (Cause::Routine, "is rendered otherwise now".to_owned()),
     }
 }
 
 /// Why an object has to be written, if it has to.
-fn difference(wanted: &Object, live: &Object, memory: &mut Memory, now: Instant) -> Option<String> {
+fn difference(
+    wanted: &Object,
+    live: &Object,
+    memory: &mut Memory,
+    now: Instant,
+) -> Option<(Cause, String)> {
     if live.meta().deletion_timestamp.is_some() {
         // It comes back when it is gone; its deletion wakes us.
         return None;
@@ -138,7 +147,7 @@ fn difference(wanted: &Object, live: &Object, memory: &mut Memory, now: Instant)
         let why = "was written otherwise by somebody since".to_owned();
         return memory
             .may_repair(&id, "all of it".to_owned(), now)
-            .then_some(why);
+            .then_some((Cause::Drift, why));
     }
     memory.written.insert(id.clone(), wanted.hash().to_owned());
     let version = (live.resource_version().to_owned(), wanted.hash().to_owned());
@@ -158,7 +167,9 @@ fn difference(wanted: &Object, live: &Object, memory: &mut Memory, now: Instant)
         return None;
     };
     let why = format!("was changed by somebody in {field}");
-    memory.may_repair(&id, field, now).then_some(why)
+    memory
+        .may_repair(&id, field, now)
+        .then_some((Cause::Drift, why))
 }
 
 /// What keeps objects from being as they are wanted, as sentences.
@@ -215,18 +226,12 @@ fn mounts(names: &Names, kind: Kind) -> Vec<ObjectId> {
     let id = |kind, name| ObjectId { kind, name };
     let secrets = [names.users_secret(), names.tls_secret()].map(|name| id(Kind::Secret, name));
     let with = |file: ObjectId| secrets.into_iter().chain([file]).collect();
-    match kind {
-        Kind::StatefulSet => with(id(Kind::ConfigMap, names.data())),
-        Kind::Deployment => with(id(Kind::ConfigMap, names.duke())),
-        Kind::Certificate
-        | Kind::ConfigMap
-        | Kind::DisruptionBudget
-        | Kind::EndpointSlice
-        | Kind::NetworkPolicy
-        | Kind::PodMonitor
-        | Kind::PrometheusRule
-        | Kind::Secret
-        | Kind::Service => Vec::new(),
+    if kind == Kind::StatefulSet {
+        with(id(Kind::ConfigMap, names.data()))
+    } else if kind == Kind::Deployment {
+        with(id(Kind::ConfigMap, names.duke()))
+    } else {
+        Vec::new()
     }
 }
 
@@ -292,7 +297,7 @@ mod tests {
             // A write that this memory did not learn of, as right after a switch.
             assert_eq!(difference(&other, &other, &mut memory, now), None);
             let why = difference(&one, &other, &mut memory, now);
-            assert_eq!(why.as_deref(), Some("is rendered otherwise now"));
+            assert_eq!(why.map(|(cause, _)| cause), Some(Cause::Routine));
             memory.written.insert(one.id(), "a".to_owned());
         }
         let often = (0..20).filter_map(|_| {
@@ -309,8 +314,9 @@ mod tests {
             Object::StatefulSet(Arc::new(set))
         };
         let told = |from, to| {
-            let why = what_changes(&set(to), &set(from));
-            let event = event::of_step(&Step::new(Action::Apply(Box::new(set(to))), why))?;
+            let (cause, why) = what_changes(&set(to), &set(from));
+            let event =
+                event::of_step(&Step::new(Action::Apply(Box::new(set(to))), why).caused_by(cause))?;
             Some(format!("{}: {}", event.reason, event.note?))
         };
         assert_eq!(told(5, 4).unwrap(), "Scaling: is scaled from 5 to 4 pods");

@@ -18,7 +18,7 @@ use super::{
     membership::Membership,
     order::data_loss::{self, Order},
     situation::{self, Situation, positive},
-    step::{Action, Step},
+    step::{Action, Cause, Step},
 };
 use crate::{
     api::{
@@ -278,10 +278,9 @@ fn steps(
         };
         let lost = chosen.lost.map(|lost| format!("{IS_LOST}{lost}"));
         let lost = lost.unwrap_or_default();
-        steps.push(Step::new(
-            action,
-            format!("nobody can elect; {name} is chosen: {why}{lost}"),
-        ));
+        let cause = chosen.lost.map_or(Cause::Routine, |_| Cause::DataLoss);
+        let why = format!("nobody can elect; {name} is chosen: {why}{lost}");
+        steps.push(Step::new(action, why).caused_by(cause));
         seed
     });
     if let Some(promotion) = chosen.promotion(now, node) {

@@ -79,7 +79,7 @@ pub struct Decisions<'a> {
 pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> PipelineStatus {
     let seen = now.seen;
     let mut status = follow(now, memory);
-    show_master(&mut status, roles::present_master(now));
+    show_master(&mut status, now, roles::present_master(now));
     record::keep(&mut status, now, memory);
     nodes::show(&mut status, now);
     nodes::count(&mut status, now);
@@ -182,7 +182,17 @@ pub fn follow(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
 }
 
 /// Names the master that is there, or nobody.
-fn show_master(status: &mut PipelineStatus, master: Option<&DataPod>) {
+fn show_master(status: &mut PipelineStatus, now: &Situation<'_>, master: Option<&DataPod>) {
+    let kind = ConditionType::SwitchingOver;
+    if master.is_none() && now.has_majority() && now.is_moving_master() {
+        let switching = [verdict(kind, true, Reason::FailingOver, failover::IS_MOVED)];
+        let (generation, time) = (now.seen.spec_generation, now.seen.time);
+        condition::merge(&mut status.conditions, &switching, generation, time);
+    } else {
+        status
+            .conditions
+            .retain(|known| known.type_ != kind.as_str());
+    }
     status.master = master.map(|pod| pod.facts.name.clone());
     status.master_address = master
         .and_then(DataPod::address)
@@ -197,7 +207,7 @@ fn show_master(status: &mut PipelineStatus, master: Option<&DataPod>) {
 pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
     let mut status = follow(now, memory);
     if let (Some(master), false) = (now.master, now.is_failing_over()) {
-        show_master(&mut status, Some(master));
+        show_master(&mut status, now, Some(master));
         let message = format!("{} takes writes", master.facts.name);
         let verdict = verdict(
             ConditionType::MasterAvailable,
@@ -229,7 +239,7 @@ const UNSEEN_WITHOUT_SPEC: [ConditionType; 5] = [
 #[must_use]
 pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineStatus {
     let mut status = follow(now, memory);
-    show_master(&mut status, roles::present_master(now));
+    show_master(&mut status, now, roles::present_master(now));
     nodes::show(&mut status, now);
     status.target_master = None;
     status.waiting_for = vec![why.message().to_owned()];

@@ -281,18 +281,10 @@ impl Action {
     pub fn request(&self) -> Option<(String, String)> {
         if let Some(object) = self.object() {
             // New passwords do not make another request of it.
-            let wish = match object.kind() {
-                Kind::Secret => "",
-                Kind::Certificate
-                | Kind::ConfigMap
-                | Kind::Deployment
-                | Kind::DisruptionBudget
-                | Kind::EndpointSlice
-                | Kind::NetworkPolicy
-                | Kind::PodMonitor
-                | Kind::PrometheusRule
-                | Kind::Service
-                | Kind::StatefulSet => object.hash(),
+            let wish = if object.kind() == Kind::Secret {
+                ""
+            } else {
+                object.hash()
             };
             return Some((object.id().to_string(), wish.to_owned()));
         }
@@ -385,6 +377,22 @@ pub enum Removal {
     },
 }
 
+/// What a step responds to, where its action does not say. Selects the step's event.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Cause {
+    /// Ordinary progress towards the spec.
+    Routine,
+    /// Another client changed an owned object.
+    Drift,
+    /// A user requested a rolling restart.
+    Restart,
+    /// The number of pods changes.
+    Scaling,
+    /// The group recovers with less data than it had.
+    DataLoss,
+}
+
 /// A request and the reason for it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Step {
@@ -392,6 +400,8 @@ pub struct Step {
     pub action: Action,
     /// Why: a clause for logs and explanations.
     pub why: String,
+    /// The same for code, which never searches `why`.
+    pub cause: Cause,
 }
 
 impl Step {
@@ -401,6 +411,11 @@ impl Step {
         Self {
             action,
             why: why.into(),
+            cause: Cause::Routine,
         }
+    }
+
+    pub(super) fn caused_by(self, cause: Cause) -> Self {
+        Self { cause, ..self }
     }
 }

@@ -13,11 +13,9 @@ use crate::{
         label,
     },
     controller::plan::{
-        objects::{IS_SCALED, RESTART_ORDERED},
         order::OrderAnswer,
-        seeding::IS_LOST,
-        status::{failover::IS_MOVED, phase::FOR_A_PERSON},
-        step::{Action, Step},
+        status::phase::FOR_A_PERSON,
+        step::{Action, Cause, Step},
     },
     render::hash,
 };
@@ -57,15 +55,15 @@ pub fn of_step(step: &Step) -> Option<Event> {
     ] = OF_STEPS;
     let reason = match &step.action {
         Action::Adopt { .. } => adopted,
-        Action::Apply(_) if step.why.contains("was changed by somebody") => put_back,
-        Action::Apply(_) if step.why.contains(RESTART_ORDERED) => restarting,
-        Action::Apply(_) if step.why.contains(IS_SCALED) => scaling,
+        Action::Apply(_) if step.cause == Cause::Drift => put_back,
+        Action::Apply(_) if step.cause == Cause::Restart => restarting,
+        Action::Apply(_) if step.cause == Cause::Scaling => scaling,
         Action::DeleteObject { .. } => deleted_object,
         Action::DeleteUser { .. } => deleted_user,
         Action::DeletePod { .. } => replaced_pod,
         // What came of it is told when it is so: the master has changed.
         Action::FailOver { .. } => moving_master,
-        Action::RecordSeed { .. } if step.why.contains(IS_LOST) => {
+        Action::RecordSeed { .. } if step.cause == Cause::DataLoss => {
             return Some(event(EventType::Warning, "DataLost", &step.why));
         }
         Action::RecordSeed { .. } => chose_master,
@@ -130,7 +128,7 @@ fn of_master(status: &PipelineStatus) -> &str {
 
 /// Whether a status names a master, or names none only since that is being moved.
 fn has_living_master(status: &PipelineStatus) -> bool {
-    status.master.is_some() || of_master(status).starts_with(IS_MOVED)
+    status.master.is_some() || find(status, ConditionType::SwitchingOver).is_some()
 }
 
 /// The events that a change of status is worth.

@@ -16,9 +16,15 @@ use crate::kubernetes::pod::has_ended;
 /// How many pods are remembered; the oldest are forgotten first.
 const REMEMBERED: usize = 4_096;
 
-/// The uids of the pods, oldest first.
+/// The uids of the pods.
 #[derive(Clone, Debug, Default)]
-pub struct TerminatedPods(Arc<Mutex<VecDeque<String>>>);
+pub struct TerminatedPods(Arc<Mutex<Uids>>);
+
+#[derive(Debug, Default)]
+struct Uids {
+    all: BTreeSet<String>,
+    oldest_first: VecDeque<String>,
+}
 
 impl TerminatedPods {
     /// Takes note of a pod's version.
@@ -27,11 +33,13 @@ impl TerminatedPods {
             return;
         };
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if !known.contains(&uid) {
-            known.push_back(uid);
+        if known.all.insert(uid.clone()) {
+            known.oldest_first.push_back(uid);
         }
-        if known.len() > REMEMBERED {
-            known.pop_front();
+        if known.all.len() > REMEMBERED
+            && let Some(oldest) = known.oldest_first.pop_front()
+        {
+            known.all.remove(&oldest);
         }
     }
 
@@ -39,7 +47,7 @@ impl TerminatedPods {
     #[must_use]
     pub fn among(&self, uids: &[&str]) -> BTreeSet<String> {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let ended = known.iter().filter(|uid| uids.contains(&uid.as_str()));
+        let ended = uids.iter().filter_map(|uid| known.all.get(*uid));
         ended.cloned().collect()
     }
 }

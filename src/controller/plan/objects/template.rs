@@ -9,9 +9,12 @@
 //! Objects of a version without these annotations keep the template that they have, unless their
 //! Pipeline was changed since it was looked at last.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::PodTemplateSpec;
+use k8s_openapi::api::{
+    apps::v1::{Deployment, StatefulSet},
+    core::v1::PodTemplateSpec,
+};
 use kube::ResourceExt as _;
 use serde_json::Value;
 
@@ -102,46 +105,21 @@ fn set(object: &mut Object, template: PodTemplateSpec) {
         annotations.remove(crate::api::label::HASH);
         annotations.insert(TEMPLATE.to_owned(), text);
     };
-    match object {
-        Object::Deployment(drawn) => {
-            let mut changed = drawn.as_ref().clone();
-            changed.spec.template = template;
-            note(changed.annotations_mut());
-            *drawn = Arc::new(hash::stamp(changed));
-        }
-        Object::StatefulSet(drawn) => {
-            let mut changed = drawn.as_ref().clone();
-            changed.spec.template = template;
-            note(changed.annotations_mut());
-            *drawn = Arc::new(hash::stamp(changed));
-        }
-        Object::Certificate(_)
-        | Object::ConfigMap(_)
-        | Object::DisruptionBudget(_)
-        | Object::EndpointSlice(_)
-        | Object::NetworkPolicy(_)
-        | Object::PodMonitor(_)
-        | Object::PrometheusRule(_)
-        | Object::Secret(_)
-        | Object::Service(_) => {}
+    if let Some(mut changed) = object.downcast::<Deployment>().cloned() {
+        changed.spec.template = template;
+        note(changed.annotations_mut());
+        *object = hash::stamp(changed).into();
+    } else if let Some(mut changed) = object.downcast::<StatefulSet>().cloned() {
+        changed.spec.template = template;
+        note(changed.annotations_mut());
+        *object = hash::stamp(changed).into();
     }
 }
 
 /// The template of an object whose pods we make from one.
 fn template(object: &Object) -> Option<&PodTemplateSpec> {
-    match object {
-        Object::Deployment(object) => Some(&object.spec.template),
-        Object::StatefulSet(object) => Some(&object.spec.template),
-        Object::Certificate(_)
-        | Object::ConfigMap(_)
-        | Object::DisruptionBudget(_)
-        | Object::EndpointSlice(_)
-        | Object::NetworkPolicy(_)
-        | Object::PodMonitor(_)
-        | Object::PrometheusRule(_)
-        | Object::Secret(_)
-        | Object::Service(_) => None,
-    }
+    let of_dukes = object.downcast::<Deployment>().map(|it| &it.spec.template);
+    of_dukes.or_else(|| Some(&object.downcast::<StatefulSet>()?.spec.template))
 }
 
 fn annotation<'a>(object: &'a Object, key: &str) -> Option<&'a str> {

@@ -43,7 +43,7 @@ fn rank(verdict: &Verdict) -> u8 {
         ConditionType::ObjectsApplied => 1,
         ConditionType::CredentialsApplied => 2,
         ConditionType::TlsReady if is_for_a_person(verdict.reason) => 2,
-        ConditionType::MasterAvailable => 3,
+        ConditionType::MasterAvailable | ConditionType::SwitchingOver => 3,
         ConditionType::ConfigApplied if is_for_a_person(verdict.reason) => 4,
         ConditionType::Updated if is_for_a_person(verdict.reason) => 5,
         ConditionType::DukesAgree => 6,
@@ -134,6 +134,7 @@ pub(super) fn phase(
         ConditionType::SpecAccepted
         | ConditionType::ObjectsApplied
         | ConditionType::MasterAvailable
+        | ConditionType::SwitchingOver
         | ConditionType::DukesAgree
         | ConditionType::Spread
         | ConditionType::DataLost

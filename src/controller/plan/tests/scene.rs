@@ -385,20 +385,8 @@ impl Scene {
     pub(super) fn files(&self) -> Files {
         let names = &self.wanted.names;
         let mut live = self.seen.live.values();
-        live.find_map(|object| match object {
-            Object::ConfigMap(live) => Files::read(names, live),
-            Object::Certificate(_)
-            | Object::Deployment(_)
-            | Object::DisruptionBudget(_)
-            | Object::EndpointSlice(_)
-            | Object::NetworkPolicy(_)
-            | Object::PodMonitor(_)
-            | Object::PrometheusRule(_)
-            | Object::Secret(_)
-            | Object::Service(_)
-            | Object::StatefulSet(_) => None,
-        })
-        .unwrap()
+        live.find_map(|object| Files::read(names, object.downcast()?))
+            .unwrap()
     }
 
     /// Gives the data pods files.

@@ -9,7 +9,10 @@ use super::{
 };
 use crate::{
     api::Durability,
-    controller::plan::seeding::{IS_LOST, PATIENCE, nodes_to_ask},
+    controller::plan::{
+        seeding::{PATIENCE, nodes_to_ask},
+        step::Cause,
+    },
 };
 
 #[test]
@@ -229,7 +232,7 @@ fn the_log_is_that_of_whom_the_dukes_remember_though_the_status_has_not_heard_of
     scene.data(0, blank());
     let steps = scene.plan().steps;
     assert!(!steps.is_empty());
-    let is_told = steps.iter().any(|step| step.why.contains(IS_LOST));
+    let is_told = steps.iter().any(|step| step.cause == Cause::DataLoss);
     assert!(
         !is_told,
         "nothing is lost with the one before it: {steps:?}"

@@ -1,0 +1,41 @@
+//! Publishes events without delaying a reconcile.
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::ObjectReference;
+use kube::runtime::events::{Event, Recorder};
+use tokio::time::timeout;
+use tracing::{Instrument as _, warn};
+
+/// How long a pass waits for an event to be taken.
+const EVENT_PATIENCE: Duration = Duration::from_millis(200);
+
+/// Where events go.
+pub struct EventSink<'a> {
+    /// Shared by all passes: repeats are counted only by one and the same recorder.
+    pub recorder: &'a Recorder,
+    /// The Pipeline.
+    pub subject: ObjectReference,
+}
+
+impl std::fmt::Debug for EventSink<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("EventSink")
+            .field("subject", &self.subject)
+            .finish_non_exhaustive()
+    }
+}
+
+/// An event that takes long is left to arrive by itself: the pass may have a new master to follow.
+pub(crate) async fn publish(sink: &EventSink<'_>, event: Event) {
+    let (recorder, subject) = (sink.recorder.clone(), sink.subject.clone());
+    let sending = async move { send(&recorder, &event, &subject).await };
+    drop(timeout(EVENT_PATIENCE, tokio::spawn(sending.in_current_span())).await);
+}
+
+/// An event that could not be published is lost; the status says the same.
+pub(crate) async fn send(recorder: &Recorder, event: &Event, subject: &ObjectReference) {
+    if let Err(error) = recorder.publish(event, subject).await {
+        warn!(reason = event.reason, %error, "failed to publish an event");
+    }
+}

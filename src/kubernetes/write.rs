@@ -1,0 +1,250 @@
+//! Writes a Pipeline's objects and pods, and puts each response into the caches.
+//!
+//! Every request is safe to repeat, and none changes an object that has another owner.
+
+use k8s_openapi::{
+    api::{core::v1::Pod, policy::v1::Eviction},
+    apimachinery::pkg::apis::meta::v1::{self as meta, ObjectMeta},
+};
+use kube::{
+    Api, Client, Resource as _,
+    api::{DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions},
+    core::{Request, Status},
+};
+use serde_json::{Value, json};
+
+use super::{
+    error::{has_two_budgets, is_conflict, is_gone},
+    kind::{Kind, Object, ObjectId},
+    ownership::{Owner, Ownership},
+    store::Caches,
+};
+use crate::api::FIELD_MANAGER;
+
+/// A version that no object ever has: an application that names it can only make an object, and
+/// meets a conflict if there is one of the name already.
+const NEVER: &str = "1";
+
+/// The outcome of an attempt to create an object.
+pub(crate) enum Creation {
+    /// It did not exist.
+    Created,
+    /// It existed without its labels or its owner, and has them back.
+    Adopted,
+    /// Another owner's object has the name; the clause says how that is known.
+    Foreign(String),
+}
+
+/// Writes on behalf of one Pipeline.
+pub(crate) struct Writer<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) caches: &'a Caches,
+    pub(crate) namespace: &'a str,
+    pub(crate) owner: Owner<'a>,
+}
+
+impl Writer<'_> {
+    /// Applies an owned object, taking over fields that others have changed.
+    pub(crate) async fn apply(&self, object: &Object) -> kube::Result<()> {
+        let patch = Patch::Apply(object.to_value().map_err(kube::Error::SerdeError)?);
+        let applied = self.patch(&object.id(), &managed().force(), &patch).await?;
+        self.caches.remember(applied, false);
+        Ok(())
+    }
+
+    /// Creates an object. If a foreign object had the name at the last attempt, looks before writing.
+    pub(crate) async fn create(
+        &self,
+        object: &Object,
+        was_foreign: bool,
+    ) -> kube::Result<Creation> {
+        let conflict = if was_foreign {
+            None
+        } else {
+            match self.create_new(object).await {
+                Err(error) if is_conflict(&error) => Some(error),
+                outcome => return outcome,
+            }
+        };
+        let id = object.id();
+        // Metadata only: the operator must not read a foreign Secret.
+        let found = match self.api(id.kind).get_metadata(&id.name).await {
+            Err(error) if is_gone(&error) && was_foreign => return self.create_new(object).await,
+            found => found?.metadata,
+        };
+        match (self.owner.ownership(&found), conflict) {
+            (Ownership::Foreign(why), _) => Ok(Creation::Foreign(why)),
+            // A later attempt creates it, once the deletion is complete.
+            (_, Some(error)) if found.deletion_timestamp.is_some() => Err(error),
+            (Ownership::Ours | Ownership::Lost, _) => {
+                let uid = found.uid.unwrap_or_default();
+                let version = found.resource_version.unwrap_or_default();
+                self.adopt(object, &uid, &version).await?;
+                Ok(Creation::Adopted)
+            }
+        }
+    }
+
+    /// Uses server-side apply, so that a later apply removes the fields that it omits.
+    async fn create_new(&self, object: &Object) -> kube::Result<Creation> {
+        let mut object = object.clone();
+        object.meta_mut().resource_version = Some(NEVER.to_owned());
+        let patch = Patch::Apply(object.to_value().map_err(kube::Error::SerdeError)?);
+        let created = self.patch(&object.id(), &managed(), &patch).await?;
+        self.caches.remember(created, true);
+        Ok(Creation::Created)
+    }
+
+    /// Restores an object's labels and owner. Its content, such as passwords, is kept.
+    pub(crate) async fn adopt(
+        &self,
+        object: &Object,
+        uid: &str,
+        version: &str,
+    ) -> kube::Result<()> {
+        let patch = Patch::Merge(json!({ "metadata": {
+            "uid": uid,
+            "resourceVersion": version,
+            "labels": object.meta().labels,
+            "ownerReferences": object.meta().owner_references,
+        } }));
+        let adopted = self.patch(&object.id(), &managed(), &patch).await?;
+        self.caches.remember(adopted, true);
+        Ok(())
+    }
+
+    /// Deletes an object if it still has this uid and version.
+    pub(crate) async fn delete(&self, id: &ObjectId, uid: &str, version: &str) -> kube::Result<()> {
+        self.api(id.kind)
+            .delete(&id.name, &exactly(uid, version))
+            .await?;
+        self.caches.forget(self.namespace, id);
+        Ok(())
+    }
+
+    /// Deletes a pod regardless of its budget, if it still has this uid and version.
+    pub(crate) async fn delete_pod(
+        &self,
+        name: &str,
+        uid: &str,
+        version: &str,
+        grace_period_seconds: Option<u32>,
+    ) -> kube::Result<()> {
+        let parameters = DeleteParams {
+            grace_period_seconds,
+            ..exactly(uid, version)
+        };
+        self.pods().delete(name, &parameters).await.map(drop)
+    }
+
+    /// Evicts a pod if its budget allows it. Where somebody has made a second budget for it, the API server evicts it for
+    /// nobody, so that there is nobody to wait for: it is deleted.
+    pub(crate) async fn evict(&self, name: &str, uid: &str) -> Result<(), kube::Error> {
+        let (pods, eviction) = (self.pods(), eviction(name, uid));
+        let parameters = PostParams::default();
+        let evicted = pods.create_subresource("eviction", name, &parameters, &eviction);
+        match evicted.await.and_then(accepted) {
+            Err(source) if has_two_budgets(&source) => {
+                let preconditions = Some(this_very(uid));
+                let parameters = DeleteParams {
+                    preconditions,
+                    ..DeleteParams::default()
+                };
+                pods.delete(name, &parameters).await.map(drop)
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Merges `metadata` into a pod's, unless a new pod has taken the name.
+    pub(crate) async fn mark_pod(
+        &self,
+        name: &str,
+        uid: &str,
+        mut metadata: Value,
+    ) -> kube::Result<()> {
+        metadata["uid"] = json!(uid);
+        let patch = Patch::Merge(json!({ "metadata": metadata }));
+        let marked = self.pods().patch(name, &managed(), &patch).await?;
+        self.caches.pods.remember_changed(marked);
+        Ok(())
+    }
+
+    async fn patch(
+        &self,
+        id: &ObjectId,
+        parameters: &PatchParams,
+        patch: &Patch<Value>,
+    ) -> kube::Result<Object> {
+        let path = DynamicObject::url_path(&id.kind.resource(), Some(self.namespace));
+        let request = Request::new(path).patch(&id.name, parameters, patch);
+        let mut request = request.map_err(kube::Error::BuildRequest)?;
+        // The verb for metrics and traces, as `Api::patch` sets it.
+        request.extensions_mut().insert("patch");
+        let response = self.client.request_text(request).await?;
+        id.kind
+            .parse(response.as_bytes())
+            .map_err(kube::Error::SerdeError)
+    }
+
+    fn api(&self, kind: Kind) -> Api<DynamicObject> {
+        Api::namespaced_with(self.client.clone(), self.namespace, &kind.resource())
+    }
+
+    fn pods(&self) -> Api<Pod> {
+        Api::namespaced(self.client.clone(), self.namespace)
+    }
+}
+
+fn managed() -> PatchParams {
+    PatchParams::apply(FIELD_MANAGER)
+}
+
+/// Of this very pod, in whatever version. One that was refused for its version would have used up the budget all the
+/// same, for two minutes. (`kube` has evictions of its own, whose preconditions do not arrive: it misspells their field.)
+fn eviction(name: &str, uid: &str) -> Eviction {
+    let Preconditions {
+        uid,
+        resource_version,
+    } = this_very(uid);
+    Eviction {
+        metadata: ObjectMeta {
+            name: Some(name.to_owned()),
+            ..ObjectMeta::default()
+        },
+        delete_options: Some(meta::DeleteOptions {
+            preconditions: Some(meta::Preconditions {
+                uid,
+                resource_version,
+            }),
+            ..meta::DeleteOptions::default()
+        }),
+    }
+}
+
+fn this_very(uid: &str) -> Preconditions {
+    Preconditions {
+        uid: Some(uid.to_owned()),
+        resource_version: None,
+    }
+}
+
+/// A refusal may come as the answer to a request that succeeded.
+fn accepted(answer: Status) -> Result<(), kube::Error> {
+    if answer.is_failure() {
+        Err(kube::Error::Api(answer.boxed()))
+    } else {
+        Ok(())
+    }
+}
+
+/// Only this very object in this very version: what was decided on may have changed since.
+fn exactly(uid: &str, resource_version: &str) -> DeleteParams {
+    DeleteParams {
+        preconditions: Some(Preconditions {
+            uid: Some(uid.to_owned()),
+            resource_version: Some(resource_version.to_owned()),
+        }),
+        ..DeleteParams::default()
+    }
+}
