@@ -99,7 +99,7 @@ impl Dukes {
     }
 
     /// How they have to be reached now, unless that is in clear.
-    fn required_tls(&self) -> Option<&Tls> {
+    pub(crate) fn required_tls(&self) -> Option<&Tls> {
         self.tls.as_deref().filter(|tls| tls.is_required())
     }
 

@@ -1,7 +1,8 @@
 //! What the kubelet asks: `/ready`, whether the server may be counted on. Monitoring asks for `/metrics`, the operator for
 //! `/passwords`: which ones everybody in the pod goes by, and for `/lineage`: where the server's data comes from.
+//! It reads incidents and disk space from `/status`, and announces a switchover to the relay with `/prepare-switchover`.
 //!
-//! The operator's pages are told only for a [ticket](duke_proof::ticket). Nobody changes anything by asking. Requests, connections
+//! The operator's pages are told only for a [ticket](duke_proof::ticket). No request changes data or roles. Requests, connections
 //! and the time they take are bounded.
 
 use std::net::{IpAddr, SocketAddr};
@@ -101,15 +102,29 @@ impl Endpoints {
                 let ready = self.look(AGE, PATIENCE).await;
                 Page::metrics(self.metrics.text(ready.is_ok()))
             }
-            "/lineage" | "/passwords" if !self.passwords.admit(query, self.host) => Page::line(
-                StatusCode::FORBIDDEN,
-                "this page takes a ticket by a password that the agent has in its file",
-            ),
+            "/lineage" | "/passwords" | "/prepare-switchover" | "/status"
+                if !self.passwords.admit(query, self.host) =>
+            {
+                Page::line(
+                    StatusCode::FORBIDDEN,
+                    "this page takes a ticket by a password that the agent has in its file",
+                )
+            }
             "/lineage" => match &self.lineage {
                 Some(keeper) => keeper.page(),
                 None => Page::missing(),
             },
             "/passwords" => self.passwords.page(),
+            "/prepare-switchover" => match &self.relay {
+                Some(relay) if relay.prepare_switchover().await => {
+                    Page::line(StatusCode::OK, "prepared")
+                }
+                Some(_) | None => Page::line(
+                    StatusCode::SERVICE_UNAVAILABLE,
+                    "the server is not the master, or did not release its address",
+                ),
+            },
+            "/status" => self.metrics.status.page(),
             "/ready" => self.ready().await,
             _ => Page::missing(),
         }
@@ -255,7 +270,12 @@ mod tests {
         let scene = scene(&server);
         let ticket = |password| duke_proof::ticket::query(HOST, &[password]);
         // Nothing is noted here, and the passwords have not been looked at.
-        for (page, status) in [("/lineage", 404), ("/passwords", 503)] {
+        for (page, status) in [
+            ("/lineage", 404),
+            ("/passwords", 503),
+            ("/prepare-switchover", 503),
+            ("/status", 200),
+        ] {
             let ask = async |query: &str| scene.get(&format!("{page}?{query}")).await.0;
             assert_eq!(scene.get(page).await.0, 403, "{page}");
             assert_eq!(ask(&ticket("other")).await, 403, "{page}");

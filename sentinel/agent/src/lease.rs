@@ -179,8 +179,8 @@ impl Lease {
     /// Sees that the server is connected to before it is full, and stays so although it may end idle connections.
     async fn keep_link(&self) -> ! {
         loop {
-            drop(self.link.order(&["PING"]).await);
-            sleep(KEEP_ALIVE).await;
+            let is_connected = self.link.order(&["PING"]).await.is_ok();
+            sleep(if is_connected { KEEP_ALIVE } else { PATIENCE }).await;
         }
     }
 

@@ -4,10 +4,10 @@
 //! It elects nobody and gives no server a role: it starts the server (`supervisor`), asks it who it is ([`monitor`]),
 //! judges by that and by the Dukes' word whether the server may be counted on ([`readiness`]), and, once it is told to stop,
 //! asks the Dukes to move the master elsewhere ([`handover`]). What others may ask of it ([`http`])
-//! changes nothing. While the server is not there it passes clients on to the new master (`relay`), and a master
+//! changes no data and no role. While the server is not there it passes clients on to the new master (`relay`), and a master
 //! that nobody stands by any more has its clients' writes wait (`lease`). It also says which passwords its pod goes by
 //! ([`http::passwords`]), and where the server's data comes from ([`lineage`]), and passes changed passwords
-//! on to the server.
+//! on to the server. It reports incidents to the operator (`status`) and repairs a broken replica (`recovery`).
 
 pub mod dukes;
 pub mod handover;
@@ -18,11 +18,13 @@ mod link;
 pub mod metrics;
 pub mod monitor;
 pub mod readiness;
+mod recovery;
 pub mod relay;
 mod run;
 pub mod settings;
 #[cfg(test)]
 mod stage;
+mod status;
 mod supervisor;
 
 pub use run::{idle, pre_stop::pre_stop, run};

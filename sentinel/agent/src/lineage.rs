@@ -29,13 +29,14 @@ pub use self::keeper::Keeper;
 use self::snapshot::{Position, SNAPSHOT, modified, position};
 use crate::link::field;
 
+mod comparison;
 mod intact;
 mod keeper;
 pub(crate) mod log;
 pub(crate) mod snapshot;
 
 /// The file beside the data.
-const NOTE: &str = "lineage";
+pub(crate) const NOTE: &str = "lineage";
 /// How many streams are remembered: each failover begins one.
 const STREAMS_MAX: usize = 100;
 
@@ -77,7 +78,7 @@ impl Lineage {
     }
 
     /// Reads `master` or `replica`, `log` or `snapshots`, and the streams.
-    fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut words = text.split_whitespace();
         let is_master = match words.next()? {
             "master" => true,

@@ -74,6 +74,11 @@ pub(crate) enum LinkError {
 }
 
 impl LinkError {
+    /// Whether the server refused the connection because it has reached `maxclients`.
+    pub(crate) fn is_full(&self) -> bool {
+        matches!(self, Self::Refused(text) if text.starts_with("ERR max number of clients"))
+    }
+
     /// Whether nobody listens there.
     pub(crate) fn is_absence(&self) -> bool {
         let absent = [io::ErrorKind::ConnectionRefused, io::ErrorKind::NotFound];
@@ -131,7 +136,7 @@ impl Link {
         for password in passwords(users)? {
             match link.order(&["AUTH", USER, &password]).await {
                 Ok(_) => return Ok(link),
-                Err(error @ LinkError::Refused(_)) => refusal = error,
+                Err(error @ LinkError::Refused(_)) if !error.is_full() => refusal = error,
                 Err(error) => return Err(error),
             }
         }

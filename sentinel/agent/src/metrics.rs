@@ -1,5 +1,7 @@
 //! What monitoring is told of a data server's agent.
 
+use std::sync::Arc;
+
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
@@ -7,10 +9,13 @@ use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use tracing::warn;
 
+use crate::status::Status;
+
 /// All metrics of the process.
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
+    pub(crate) status: Arc<Status>,
     server_ready: Gauge,
     server_restarts: Counter,
     writes_bounded: Gauge,
@@ -32,6 +37,7 @@ impl Metrics {
     pub fn new() -> Self {
         let mut metrics = Self {
             registry: Registry::with_prefix("duke_agent"),
+            status: Arc::new(Status::new()),
             server_ready: Gauge::default(),
             server_restarts: Counter::default(),
             writes_bounded: Gauge::default(),
@@ -80,6 +86,11 @@ impl Metrics {
             "relayed_connections",
             "Connections that it passed on",
             self.relayed_connections.clone(),
+        );
+        to.register(
+            "incidents",
+            "Replication, disk, memory and recovery incidents of the server, by kind",
+            self.status.counts.clone(),
         );
         let build = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         to.register("build", "The version of this agent", build);

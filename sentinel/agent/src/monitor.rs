@@ -200,6 +200,8 @@ fn ended(error: &LinkError) -> Ended {
             contact: Contact::Absent,
             pause: RETRY,
         },
+        // The server still serves its clients, and a slot can open at any moment.
+        LinkError::Refused(reason) if error.is_full() => lost(reason),
         LinkError::Refused(_) | LinkError::Unreadable { .. } => refused(error.to_string()),
         LinkError::Closed | LinkError::Io(_) | LinkError::Protocol(_) | LinkError::Unasked(_) => {
             lost(&error.to_string())

@@ -16,11 +16,13 @@
 //! Proxies follow that soon only while an operator works, and a drain may take the operator, too. A pod that is being stopped
 //! would leave clients with nobody to come to. So it goes on round by round as long as clients come again, and says that it is
 //! ready meanwhile: proxies lead to a pod that is being deleted only on that condition.
+//! The relay of a running server also continues while clients return, because they would get `READONLY` from that server.
 
 mod address;
 mod greeting;
 mod late_clients;
 mod listener;
+mod switchover;
 mod tunnel;
 
 use std::future::pending;
@@ -29,18 +31,18 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{MutexGuard, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::info;
 
 use self::address::{Address, Claim};
 pub(crate) use self::late_clients::LateClients;
 use self::listener::Listener;
+use self::switchover::Preparation;
 use crate::dukes::Dukes;
 use crate::link::LinkError;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
-use crate::readiness::Knowledge;
 use crate::settings::Settings;
 use crate::supervisor::Supervisor;
 
@@ -85,6 +87,15 @@ impl Phase {
     }
 }
 
+/// The server's address while the agent listens at it.
+struct Taken<'a> {
+    /// Keeps the server from being started.
+    held_back: MutexGuard<'a, ()>,
+    listener: Listener,
+    /// `None` if the address was taken before the demotion, which closed the connection.
+    claim: Option<Claim>,
+}
+
 /// Passes connections on in the server's place.
 #[derive(Debug)]
 pub struct Relay {
@@ -95,6 +106,7 @@ pub struct Relay {
     supervisor: Arc<Supervisor>,
     metrics: Arc<Metrics>,
     phase: watch::Sender<Phase>,
+    preparation: watch::Sender<Preparation>,
     /// Until when it may do so, once the pod is being stopped.
     lingers_until: OnceLock<Instant>,
 }
@@ -114,6 +126,7 @@ impl Relay {
             supervisor: Arc::clone(supervisor),
             metrics: Arc::clone(metrics),
             phase: watch::Sender::new(Phase::Idle),
+            preparation: watch::Sender::new(Preparation::Idle),
             lingers_until: OnceLock::new(),
         })
     }
@@ -155,41 +168,50 @@ impl Relay {
     }
 
     /// Stands in for the server whenever it is deposed.
-    pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
+    pub(crate) async fn run(&self, monitor: &Arc<Monitor>) -> ! {
         let mut reigns = 0;
         loop {
             monitor.wait_until(|it| it.has_reigned_since(reigns)).await;
             self.phase.send_replace(Phase::Due);
-            monitor.wait_until(Knowledge::is_deposed).await;
+            let mut taken = self.wait_for_demotion(monitor).await;
             reigns = monitor.knowledge().reigns;
             // Two pods that are deleted together may hand over to each other, and on within milliseconds.
             let return_of_role = || monitor.wait_until(move |it| it.has_reigned_since(reigns));
-            let master = tokio::select! {
-                () = return_of_role() => continue,
-                master = self.successor() => master,
-            };
+            if taken.is_none() {
+                let master = tokio::select! {
+                    () = return_of_role() => continue,
+                    master = self.successor() => master,
+                };
+                taken = self.take_address(master, monitor).await;
+            }
             // A pod that is being stopped goes on in rounds.
             let stays = self.supervisor.has_server() && self.lingers_until.get().is_none();
             let until = Instant::now() + if stays { TIME_LIVING } else { TIME };
-            self.stand_in(master, until, monitor, reigns).await;
+            match taken {
+                Some(taken) => self.stand_in(taken, until, monitor, reigns).await,
+                None => self.address.give_back(None).await,
+            }
             self.phase.send_replace(Phase::Idle);
             let rest = until.saturating_duration_since(Instant::now());
             self.late.send_away(rest, return_of_role()).await;
         }
     }
 
-    /// Passes clients on to `master`, or to whoever takes its place, `until` their time is over or the server is master again.
+    /// Passes clients on to the master, or to whoever takes its place, `until` their time is over or the server is master again.
     /// Then the server has its address back. It has had so many `reigns`.
-    async fn stand_in(&self, master: SocketAddr, until: Instant, monitor: &Monitor, reigns: u64) {
+    async fn stand_in(&self, taken: Taken<'_>, until: Instant, monitor: &Monitor, reigns: u64) {
         let return_of_role = || monitor.wait_until(move |it| it.has_reigned_since(reigns));
-        let held_back = self.supervisor.hold_back().await;
-        let Some((claim, mut listener)) = self.take_address(master).await else {
-            drop(held_back);
-            return self.address.give_back(None).await;
-        };
+        let Taken {
+            held_back,
+            mut listener,
+            claim,
+        } = taken;
         let leads_to = listener.leads_to();
         let begin = async {
-            claim.send_clients_away().await;
+            match claim {
+                Some(claim) => claim.send_clients_away().await,
+                None => drop(timeout(ADDRESS_PATIENCE, self.late.cut_off()).await),
+            }
             self.phase.send_replace(Phase::StandsIn);
             self.metrics.begin_relay();
             info!(master = %*leads_to.borrow(), "passes clients on to the new master");
@@ -223,23 +245,35 @@ impl Relay {
         tokio::join!(self.address.give_back(link), tunnels.end(next_turn));
     }
 
-    /// Passes connections on `until` then, and for another round while it lingers and the last one had clients.
+    /// Passes connections on `until` then, and for another round while the last one had clients, unless the server waits to start.
     async fn serve(&self, listener: &mut Listener, mut until: Instant) {
+        let (latest, mut round) = (Instant::now() + LINGER_MAX, ROUND);
         loop {
             tokio::select! {
                 never = listener.serve(&self.metrics) => never,
                 () = sleep_until(until) => {}
             }
-            until = Instant::now() + ROUND;
-            let has_time = self.lingers_until.get().is_some_and(|end| until <= *end);
-            if !has_time || !listener.end_round() {
+            let (length, end) = match self.lingers_until.get() {
+                Some(end) => (ROUND, *end),
+                None if self.supervisor.has_server() => (round, latest),
+                None => return,
+            };
+            // Clients that read from this replica on purpose always return. Longer rounds disconnect them less often.
+            round = round.saturating_mul(2);
+            until = Instant::now() + length;
+            if until > end || !listener.end_round() {
                 return;
             }
         }
     }
 
     /// Listens in the server's place, for clients of `master` or of whoever is named by then.
-    async fn take_address(&self, mut master: SocketAddr) -> Option<(Claim, Listener)> {
+    async fn take_address(
+        &self,
+        mut master: SocketAddr,
+        monitor: &Arc<Monitor>,
+    ) -> Option<Taken<'_>> {
+        let held_back = self.supervisor.hold_back().await;
         let (begun, mut pause) = (Instant::now(), ASK_SOON);
         let attempt = async |master| -> Result<_, LinkError> {
             let claim = self.address.claim(&self.supervisor).await?;
@@ -247,11 +281,17 @@ impl Relay {
             if begun.elapsed() > 2 * ADDRESS_PATIENCE {
                 return Err(io::Error::from(io::ErrorKind::TimedOut).into());
             }
-            Ok((claim, Listener::open(&self.address, master).await?))
+            Ok((claim, Listener::open(&self.address, master, monitor).await?))
         };
         while begun.elapsed() < ADDRESS_PATIENCE && master != self.address.announced {
             match attempt(master).await {
-                Ok(taken) => return Some(taken),
+                Ok((claim, listener)) => {
+                    return Some(Taken {
+                        held_back,
+                        listener,
+                        claim: Some(claim),
+                    });
+                }
                 Err(error) => info!(%error, "cannot stand in for the server"),
             }
             sleep(pause).await;

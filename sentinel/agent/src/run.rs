@@ -4,7 +4,7 @@
 //!  the server runs ── SIGTERM, or the hook ──▶ hand-over, and the user's script ── both are done, or a signal ──▶ it stops
 //! ```
 
-use std::io;
+use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -28,10 +28,12 @@ use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
 use crate::monitor::{Monitor, upstream::Upstream};
 use crate::readiness::{Knowledge, Replication, Role};
+use crate::recovery::Recovery;
 use crate::relay::{self, LateClients, Relay};
 use crate::settings::Settings;
 use crate::supervisor::Supervisor;
 
+mod early_exit;
 pub(crate) mod pre_stop;
 mod users;
 
@@ -47,6 +49,8 @@ const NOTE_PATIENCE: Duration = Duration::from_secs(2);
 const SIGNAL_PATIENCE: Duration = Duration::from_secs(2);
 /// What the kubelet leaves behind that signal in any case.
 const LAST_GRACE: Duration = Duration::from_secs(2);
+/// If files are damaged again this soon after a repair, the agent exits and leaves the back-off to the container runtime.
+const REPAIR_INTERVAL: Duration = Duration::from_mins(10);
 
 /// The signals that say stop.
 struct Signals {
@@ -78,6 +82,7 @@ struct Agent {
     link: KeptLink,
     dukes: Dukes,
     lineage: Option<Arc<Keeper>>,
+    recovery: Option<Recovery>,
     relay: Option<Arc<Relay>>,
 }
 
@@ -94,7 +99,8 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
         biased;
         () = signals.next() => None,
         hook = pre_stop.called() => Some(hook),
-        code = agent.keep_running() => return Ok(agent.end(code?).await),
+        never = agent.report_exits_early() => never,
+        code = Box::pin(agent.keep_running()) => return Ok(agent.end(code?).await),
     };
     info!("was told to stop");
     let preparation = async {
@@ -178,6 +184,15 @@ impl Agent {
             let late = LateClients::new(&settings);
             tokio::spawn(async move { late.run(&watching).await });
         }
+        if let Some(folder) = settings.data.clone() {
+            Arc::clone(&metrics.status).watch_disk(folder)?;
+        }
+        let recovery = lineage.clone().map(|keeper| Recovery {
+            dukes: dukes.clone(),
+            keeper,
+            port: settings.port,
+            status: Arc::clone(&metrics.status),
+        });
         let lease = Lease::new(&settings, dukes.clone(), metrics);
         let asking = Arc::clone(&monitor);
         tokio::spawn(async move { lease.run(&asking).await });
@@ -188,6 +203,7 @@ impl Agent {
             monitor,
             dukes,
             lineage,
+            recovery,
             relay,
         })
     }
@@ -207,7 +223,32 @@ impl Agent {
                 tokio::join!(self.report_exit(), relay);
             }
         };
-        self.supervisor.keep_running(&self.monitor, after_end).await
+        let supervise = || self.supervisor.keep_running(&self.monitor, &after_end);
+        let Some(recovery) = &self.recovery else {
+            return Ok(supervise().await?.0);
+        };
+        if self.supervisor.selects_files() {
+            let server = KeptLink::new(self.settings.server.clone(), self.settings.users.clone());
+            recovery
+                .prefer_snapshot(Arc::clone(&self.monitor), server)
+                .await;
+        }
+        let mut next_repair = Instant::now();
+        loop {
+            let (code, fault) = tokio::select! {
+                ended = supervise() => ended?,
+                never = recovery.restart_when_stuck(&self.monitor, &self.supervisor) => never,
+            };
+            let Some(fault) = fault.filter(|_| Instant::now() >= next_repair) else {
+                return Ok(code);
+            };
+            if let Err(reason) = recovery.repair(fault).await {
+                // Plain text, because the operator leaves JSON lines out of a termination message.
+                drop(writeln!(io::stdout(), "{reason}"));
+                return Ok(code);
+            }
+            next_repair = Instant::now() + REPAIR_INTERVAL;
+        }
     }
 
     /// Has another server made master, and the user's script run. Says whether the server is a replica then.
@@ -274,6 +315,14 @@ impl Agent {
 
     /// Hands the role over if the server is master, and waits until its clients are passed on.
     async fn make_way(&self, handover: &mut Handover<'_>) -> Outcome {
+        let known = self.monitor.knowledge();
+        if let Some(relay) = self
+            .relay
+            .as_ref()
+            .filter(|_| known.is_master() && known.was_followed)
+        {
+            relay.prepare_switchover().await;
+        }
         let outcome = handover.run().await;
         let until = handover.deadline().min(Instant::now() + relay::TIME);
         // Somebody else may have begun a move just before.
@@ -350,6 +399,7 @@ impl Agent {
 
     /// Waits until no client is passed on any more, after the server has ended for good with this code.
     async fn end(&self, code: u8) -> ExitCode {
+        self.supervisor.drain_output().await;
         if let Some(relay) = &self.relay {
             relay.wait_for_end().await;
         }

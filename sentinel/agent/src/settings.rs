@@ -62,6 +62,8 @@ impl FromStr for Server {
 pub struct Settings {
     /// The address by which the Dukes know the server, without its port; probes are answered on it.
     pub announce_ip: IpAddr,
+    /// Where the cgroup file system is mounted.
+    pub cgroup: PathBuf,
     /// The server's program and its arguments.
     pub command: Vec<OsString>,
     /// The folder with the server's data. Without it nobody notes where that comes from.
@@ -73,6 +75,8 @@ pub struct Settings {
     pub followers: Option<PathBuf>,
     /// How long the server and the agent have from being told to stop until they are killed.
     pub grace_period: Duration,
+    /// Directories whose `*.so` files the server loads as modules.
+    pub modules: Vec<PathBuf>,
     /// The port of `/ready` and the other pages.
     pub port: u16,
     /// The socket at which `pre-stop` finds the agent.
@@ -137,25 +141,31 @@ pub const USAGE: &str =
        duke-agent idle
        duke-agent pre-stop SOCKET
 
-  --announce-ip IP        the address by which the Dukes know the server; /ready is served on it
-  --dukes HOST:PORT       where Dukes answer
-  --users FOLDER          holds the password of the user `agent`, in a file of that name, and maybe the server's users.acl
-  --data FOLDER           the server's data, beside which is noted where it comes from
-  --followers FILE        if it is there: how many replicas have to follow a master that has not heard the Dukes yet
-  --grace-period SECONDS  from the order to stop until the end by force (default 30)
-  --port PORT             where /ready is served (default 26381)
-  --pre-stop SOCKET       where `pre-stop` finds the agent
-  --restarts NUMBER       how often in a row a server that ends is started again (default 5)
-  --server IP:PORT        the server, or the path of its socket (default 127.0.0.1:6379)
-  --shutdown FILE         a script that /bin/sh runs before the server is stopped
-  --tls FOLDER            holds tls.crt, tls.key, ca.crt and duke.names, for TLS to the Dukes while the server replicates by it
-  --tls-port PORT         where the server speaks TLS, if it does
-  -h, --help              prints this
-  -v, --version           prints the version
+Runs COMMAND, a Redis or Valkey server, and exits with its exit code.
 
-COMMAND starts the server; the agent ends with its exit code. `install` leaves a copy of this program in FOLDER;
-`idle` does nothing until it is told to stop, in a container that is only there for that.
-`pre-stop` has the agent hand its server over as SIGTERM does, and waits for that; a signal meanwhile stops the server at once.
+Options:
+  --announce-ip IP        Address by which the Dukes know the server; the agent serves HTTP on it
+  --dukes HOST:PORT       Address of the Dukes
+  --users FOLDER          Directory with the agent's password (file `agent`) and, optionally, the server's users.acl
+  --cgroup FOLDER         Mount point of the cgroup file system (default /sys/fs/cgroup)
+  --data FOLDER           The server's data directory; enables the lineage file and automatic recovery
+  --followers FILE        File with the number of replicas that a master needs until it first reaches the Dukes
+  --grace-period SECONDS  Time available for switchover and shutdown (default 30)
+  --modules FOLDER        Load every *.so file in this directory as a module; repeatable
+  --port PORT             HTTP port for /ready and /metrics, the same for all agents of a group (default 26381)
+  --pre-stop SOCKET       Unix socket on which to listen for `pre-stop`
+  --restarts NUMBER       Maximum consecutive restarts of the server (default 5)
+  --server IP:PORT        Address or Unix socket path of the server (default 127.0.0.1:6379)
+  --shutdown FILE         Script to run with /bin/sh before stopping the server
+  --tls FOLDER            Directory with tls.crt, tls.key, ca.crt and duke.names; used while the server replicates over TLS
+  --tls-port PORT         The server's TLS port
+  -h, --help              Print help
+  -v, --version           Print the version
+
+Commands:
+  install   Copy this program into FOLDER
+  idle      Wait for SIGTERM or SIGINT
+  pre-stop  Ask the agent at SOCKET to switch over, and wait for it; a signal to the agent then stops the server at once
 ";
 
 /// Reads the words after the program's name.
@@ -190,6 +200,7 @@ fn parse_options(
 ) -> Result<Arguments, ArgumentError> {
     let (mut announce_ip, mut data, mut dukes, mut followers) = (None, None, None, None);
     let (mut pre_stop, mut shutdown, mut tls, mut users) = (None, None, None, None);
+    let (mut cgroup, mut modules) = (PathBuf::from("/sys/fs/cgroup"), Vec::new());
     let mut grace_period = Duration::from_secs(30);
     let (mut port, mut restarts, mut tls_port) = (26381, 5, None);
     let mut server = Server::Tcp((Ipv4Addr::LOCALHOST, SERVER_PORT).into());
@@ -199,7 +210,7 @@ fn parse_options(
             "-v" | "--version" => return Ok(Arguments::Version),
             "--announce-ip" | "--data" | "--dukes" | "--followers" | "--grace-period"
             | "--port" | "--pre-stop" | "--restarts" | "--server" | "--shutdown" | "--tls"
-            | "--tls-port" | "--users" => {}
+            | "--tls-port" | "--users" | "--cgroup" | "--modules" => {}
             _ => return Err(ArgumentError::Unknown(option)),
         }
         let Some(value) = words.next() else {
@@ -207,6 +218,7 @@ fn parse_options(
         };
         match option.as_str() {
             "--announce-ip" => announce_ip = Some(read(&option, &value, "an IP address")?),
+            "--cgroup" => cgroup = PathBuf::from(value),
             "--data" => data = Some(PathBuf::from(value)),
             "--dukes" => {
                 let given = value.rsplit_once(':');
@@ -222,6 +234,7 @@ fn parse_options(
             "--grace-period" => {
                 grace_period = Duration::from_secs(read::<u32>(&option, &value, "seconds")?.into());
             }
+            "--modules" => modules.push(PathBuf::from(value)),
             "--port" => port = read(&option, &value, "a port")?,
             "--pre-stop" => pre_stop = Some(PathBuf::from(value)),
             "--restarts" => restarts = read(&option, &value, "a number")?,
@@ -235,10 +248,12 @@ fn parse_options(
     let command = Some(command).filter(|words| !words.is_empty());
     Ok(Arguments::Run(Box::new(Settings {
         announce_ip: announce_ip.ok_or(ArgumentError::Missing("--announce-ip"))?,
+        cgroup,
         data,
         dukes: dukes.ok_or(ArgumentError::Missing("--dukes"))?,
         followers,
         grace_period,
+        modules,
         port,
         pre_stop,
         restarts,
@@ -277,7 +292,9 @@ mod tests {
         let expected = Settings {
             announce_ip: "fd00::7".parse().unwrap(),
             command: vec!["server".into()],
+            cgroup: "/sys/fs/cgroup".into(),
             data: None,
+            modules: Vec::new(),
             dukes: "duke-shop:26379".to_owned(),
             followers: None,
             grace_period: Duration::from_secs(30),

@@ -11,8 +11,13 @@
 
 mod backoff;
 mod child;
+mod diagnosis;
 pub(crate) mod install;
 mod leftovers;
+mod memory;
+mod modules;
+mod output;
+mod process;
 mod reading;
 
 use std::ffi::OsString;
@@ -22,7 +27,8 @@ use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal};
+use tokio::runtime::Handle;
 use tokio::sync::{Mutex as Gate, MutexGuard as Closed};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
@@ -30,6 +36,11 @@ use tracing::{info, warn};
 
 use self::backoff::{Backoff, Life};
 use self::child::{Child, ExitCode, Reaper};
+pub(crate) use self::diagnosis::Fault;
+use self::diagnosis::Finding;
+use self::memory::Memory;
+use self::output::Output;
+use self::process::Process;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::readiness::{Contact, Knowledge};
@@ -37,6 +48,8 @@ use crate::settings::Settings;
 
 /// When a server is told again to stop. One that cannot save its data goes on, and does not try again by itself.
 const INSIST: Duration = Duration::from_secs(5);
+/// The exit code after SIGKILL.
+const KILLED: ExitCode = 137;
 
 /// Keeps one server running.
 #[derive(Debug)]
@@ -49,6 +62,8 @@ pub(crate) struct Supervisor {
     reaper: Arc<Reaper>,
     /// From its start until nothing of it is left.
     server: Mutex<Option<Child>>,
+    output: Mutex<Option<Output>>,
+    memory: Arc<Memory>,
     /// Passed for each start.
     gate: Gate<()>,
     metrics: Arc<Metrics>,
@@ -58,11 +73,17 @@ impl Supervisor {
     /// For the server of these settings, which is not started yet.
     pub(crate) fn new(settings: &Settings, metrics: Arc<Metrics>) -> io::Result<Self> {
         Ok(Self {
-            command: settings.command.clone(),
+            command: [
+                settings.command.clone(),
+                modules::options(&settings.modules)?,
+            ]
+            .concat(),
             data: settings.data.clone(),
             restarts: settings.restarts,
             reaper: Reaper::start()?,
             server: Mutex::default(),
+            output: Mutex::default(),
+            memory: Arc::new(Memory::new(&settings.cgroup, Arc::clone(&metrics.status))),
             gate: Gate::default(),
             metrics,
         })
@@ -73,6 +94,30 @@ impl Supervisor {
         self.server().as_ref().is_some_and(Child::has_processes)
     }
 
+    /// The process `pid`, if it belongs to the server's process group.
+    pub(crate) fn process(&self, pid: i32) -> Option<Process> {
+        Process::open(pid, self.server().as_ref()?.pid)
+    }
+
+    /// Kills the server and its forks.
+    pub(crate) fn kill(&self) {
+        if let Some(server) = &*self.server() {
+            server.signal_group(Signal::KILL);
+        }
+    }
+
+    /// Kills the forks of an `exiting` server, which keep its clients' sockets open. A wrapper script is left to finish.
+    pub(crate) fn kill_forks(&self, exiting: &Process) {
+        if let Some(server) = self.server().as_ref().filter(|it| it.pid == exiting.pid) {
+            server.signal_group(Signal::KILL);
+        }
+    }
+
+    /// Whether the server's command lets the agent choose between the AOF and the RDB file.
+    pub(crate) fn selects_files(&self) -> bool {
+        takes_options(&self.command)
+    }
+
     /// Keeps the server from being started for as long as the result lives.
     pub(crate) async fn hold_back(&self) -> Closed<'_, ()> {
         self.gate.lock().await
@@ -80,12 +125,13 @@ impl Supervisor {
 
     /// Runs the server until it is given up, and says how it ended last. If this is dropped the server goes on.
     ///
-    /// `after_end` is awaited after each end, with what was known of the server then.
+    /// `after_end` is awaited after each end, with what was known of the server then. The result has a [`Fault`] if the server
+    /// could not load its files at startup.
     pub(crate) async fn keep_running(
         &self,
         monitor: &Monitor,
         after_end: impl AsyncFn(&Knowledge),
-    ) -> io::Result<ExitCode> {
+    ) -> io::Result<(ExitCode, Option<Fault>)> {
         let mut backoff = Backoff::new(self.restarts);
         loop {
             let server = self.start().await?;
@@ -95,14 +141,19 @@ impl Supervisor {
             // Whoever was writing a snapshot for it would put that over the next server's.
             server.end_group(Signal::KILL).await;
             *self.server() = None;
+            if code == KILLED {
+                self.memory.explain_kill("the server");
+            }
+            let came_up = known.told_role >= Some(started);
             let pause = backoff.after(Life {
                 length: ended - started,
-                came_up: known.told_role >= Some(started),
+                came_up,
             });
             warn!(code, starts_again = pause.is_some(), "the server has ended");
             after_end(&known).await;
+            let fault = self.drain_output().await.filter(|_| !came_up);
             let Some(pause) = pause else {
-                return Ok(code);
+                return Ok((code, fault));
             };
             sleep_until(ended + pause).await;
             self.metrics.restart_server();
@@ -133,6 +184,12 @@ impl Supervisor {
         code
     }
 
+    /// Waits until the log of a server that has exited is copied. Returns why it could not load its data, if it logged that.
+    pub(crate) async fn drain_output(&self) -> Option<Fault> {
+        let output = self.output().take()?;
+        output.drain().await
+    }
+
     /// Runs a script by the shell of the server's image, and kills it if it has not ended by the `deadline`.
     pub(crate) async fn run_script(&self, script: &Path, deadline: Instant) {
         let child = match self.reaper.spawn(Command::new("/bin/sh").arg(script)) {
@@ -158,12 +215,32 @@ impl Supervisor {
         if let Some(value) = self.appendonly().await {
             command.args(["--appendonly", value]);
         }
+        let (log, writer) = io::pipe()?;
+        command.stdout(writer);
         let server = self.reaper.spawn(&mut command).map_err(|error| {
             let text = format!("cannot start {}: {error}", program.display());
             io::Error::new(error.kind(), text)
         })?;
         *self.server() = Some(server.clone());
+        *self.output() = Some(Output::follow(log, self.log_handler(server.pid))?);
         Ok(server)
+    }
+
+    /// Acts on the log of the server in this process `group`. Scripts can write to that log, so process ids are verified.
+    fn log_handler(&self, group: Pid) -> impl Fn(Finding) + Send + use<> {
+        let (memory, status) = (Arc::clone(&self.memory), Arc::clone(&self.metrics.status));
+        let runtime = Handle::current();
+        move |finding| match finding {
+            Finding::Incident(kind, detail) => status.record(kind, detail),
+            Finding::ForkKilled => {
+                memory.explain_kill("the server's fork for a snapshot, AOF rewrite or full sync")
+            }
+            Finding::Forked(pid) => {
+                if let Some(fork) = Process::open(pid, group).filter(Process::is_running_fork) {
+                    runtime.spawn(Arc::clone(&memory).guard_fork(fork));
+                }
+            }
+        }
     }
 
     async fn remove_leftovers(&self) {
@@ -180,6 +257,10 @@ impl Supervisor {
         // The disk may hang, and the kubelet is to be answered meanwhile.
         let read = spawn_blocking(move || reading::appendonly(&folder, SystemTime::now()));
         read.await.ok()?.ok()?
+    }
+
+    fn output(&self) -> MutexGuard<'_, Option<Output>> {
+        self.output.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn server(&self) -> MutexGuard<'_, Option<Child>> {

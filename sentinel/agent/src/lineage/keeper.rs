@@ -20,6 +20,8 @@ use crate::settings::Settings;
 
 /// From one look at the server to the next while its role stays as it is.
 const PERIOD: Duration = Duration::from_secs(5);
+/// Clients of `/lineage` read 4096 bytes at most, including the run ids.
+const PAGE_BYTES_MAX: usize = 3750;
 
 /// When the snapshot was written that was there before the server was told to stop, if there was one.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -58,9 +60,11 @@ impl Keeper {
 
     /// Looks at the server whenever its role changes, and now and then.
     pub async fn run(&self, monitor: &Monitor) -> ! {
+        let turn = self.turn.lock().await;
         let found = self.on_disk(|folder| Ok(Lineage::find(folder))).await;
         *self.known() = found.ok().flatten();
         self.has_looked.store(true, Ordering::Release);
+        drop(turn);
         loop {
             let role = monitor.knowledge().role();
             self.look_and_note().await;
@@ -87,6 +91,18 @@ impl Keeper {
     /// The server has ended without being told to.
     pub(crate) fn after_crash(&self) {
         self.intact().lose();
+    }
+
+    /// Drops the lineage of data files that are about to be removed.
+    pub(crate) async fn forget(&self) {
+        let _turn = self.turn.lock().await;
+        *self.known() = None;
+    }
+
+    /// Records another lineage while no server runs.
+    pub(crate) async fn replace(&self, lineage: Lineage) {
+        let _turn = self.turn.lock().await;
+        self.note(lineage).await;
     }
 
     /// Finds the snapshot that is there before the server is stopped.
@@ -156,9 +172,9 @@ impl Keeper {
         match (&*self.known(), run_ids) {
             (Some(lineage), Some(run_ids)) if lineage.has_ended => Page::line(
                 StatusCode::OK,
-                &format!("{} intact {run_ids}", lineage.text()),
+                &format!("{} intact {run_ids}", abridged(lineage)),
             ),
-            (Some(lineage), _) => Page::line(StatusCode::OK, &lineage.text()),
+            (Some(lineage), _) => Page::line(StatusCode::OK, &abridged(lineage)),
             (None, _) if self.has_looked.load(Ordering::Acquire) => Page::missing(),
             (None, _) => Page::line(
                 StatusCode::SERVICE_UNAVAILABLE,
@@ -194,7 +210,7 @@ impl Keeper {
     }
 
     /// Does something in the folder with the data. The disk may hang, and nobody else is to wait for it.
-    async fn on_disk<T: Send + 'static>(
+    pub(crate) async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
@@ -219,9 +235,27 @@ impl Keeper {
     }
 }
 
+/// The text of a lineage without the oldest streams, if they do not fit a page.
+fn abridged(lineage: &Lineage) -> String {
+    let mut text = lineage.text();
+    while text.len() > PAGE_BYTES_MAX {
+        text.truncate(text.rfind(' ').unwrap_or(0));
+    }
+    text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_page_stays_readable_after_a_hundred_failovers() {
+        let streams: Vec<_> = (0..100).map(|it| format!("{it:040}:1234567890")).collect();
+        let text = format!("master log {}", streams.join(" "));
+        let page = abridged(&Lineage::parse(&text).unwrap());
+        assert!(page.len() <= PAGE_BYTES_MAX && text.starts_with(&page));
+        assert!(page.ends_with(&streams[70]), "{page}");
+    }
 
     #[tokio::test]
     async fn a_folder_that_cannot_be_written_is_told_once() {

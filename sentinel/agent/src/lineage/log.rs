@@ -14,7 +14,7 @@ pub(crate) const UNFINISHED: &str = "temp-appendonly.aof.incr";
 /// How the name of its first part ends, which has the form of a snapshot.
 const BASE: &str = ".base.rdb";
 /// The log of servers before 7.0.
-const OLDER_LOG: &str = "appendonly.aof";
+pub(crate) const OLDER_LOG: &str = "appendonly.aof";
 
 /// When a file was written last; nothing if it is not there, or empty.
 pub(crate) fn written(path: &Path) -> io::Result<Option<SystemTime>> {

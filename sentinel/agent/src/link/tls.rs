@@ -96,7 +96,7 @@ impl Tls {
     }
 
     /// Shakes hands; when to give up is the caller's business.
-    pub(super) async fn handshake<T: Transport>(&self, stream: T) -> io::Result<TlsStream<T>> {
+    pub(crate) async fn handshake<T: Transport>(&self, stream: T) -> io::Result<TlsStream<T>> {
         let shaken = async {
             let identity = self.identity()?;
             let name = identity.name.clone();

@@ -107,6 +107,11 @@ impl Address {
         self.listen_on(&loopback, None).await.map(Claim::Living)
     }
 
+    /// Has a running server listen on loopback only.
+    pub(super) async fn vacate(&self, link: &mut Link) -> Result<(), LinkError> {
+        listen(link, &self.loopback.to_string()).await
+    }
+
     /// A connection on which the address can be [given back](Self::give_back) at once, if the server lets the agent in with so much
     /// `patience`. Nobody listens there until that is done.
     pub(super) async fn prepare_return(&self, patience: Duration) -> Option<Link> {

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
 use super::greeting::is_own;
-use crate::link::{Link, LinkError};
+use crate::link::{Link, LinkError, field, kept::KeptLink};
 use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
 use crate::relay;
@@ -24,6 +24,8 @@ const DEFAULT_USER: &str = "default";
 const PATIENCE: Duration = Duration::from_secs(1);
 /// How often it is asked to. It may be dead, and started again as a replica that nobody is led to.
 const ATTEMPTS: usize = 3;
+/// How long after that a rejected write is taken as a sign that a Service still leads here.
+const WATCH: Duration = Duration::from_mins(1);
 
 /// Cuts them off.
 #[derive(Debug)]
@@ -61,7 +63,10 @@ impl LateClients {
         tokio::select! {
             biased;
             () = return_of_role => {}
-            () = self.cut_off_after(pause) => {}
+            () = async {
+                self.cut_off_after(pause).await;
+                drop(timeout(WATCH, self.cut_off_writers()).await);
+            } => {}
         }
     }
 
@@ -77,7 +82,28 @@ impl LateClients {
         }
     }
 
-    async fn cut_off(&self) -> Result<(), LinkError> {
+    /// Disconnects applications whenever the server has answered `READONLY` again. Most client libraries keep such a connection.
+    async fn cut_off_writers(&self) -> ! {
+        let server = KeptLink::new(self.server.clone(), self.users.clone());
+        let mut handled = None;
+        loop {
+            let reply = server.order(&["INFO", "errorstats"]).await.ok();
+            let rejected = reply.and_then(|reply| {
+                let info = String::from_utf8_lossy(reply.as_text()?);
+                field(&info, "errorstat_READONLY").map(str::to_owned)
+            });
+            if rejected.is_some()
+                && rejected != handled
+                && let Ok(Ok(())) = timeout(PATIENCE, self.cut_off()).await
+            {
+                info!("disconnected clients because the former master rejected writes");
+                handled = rejected;
+            }
+            sleep(PATIENCE).await;
+        }
+    }
+
+    pub(super) async fn cut_off(&self) -> Result<(), LinkError> {
         let mut link = Link::enter(&self.server, &self.users).await?;
         cut_off_applications(&mut link).await
     }

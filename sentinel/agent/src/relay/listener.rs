@@ -4,7 +4,6 @@ use std::future::poll_fn;
 use std::io;
 use std::mem;
 use std::net::{Shutdown, SocketAddr};
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
@@ -16,13 +15,15 @@ use tokio::io::{AsyncWriteExt as _, copy_bidirectional_with_sizes};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
 use super::address::{Address, Port};
 use super::greeting::{self, Origin};
 use super::tunnel::{self, CHUNK, LAST_ANSWER};
 use crate::metrics::Metrics;
+use crate::monitor::Monitor;
+use crate::readiness::Knowledge;
 
 /// Connections that are passed on at a time, if the process may have so many open files.
 const CONNECTIONS_MAX: u64 = 400;
@@ -42,9 +43,20 @@ pub(super) struct Listener {
     listeners: Vec<(TcpListener, Port)>,
     /// How many connections may be passed on at a time.
     places: usize,
-    /// Whether a client of the data has come in this round.
-    had_client: Arc<AtomicBool>,
+    shared: Arc<Shared>,
     tunnels: Tunnels,
+}
+
+/// What all connections of a listener share.
+#[derive(Debug)]
+struct Shared {
+    /// The address by which the Dukes know the local server.
+    announced: SocketAddr,
+    monitor: Arc<Monitor>,
+    /// Whether a client of the data has come in this round.
+    had_client: AtomicBool,
+    /// Whether the last round is over. The group's own programs stay connected until then.
+    is_closing: watch::Sender<bool>,
 }
 
 /// The connections that are passed on.
@@ -59,7 +71,11 @@ pub(super) struct Tunnels {
 
 impl Listener {
     /// Listens at the server's addresses, for clients of `master`.
-    pub(super) async fn open(address: &Address, master: SocketAddr) -> io::Result<Self> {
+    pub(super) async fn open(
+        address: &Address,
+        master: SocketAddr,
+        monitor: &Arc<Monitor>,
+    ) -> io::Result<Self> {
         let mut listeners = Vec::new();
         for port in &address.ports {
             listeners.push((TcpListener::bind(port.outer).await?, *port));
@@ -67,7 +83,12 @@ impl Listener {
         Ok(Self {
             listeners,
             places: places(),
-            had_client: Arc::default(),
+            shared: Arc::new(Shared {
+                announced: address.announced,
+                monitor: Arc::clone(monitor),
+                had_client: AtomicBool::new(false),
+                is_closing: watch::Sender::new(false),
+            }),
             tunnels: Tunnels {
                 is_over: watch::Sender::new(false),
                 master: watch::Sender::new(master),
@@ -95,10 +116,10 @@ impl Listener {
                 Ok((stream, _)) if tasks.len() >= self.places => drop(Caller(stream)),
                 Ok((stream, _)) => {
                     let (master, is_over) = (master.subscribe(), is_over.subscribe());
-                    let had_client = Arc::clone(&self.had_client);
+                    let shared = Arc::clone(&self.shared);
                     metrics.relay_connection();
                     tasks.spawn(async move {
-                        let passed = pass_on(Caller(stream), port, master, is_over, &had_client);
+                        let passed = pass_on(Caller(stream), port, master, is_over, &shared);
                         if let Err(error) = passed.await {
                             debug!(%error, "a connection that was passed on ended badly");
                         }
@@ -125,17 +146,18 @@ impl Listener {
         .await
     }
 
-    /// Has all connections end, a client's when nobody waits for an answer on it: only a new one shows where proxies lead by now.
+    /// Has each client's connection end when nobody waits for an answer on it: only a new one shows where proxies lead by now.
     /// Returns whether a client has come since that was done last.
     pub(super) fn end_round(&mut self) -> bool {
         let ended = mem::replace(&mut self.tunnels.is_over, watch::Sender::new(false));
         ended.send_replace(true);
-        self.had_client.swap(false, Ordering::Relaxed)
+        self.shared.had_client.swap(false, Ordering::Relaxed)
     }
 
     /// The same for good: from now on only the group's own programs are passed on.
     pub(super) fn end_last_round(&self) {
         self.tunnels.is_over.send_replace(true);
+        self.shared.is_closing.send_replace(true);
     }
 
     /// Listens no more.
@@ -178,17 +200,13 @@ async fn pass_on(
     port: Port,
     mut master: watch::Receiver<SocketAddr>,
     is_over: watch::Receiver<bool>,
-    had_client: &AtomicBool,
+    shared: &Shared,
 ) -> io::Result<()> {
     let client = &mut caller.0;
     client.set_nodelay(true)?;
-    let mut cut = pin!(async {
-        drop(is_over.clone().wait_for(|over| *over).await);
-        sleep(HANDSHAKE).await;
-    });
     let (origin, said) = tokio::select! {
         greeted = greeting::listen(client, port.is_secured) => greeted?,
-        () = &mut cut => return Ok(()),
+        () = cut(is_over.clone()) => return Ok(()),
     };
     match origin {
         Origin::Own => {
@@ -196,21 +214,65 @@ async fn pass_on(
             server.write_all(&said).await?;
             tokio::select! {
                 ended = copy_bidirectional_with_sizes(client, &mut server, CHUNK, CHUNK) => ended.map(drop),
-                () = cut => Ok(()),
+                () = cut(shared.is_closing.subscribe()) => Ok(()),
             }
         }
         // Nobody may be asking any more who is master.
         Origin::Client if *is_over.borrow() => Ok(()),
         Origin::Client => {
-            had_client.store(true, Ordering::Relaxed);
-            let address = port.to(*master.borrow_and_update());
-            let server = connect(address).await?;
+            shared.had_client.store(true, Ordering::Relaxed);
+            let server = tokio::select! {
+                server = connect_to_master(port, &mut master, shared) => server?,
+                () = cut(is_over.clone()) => return Ok(()),
+            };
             tokio::select! {
                 _ = master.changed() => Ok(()),
                 ended = tunnel::carry(client, server, &said, is_over.clone()) => ended,
             }
         }
     }
+}
+
+async fn cut(mut is_over: watch::Receiver<bool>) {
+    drop(is_over.wait_for(|over| *over).await);
+    sleep(HANDSHAKE).await;
+}
+
+/// Connects to the master, which is the local server ahead of a switchover. Waits while that is demoted and has no successor.
+async fn connect_to_master(
+    port: Port,
+    master: &mut watch::Receiver<SocketAddr>,
+    shared: &Shared,
+) -> io::Result<TcpStream> {
+    loop {
+        let named = *master.borrow_and_update();
+        if named != shared.announced {
+            return connect(port.to(named)).await;
+        }
+        tokio::select! {
+            biased;
+            changed = master.changed() => changed.map_err(io::Error::other)?,
+            server = connect_before_demotion(port.inner, &shared.monitor) => return server,
+        }
+    }
+}
+
+/// Returns a connection that the local server accepted while it was master, and that a demotion will therefore close.
+async fn connect_before_demotion(address: SocketAddr, monitor: &Monitor) -> io::Result<TcpStream> {
+    loop {
+        monitor.wait_until(Knowledge::is_master).await;
+        let server = connect(address).await?;
+        // Twice, because the server can send the first answer before it accepts, within one turn of its event loop.
+        if is_still_master(monitor).await && is_still_master(monitor).await {
+            return Ok(server);
+        }
+    }
+}
+
+async fn is_still_master(monitor: &Monitor) -> bool {
+    let now = Instant::now();
+    let known = monitor.look(Duration::ZERO, CONNECT_PATIENCE).await;
+    known.is_master() && known.heard >= Some(now)
 }
 
 async fn connect(server: SocketAddr) -> io::Result<TcpStream> {
@@ -249,7 +311,7 @@ mod tests {
             tasks: JoinSet::new(),
         };
         tunnels.tasks.spawn(std::future::pending());
-        let begun = tokio::time::Instant::now();
+        let begun = Instant::now();
         tunnels.end(sleep(PAUSE)).await;
         assert_eq!(begun.elapsed(), PAUSE);
     }
@@ -278,7 +340,13 @@ mod tests {
             is_secured: false,
         };
         let (master, is_over) = (watch::channel(outer).1, watch::channel(true).1);
-        pass_on(caller, port, master, is_over, &AtomicBool::default())
+        let shared = Shared {
+            announced: outer,
+            monitor: Arc::new(Monitor::new(crate::settings::Server::Tcp(inner), "".into())),
+            had_client: AtomicBool::new(false),
+            is_closing: watch::Sender::new(true),
+        };
+        pass_on(caller, port, master, is_over, &shared)
             .await
             .unwrap();
         let (mut replica, _server) = handshake.await.unwrap();

@@ -36,7 +36,7 @@ pub(super) struct Reaper {
 /// A child and its process group.
 #[derive(Clone, Debug)]
 pub(super) struct Child {
-    pid: Pid,
+    pub(super) pid: Pid,
     end: watch::Receiver<Option<ExitCode>>,
 }
 

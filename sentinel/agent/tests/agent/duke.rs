@@ -19,7 +19,7 @@ pub(crate) struct Duke {
     orders: Arc<AtomicUsize>,
     refusals: Arc<AtomicUsize>,
     has_moved: Arc<AtomicBool>,
-    asked: Arc<AtomicBool>,
+    asked: Arc<AtomicUsize>,
     exited: Arc<Mutex<Vec<String>>>,
 }
 
@@ -34,7 +34,7 @@ impl Duke {
             orders: Arc::new(AtomicUsize::new(0)),
             refusals: Arc::new(refusals.into()),
             has_moved: Arc::new(AtomicBool::new(false)),
-            asked: Arc::new(AtomicBool::new(false)),
+            asked: Arc::default(),
             exited: Arc::default(),
         };
         let (orders, has_moved) = (Arc::clone(&duke.orders), Arc::clone(&duke.has_moved));
@@ -43,7 +43,7 @@ impl Duke {
         let successor = move || *successor.lock().unwrap();
         let answer = move |words: &[&str]| match words {
             ["DUKE", "GROUP"] => {
-                asked.store(true, Ordering::Relaxed);
+                asked.fetch_add(1, Ordering::Relaxed);
                 let master = has_moved
                     .load(Ordering::Relaxed)
                     .then(|| successor().to_string());
@@ -100,6 +100,11 @@ impl Duke {
 
     /// Whether anybody has asked who is master.
     pub(crate) fn was_asked(&self) -> bool {
+        self.questions() > 0
+    }
+
+    /// How often it was asked for the master.
+    pub(crate) fn questions(&self) -> usize {
         self.asked.load(Ordering::Relaxed)
     }
 

@@ -1,6 +1,6 @@
 //! The agent with a real server: what it says of it, and what it does when it is told to stop.
 //!
-//! Needs Debian's redis-server. Nothing here waits by the clock.
+//! Tests the `redis-server` that comes first in `PATH`. Timeouts only catch hangs.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -9,18 +9,19 @@ mod duke;
 mod encryption;
 #[path = "../../src/stage/hello.rs"]
 mod hello;
+mod incidents;
 mod late_promotion;
 mod lease;
 #[path = "../../../tests/group/port.rs"]
 mod port;
 mod process;
+mod recovery;
 mod relay;
 #[path = "../../src/stage/responder.rs"]
 mod responder;
 mod supervision;
 
 use std::thread;
-use std::time::{Duration, Instant};
 
 use duke_agent::readiness::Answer;
 
@@ -243,11 +244,14 @@ fn a_change_of_roles_is_seen_while_the_server_writes_a_snapshot() {
     wait_for("its replica", || says(&["INFO"]).contains("state=online"));
     agent.ask(&["CONFIG", "SET", "rdb-key-save-delay", "1000000"]);
     wait_for("it to fork", || says(&["BGSAVE"]).contains("started"));
-    let cut = Instant::now();
     agent.ask(&["CLIENT", "KILL", "USER", "agent"]);
     agent.ask(&["REPLICAOF", "127.0.0.1", "1"]);
     agent.becomes(503, "no Duke has given");
-    assert!(cut.elapsed() < Duration::from_secs(5), "{}", agent.log());
+    assert!(
+        !agent.log().contains("the server does not answer"),
+        "the agent waited for its timeout: {}",
+        agent.log()
+    );
     agent.ask(&["REPLICAOF", "NO", "ONE"]);
     let info = says(&["INFO", "replication"]);
     let (_, history) = info.split_once("master_replid:").unwrap();

@@ -9,12 +9,13 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use duke_resp::{Bytes, BytesMut, Frame, Protocol, ReplyDecoder, ReplyLimit, encode};
+use serde_json::Value;
 use socket2::{Domain, Socket, Type};
 
 use crate::port::free_port;
 
 /// Longer than anything here takes on a machine that has other things to do.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+pub(crate) const PATIENCE: Duration = Duration::from_mins(3);
 /// Between two looks at a condition.
 const PAUSE: Duration = Duration::from_millis(5);
 /// Where the agent's kubelet is: nobody else asks from there.
@@ -27,8 +28,16 @@ pub(crate) fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !condition() {
         assert!(begin.elapsed() < PATIENCE, "waited in vain for {what}");
-        sleep(PAUSE);
+        sleep((begin.elapsed() / 20).clamp(PAUSE, PAUSE * 20));
     }
+}
+
+fn require(program: &str, package: &str) {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    assert!(
+        std::env::split_paths(&path).any(|folder| folder.join(program).is_file()),
+        "{program} is not in PATH; install it, for example with `apt-get install {package}`"
+    );
 }
 
 /// What ends a program with its parent, as the end of a container would.
@@ -42,6 +51,8 @@ pub(crate) struct Pod<'a> {
     pub(crate) ip: Ipv4Addr,
     /// The server's port.
     pub(crate) port: u16,
+    /// The agent's port.
+    pub(crate) http: u16,
     /// The port of the Dukes.
     pub(crate) dukes: u16,
     /// Further lines of the server's configuration.
@@ -59,6 +70,7 @@ impl<'a> Pod<'a> {
             name,
             ip: Ipv4Addr::new(127, 0, 0, 3),
             port: free_port(),
+            http: free_port(),
             dukes: free_port(),
             lines: "",
             options: &[],
@@ -80,7 +92,7 @@ impl<'a> Pod<'a> {
         let Self { name, ip, .. } = self;
         self.configure();
         fs::write(folder(name).join("agent"), "secret\n").unwrap();
-        let (dukes, server, port) = (self.dukes, self.port, free_port());
+        let (dukes, server, port) = (self.dukes, self.port, self.http);
         let options = format!(
             "--announce-ip {ip} --dukes 127.0.0.1:{dukes} --grace-period 60 --port {port} --server 127.0.0.1:{server} --users ."
         );
@@ -112,6 +124,9 @@ pub(crate) struct Process {
 
 impl Process {
     fn start(name: &str, port: u16, program: &str, arguments: &[&str]) -> Self {
+        require("setpriv", "util-linux");
+        require("redis-server", "redis-server");
+        require("redis-cli", "redis-tools");
         let folder = folder(name);
         let log = File::options()
             .create(true)
@@ -127,7 +142,7 @@ impl Process {
             .stdout(log.try_clone().unwrap())
             .stderr(log)
             .spawn()
-            .expect("setpriv (Debian package util-linux) must be installed to run this test");
+            .unwrap();
         Self {
             child,
             folder,
@@ -206,6 +221,64 @@ impl Process {
     /// What its server answers; nothing if that cannot be reached.
     pub(crate) fn ask(&self, words: &[&str]) -> Option<Frame> {
         ask(&mut TcpStream::connect(self.server).ok()?, words)
+    }
+
+    /// Asks the server on loopback, where the agent never relays.
+    pub(crate) fn ask_directly(&self, words: &[&str]) -> Option<Frame> {
+        // The agent may be moving the server's listener or disconnecting its clients.
+        (0..20).find_map(|attempt| {
+            sleep(PAUSE * attempt);
+            ask(
+                &mut TcpStream::connect((Ipv4Addr::LOCALHOST, self.server.port())).ok()?,
+                words,
+            )
+        })
+    }
+
+    /// The server's `INFO`, or an empty string.
+    pub(crate) fn info(&self) -> String {
+        let reply = self.ask_directly(&["INFO"]);
+        let text = reply.as_ref().and_then(Frame::as_text);
+        text.map(|it| String::from_utf8_lossy(it).into_owned())
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn waits_for_info(&self, text: &str) {
+        wait_for(text, || self.info().contains(text));
+    }
+
+    pub(crate) fn waits_for_lineage(&self, prefix: &str) {
+        wait_for(prefix, || {
+            self.get(&self.with_ticket("/lineage"))
+                .1
+                .starts_with(prefix)
+        });
+    }
+
+    /// Waits until its log contains `text`.
+    pub(crate) fn logs(&self, text: &str) {
+        wait_for(text, || self.log().contains(text));
+    }
+
+    pub(crate) fn status(&self) -> Value {
+        serde_json::from_str(&self.get(&self.with_ticket("/status")).1).unwrap()
+    }
+
+    pub(crate) fn incident(&self, kind: &str) -> Option<Value> {
+        let status = self.status();
+        status["incidents"]
+            .as_array()?
+            .iter()
+            .find(|it| it["kind"] == kind)
+            .cloned()
+    }
+
+    /// Waits for an incident of this kind, and returns its detail.
+    pub(crate) fn reports(&self, kind: &str) -> String {
+        wait_for(kind, || self.incident(kind).is_some());
+        let incident = self.incident(kind).unwrap();
+        assert!(incident["ageSeconds"].is_u64(), "{incident}");
+        incident["detail"].as_str().unwrap().to_owned()
     }
 
     /// What an agent answers to the kubelet: status and body.

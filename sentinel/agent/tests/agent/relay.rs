@@ -10,7 +10,7 @@ use duke_resp::Frame;
 use crate::duke::Duke;
 use crate::hello::hello;
 use crate::port::free_port;
-use crate::process::{PATIENCE, Pod, Process, answer, ask, folder, send, wait_for};
+use crate::process::{PATIENCE, Pod, Process, answer, ask, children, folder, send, wait_for};
 
 /// A master with its agent, and the replica that is to take its place.
 struct Scene {
@@ -20,10 +20,14 @@ struct Scene {
 }
 
 fn scene(name: &str, options: &[&str]) -> Scene {
-    let mut pod = Pod {
+    scene_of(Pod {
         options,
         ..Pod::named(name)
-    };
+    })
+}
+
+fn scene_of(mut pod: Pod<'_>) -> Scene {
+    let name = pod.name;
     let lines = format!("replicaof 127.0.0.1 {}\n", pod.port);
     let other = free_port();
     let duke = Duke::start(pod.port, other, 0);
@@ -217,7 +221,7 @@ fn a_client_that_is_sent_away_in_the_midst_of_its_requests_is_not_just_reset() {
 
 #[test]
 fn clients_do_not_wait_for_a_former_master_that_cuts_the_agent_off_and_is_busy() {
-    let scene = scene("busy", &[]);
+    let scene = scene("busy-former", &[]);
     let mut inner = TcpStream::connect((Ipv4Addr::LOCALHOST, scene.agent.server.port())).unwrap();
     ask(&mut inner, &["AUTH", "agent", "secret"]);
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
@@ -330,14 +334,20 @@ fn a_pod_that_is_stopped_passes_clients_on_for_as_long_as_they_come_again() {
 fn clients_that_never_stop_coming_keep_no_pod_beyond_its_grace_period() {
     let mut scene = scene("bounded", &["--grace-period", "8"]);
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
-    let begun = Instant::now();
     scene.agent.signal("TERM");
     wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
+    // Each round ends by closing its connections. Four seconds are left for relaying: two rounds, not the usual nine.
+    let mut rounds = 0;
     wait_for("the agent to end", || {
-        scene.agent.ask(&["SET", "b", "1"]);
+        if let Ok(mut client) = TcpStream::connect(scene.agent.server)
+            && ask(&mut client, &["SET", "b", "1"]) == Some(Frame::ok())
+        {
+            assert_eq!(answer(PATIENCE, &mut client), None);
+            rounds += 1;
+        }
         scene.agent.exit_code().is_some()
     });
-    assert!(begun.elapsed() < Duration::from_secs(8));
+    assert!(rounds <= 2, "{rounds} rounds");
 }
 
 #[test]
@@ -431,4 +441,139 @@ fn by_tls_those_are_passed_on_who_name_the_host_they_look_for() {
     let mut answer = [0; 6];
     client.read_exact(&mut answer).unwrap();
     assert_eq!(&answer, b"answer");
+}
+
+/// Announces a switchover, as the operator does.
+fn prepare(scene: &Scene) {
+    scene.duke.replace_successor(scene.agent.server);
+    scene.duke.fail_over();
+    let path = scene.agent.with_ticket("/prepare-switchover");
+    wait_for("the agent to listen", || scene.agent.get(&path).0 == 200);
+}
+
+/// Demotes the master as the Dukes do. Returns a client that reconnected and wrote right after that.
+fn demote_and_write(scene: &Scene) -> TcpStream {
+    let mut duke = TcpStream::connect((Ipv4Addr::LOCALHOST, scene.agent.server.port())).unwrap();
+    for command in [
+        "MULTI",
+        "REPLICAOF 127.0.0.1 1",
+        "CLIENT KILL TYPE normal",
+        "EXEC",
+    ] {
+        ask(&mut duke, &command.split(' ').collect::<Vec<_>>()).unwrap();
+    }
+    let mut client = TcpStream::connect(scene.agent.server).unwrap();
+    client.write_all(b"SET held 1\r\n").unwrap();
+    assert_eq!(answer(Duration::from_millis(100), &mut client), None);
+    client
+}
+
+#[test]
+fn an_announced_switchover_shows_clients_neither_readonly_nor_unblocked() {
+    let scene = scene("announced", &[]);
+    prepare(&scene);
+    let mut worker = TcpStream::connect(scene.agent.server).unwrap();
+    worker.write_all(b"BRPOP jobs 0\r\n").unwrap();
+    scene.agent.waits_for_info("blocked_clients:1");
+    let mut client = demote_and_write(&scene);
+    assert_eq!(answer(PATIENCE, &mut worker), None);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.replace_successor(scene.successor.server);
+    assert_eq!(answer(PATIENCE, &mut client), Some(Frame::ok()));
+    assert_eq!(
+        scene.successor.ask(&["GET", "held"]),
+        Some(Frame::bulk("1"))
+    );
+}
+
+#[test]
+fn a_master_that_is_stopped_announces_its_own_switchover() {
+    let scene = scene("self-announced", &[]);
+    scene.duke.refuse_orders();
+    scene.duke.replace_successor(scene.agent.server);
+    scene.duke.fail_over();
+    scene.agent.signal("TERM");
+    scene.agent.logs("ahead of a switchover");
+    demote_and_write(&scene);
+}
+
+#[test]
+fn held_clients_reach_the_same_master_when_a_switchover_is_rolled_back() {
+    let scene = scene("rolled-back", &[]);
+    prepare(&scene);
+    let mut client = demote_and_write(&scene);
+    scene.agent.ask_directly(&["REPLICAOF", "NO", "ONE"]);
+    assert_eq!(answer(PATIENCE, &mut client), Some(Frame::ok()));
+    scene.agent.logs("no switchover took place");
+    assert_eq!(scene.agent.ask(&["GET", "held"]), Some(Frame::bulk("1")));
+}
+
+#[test]
+fn a_master_at_maxclients_stays_ready_and_gets_its_address_back() {
+    let scene = scene("refused-switchover", &[]);
+    let mut client = TcpStream::connect(scene.agent.server).unwrap();
+    ask(&mut client, &["PING"]);
+    prepare(&scene);
+    ask(&mut client, &["CONFIG", "SET", "maxclients", "1"]);
+    scene.agent.logs("no switchover took place");
+    assert_eq!(scene.agent.get("/ready").0, 200);
+    ask(&mut client, &["CONFIG", "SET", "maxclients", "100"]);
+    assert_eq!(scene.agent.ask(&["SET", "a", "1"]), Some(Frame::ok()));
+}
+
+#[test]
+fn a_master_that_dies_after_the_announcement_is_relayed_and_restarted() {
+    let scene = scene("announced-dies", &[]);
+    prepare(&scene);
+    scene.agent.kill_server();
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.replace_successor(scene.successor.server);
+    wait_for("a relayed write", || is_passed_on(&scene, "a"));
+    wait_for("the next server", || !scene.agent.children().is_empty());
+}
+
+#[test]
+fn clients_of_a_slow_service_are_relayed_again_and_never_stay_on_a_replica() {
+    let scene = scene("slow-service", &[]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.move_master();
+    scene.agent.logs("passes clients on");
+    let write_until_closed = || {
+        let mut client = TcpStream::connect(scene.agent.server).unwrap();
+        let reply = ask(&mut client, &["SET", "a", "1"]).unwrap();
+        assert_eq!(client.read(&mut [0; 8]).unwrap(), 0);
+        reply
+    };
+    for _ in 0..2 {
+        assert_eq!(write_until_closed(), Frame::ok());
+    }
+    scene.agent.logs("whoever still came");
+    assert!(write_until_closed().as_error().is_some());
+}
+
+#[test]
+fn a_large_master_is_reported_when_it_begins_to_exit() {
+    // The wrapper neither exits nor reaps the server, so only the early sign can cause a report.
+    let script = "setpriv --pdeathsig KILL redis-server it.conf & exec sleep 600";
+    let scene = scene_of(Pod {
+        command: &["sh", "-c", script],
+        ..Pod::named("large")
+    });
+    scene
+        .agent
+        .ask(&["SETRANGE", "large", "0", &"x".repeat(80 << 20)]);
+    scene.agent.logs("early signs of exit");
+    let info = scene.agent.info();
+    let run_id = info
+        .lines()
+        .find_map(|line| line.strip_prefix("run_id:"))
+        .unwrap();
+    let server = children(scene.agent.children()[0])[0];
+    scene.agent.ask(&["BGSAVE"]);
+    scene.agent.waits_for_info("rdb_bgsave_in_progress:0");
+    send("STOP", server);
+    scene.agent.becomes(503, "the server last answered");
+    assert_eq!(scene.duke.exited(), [""; 0]);
+    send("KILL", server);
+    wait_for("the report", || scene.duke.exited() == [run_id]);
 }

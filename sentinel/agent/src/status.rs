@@ -1,0 +1,139 @@
+//! What the operator reads from `/status`: incidents since the agent started, and free space in the data directory.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use duke_http::{Page, StatusCode};
+use prometheus_client::metrics::{counter::Counter, family::Family};
+use serde_json::json;
+use tracing::warn;
+
+const DISK_PERIOD: Duration = Duration::from_secs(2);
+
+/// The kind of an incident. The variant names are the wire format and the metric's label values.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Kind {
+    DataSetAside,
+    DiskFull,
+    ForkStopped,
+    MasterAtMaxClients,
+    OutOfMemory,
+    OutputBufferOverrun,
+    StuckRestart,
+    SyncFailed,
+    UnreadableFormat,
+}
+
+impl Kind {
+    const ALL: [Self; 9] = [
+        Self::DataSetAside,
+        Self::DiskFull,
+        Self::ForkStopped,
+        Self::MasterAtMaxClients,
+        Self::OutOfMemory,
+        Self::OutputBufferOverrun,
+        Self::StuckRestart,
+        Self::SyncFailed,
+        Self::UnreadableFormat,
+    ];
+
+    fn labels(self) -> Labels {
+        [("kind", format!("{self:?}"))]
+    }
+}
+
+type Labels = [(&'static str, String); 1];
+
+/// The size of a file system, in bytes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Disk {
+    pub(crate) available: u64,
+    total: u64,
+}
+
+impl Disk {
+    pub(crate) fn of(folder: &Path) -> io::Result<Self> {
+        let found = rustix::fs::statvfs(folder)?;
+        Ok(Self {
+            available: found.f_bavail.saturating_mul(found.f_frsize),
+            total: found.f_blocks.saturating_mul(found.f_frsize),
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Status {
+    pub(crate) counts: Family<Labels, Counter>,
+    latest: Mutex<Latest>,
+}
+
+#[derive(Debug, Default)]
+struct Latest {
+    incidents: BTreeMap<Kind, (Instant, String)>,
+    disk: Option<Disk>,
+}
+
+impl Status {
+    pub(crate) fn new() -> Self {
+        let counts = Family::<Labels, Counter>::default();
+        // Prometheus sees the first increase only if the series starts at zero.
+        for kind in Kind::ALL {
+            drop(counts.get_or_create(&kind.labels()));
+        }
+        Self {
+            counts,
+            latest: Mutex::default(),
+        }
+    }
+
+    /// Counts an incident. The `detail` ends up in the Pipeline's status, so it must not quote the server's log, which can
+    /// contain keys and values.
+    pub(crate) fn record(&self, kind: Kind, detail: String) {
+        warn!(incident = ?kind, "{detail}");
+        let mut latest = self.latest();
+        self.counts.get_or_create(&kind.labels()).inc();
+        latest.incidents.insert(kind, (Instant::now(), detail));
+    }
+
+    /// Samples the free space of `folder` on its own thread, because a network volume can hang.
+    pub(crate) fn watch_disk(self: Arc<Self>, folder: PathBuf) -> io::Result<()> {
+        let thread = thread::Builder::new().name("disk".to_owned());
+        thread.spawn(move || self.sample_disk(&folder)).map(drop)
+    }
+
+    fn sample_disk(&self, folder: &Path) -> ! {
+        loop {
+            let disk = Disk::of(folder).ok();
+            self.latest().disk = disk;
+            thread::sleep(DISK_PERIOD);
+        }
+    }
+
+    pub(crate) fn page(&self) -> Page {
+        let latest = self.latest();
+        let incidents = latest.incidents.iter().map(|(kind, (at, detail))| {
+            json!({
+                "kind": format!("{kind:?}"),
+                "count": self.counts.get_or_create(&kind.labels()).get(),
+                "ageSeconds": at.elapsed().as_secs(),
+                "detail": detail,
+            })
+        });
+        let disk =
+            |disk: Disk| json!({ "availableBytes": disk.available, "totalBytes": disk.total });
+        let body =
+            json!({ "incidents": incidents.collect::<Vec<_>>(), "disk": latest.disk.map(disk) });
+        Page {
+            format: "application/json",
+            ..Page::line(StatusCode::OK, &body.to_string())
+        }
+    }
+
+    fn latest(&self) -> MutexGuard<'_, Latest> {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

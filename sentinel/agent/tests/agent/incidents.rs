@@ -1,0 +1,209 @@
+//! What `/status` reports when replication, the disk or memory fails.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::symlink;
+
+use duke_resp::Frame;
+
+use crate::fill;
+use crate::port::free_port;
+use crate::process::{PATIENCE, Pod, Process, ask, children, folder, send, wait_for};
+
+/// Keeps a fork running for the rest of a test.
+const SLOW_FORK: &str = "rdb-key-save-delay 900000\n";
+
+fn replica_of(name: &str, port: u16) -> Process {
+    Pod {
+        lines: &format!("replicaof 127.0.0.1 {port}\n"),
+        options: &["--data", "."],
+        ..Pod::named(name)
+    }
+    .start()
+}
+
+#[test]
+fn a_healthy_replica_reports_its_disk_and_no_incident() {
+    let master = Process::server("healthy-master", free_port(), "");
+    let agent = replica_of("healthy", master.port);
+    agent.becomes(200, "replica in sync");
+    wait_for("a disk sample", || agent.status()["disk"].is_object());
+    let status = agent.status();
+    let bytes = |name: &str| status["disk"][name].as_u64().unwrap();
+    assert!((1..=bytes("totalBytes")).contains(&bytes("availableBytes")));
+    assert_eq!(status["incidents"], serde_json::json!([]));
+    assert!(
+        agent
+            .get("/metrics")
+            .1
+            .contains("duke_agent_incidents_total{kind=\"DiskFull\"} 0")
+    );
+}
+
+#[test]
+fn an_output_buffer_overrun_is_reported_on_both_sides() {
+    let master = Pod {
+        lines: &format!(
+            "{SLOW_FORK}repl-backlog-size 16kb\nclient-output-buffer-limit replica 64kb 0 0\n"
+        ),
+        ..Pod::named("overrun-master")
+    }
+    .start();
+    master.becomes(200, "master");
+    fill(&master, 1000);
+    let replica = replica_of("overrun", master.server.port());
+    replica.becomes(503, "the replica is being given its copy");
+    master.ask(&["SET", "large", &"x".repeat(200_000)]);
+    assert_eq!(
+        master.reports("OutputBufferOverrun"),
+        "replica 127.0.0.1 exceeded its output buffer limit"
+    );
+    assert!(
+        master
+            .get("/metrics")
+            .1
+            .contains("{kind=\"OutputBufferOverrun\"} 1")
+    );
+    replica.reports("SyncFailed");
+}
+
+#[test]
+fn a_replica_reports_a_master_at_maxclients_and_syncs_once_there_is_room() {
+    let master = Process::server("crowded-master", free_port(), "");
+    let mut client = TcpStream::connect(master.server).unwrap();
+    ask(&mut client, &["CONFIG", "SET", "maxclients", "1"]);
+    let replica = replica_of("crowded", master.port);
+    replica.reports("MasterAtMaxClients");
+    ask(&mut client, &["CONFIG", "SET", "maxclients", "100"]);
+    replica.becomes(200, "replica in sync");
+}
+
+#[test]
+fn a_full_sync_in_a_newer_format_is_reported() {
+    let master = TcpListener::bind("127.0.0.1:0").unwrap();
+    let replica = replica_of("newer", master.local_addr().unwrap().port());
+    replica.waits_for_server();
+    let (stream, _) = master.accept().unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    let sync = format!("+FULLRESYNC {} 0\r\n$9\r\nREDIS0999", "a".repeat(40));
+    for line in BufReader::new(&stream).lines().map_while(Result::ok) {
+        let reply = match line.as_str() {
+            "PING" | "REPLCONF" => "+OK\r\n",
+            "PSYNC" => &sync,
+            _ => continue,
+        };
+        (&stream).write_all(reply.as_bytes()).unwrap();
+    }
+    replica.reports("UnreadableFormat");
+    assert_eq!(replica.incident("SyncFailed"), None);
+}
+
+#[test]
+fn a_full_disk_is_reported() {
+    let agent = Pod::named("disk-full").start();
+    agent.becomes(200, "master");
+    let temporary = format!("temp-{}.rdb", agent.children()[0]);
+    symlink("/dev/full", agent.folder.join(temporary)).unwrap();
+    assert!(agent.ask(&["SAVE"]).unwrap().as_error().is_some());
+    agent.reports("DiskFull");
+}
+
+#[test]
+fn no_log_line_is_lost_when_the_server_exits() {
+    let mut agent = Pod {
+        command: &["seq", "20000"],
+        ..Pod::named("chatty")
+    }
+    .launch();
+    agent.ends_with(0);
+    let log = agent.log();
+    assert!(
+        log.lines()
+            .filter_map(|line| line.parse::<u32>().ok())
+            .eq(1..=20_000)
+    );
+}
+
+/// Writes the files of a memory cgroup with a limit of 1000 MiB.
+fn write_cgroup(name: &str, version: u8, used_mib: u64, kills: u8) {
+    let (used, limit) = (used_mib << 20, 1000 << 20);
+    let files = if version == 1 {
+        vec![
+            (
+                "memory/memory.oom_control",
+                format!("oom_kill_disable 0\noom_kill {kills}\n"),
+            ),
+            (
+                "memory/memory.stat",
+                format!("cache {limit}\nrss {used}\nhierarchical_memory_limit {limit}\n"),
+            ),
+        ]
+    } else {
+        vec![
+            ("memory.events", format!("oom 9\noom_kill {kills}\n")),
+            ("memory.stat", format!("anon {used}\nfile {limit}\n")),
+            ("memory.max", format!("{limit}\n")),
+        ]
+    };
+    let root = folder(name);
+    fs::create_dir_all(root.join("memory")).unwrap();
+    for (file, text) in files {
+        fs::write(root.join("draft"), text).unwrap();
+        fs::rename(root.join("draft"), root.join(file)).unwrap();
+    }
+}
+
+/// A half-full master that is saving a snapshot, in a cgroup that has seen one OOM kill before.
+fn saving(name: &str, version: u8) -> Process {
+    write_cgroup(name, version, 500, 1);
+    let agent = Pod {
+        lines: &format!("{SLOW_FORK}save 3600 1\n"),
+        options: &["--cgroup", "."],
+        ..Pod::named(name)
+    }
+    .start();
+    agent.becomes(200, "master");
+    fill(&agent, 1000);
+    agent.ask(&["BGSAVE"]);
+    agent
+}
+
+#[test]
+fn oom_kills_are_told_apart_from_other_kills() {
+    for version in [1, 2] {
+        let name = format!("oom-{version}");
+        let agent = saving(&name, version);
+        write_cgroup(&name, version, 500, 2);
+        send("KILL", children(agent.children()[0])[0]);
+        assert!(agent.reports("OutOfMemory").contains("fork"));
+        for (restarts, kills, count) in [(1, 2, 1), (2, 3, 2)] {
+            write_cgroup(&name, version, 500, kills);
+            agent.kill_server();
+            let restarted = format!("restarts_total {restarts}\n");
+            wait_for("the restart", || {
+                agent.get("/metrics").1.contains(&restarted)
+            });
+            agent.becomes(200, "master");
+            assert_eq!(agent.incident("OutOfMemory").unwrap()["count"], count);
+        }
+    }
+}
+
+#[test]
+fn a_fork_is_stopped_near_the_memory_limit_and_writes_continue() {
+    for version in [1, 2] {
+        let name = format!("fork-{version}");
+        let agent = saving(&name, version);
+        let fork = children(agent.children()[0])[0];
+        wait_for("the fork to write", || {
+            agent.folder.join(format!("temp-{fork}.rdb")).exists()
+        });
+        assert_eq!(agent.incident("ForkStopped"), None);
+        // Above the threshold, whichever value the agent took as the baseline.
+        write_cgroup(&name, version, 1001, 1);
+        assert!(agent.reports("ForkStopped").contains("of 1000 MiB"));
+        agent.waits_for_info("rdb_bgsave_in_progress:0");
+        assert_eq!(agent.ask(&["SET", "a", "1"]), Some(Frame::ok()));
+    }
+}
