@@ -105,7 +105,7 @@ impl<'a> Handover<'a> {
         let outcome = timeout_at(deadline, self.attempts()).await;
         let outcome = outcome.unwrap_or(Outcome::TimeUp);
         let elapsed_ms = begun.elapsed().as_millis();
-        info!(?outcome, elapsed_ms, "the hand-over is over");
+        info!(?outcome, elapsed_ms, "handover finished");
         outcome
     }
 
@@ -187,7 +187,7 @@ impl<'a> Handover<'a> {
             info!(
                 dukes = self.dukes.service,
                 said = text,
-                "asked the Dukes to hand the master over"
+                "asked the Dukes for a switchover"
             );
             self.said = text;
         }

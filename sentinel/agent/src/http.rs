@@ -67,11 +67,11 @@ pub async fn serve(
     let listener = loop {
         match TcpListener::bind(address).await {
             Ok(listener) => break listener,
-            Err(error) => warn!(%address, %error, "could not listen"),
+            Err(error) => warn!(%address, %error, "cannot bind the HTTP port; retrying"),
         }
         sleep(PAUSE).await;
     };
-    info!(%address, "listens");
+    info!(%address, "listening for HTTP requests");
     serve_at(listener, certificate, endpoints).await
 }
 
@@ -107,7 +107,7 @@ impl Endpoints {
             {
                 Page::line(
                     StatusCode::FORBIDDEN,
-                    "this page takes a ticket by a password that the agent has in its file",
+                    "this route requires a ticket derived from the agent's password",
                 )
             }
             "/lineage" => match &self.lineage {
@@ -132,7 +132,7 @@ impl Endpoints {
 
     async fn ready(&self) -> Page {
         if self.relay.as_deref().is_some_and(Relay::is_lingering_open) {
-            return Page::line(StatusCode::OK, "passes clients on to the master");
+            return Page::line(StatusCode::OK, "relaying clients to the master");
         }
         let begun = Instant::now();
         let mut verdict = self.look(AGE, PATIENCE).await;

@@ -76,7 +76,7 @@ const HOLD_PERIOD: Duration = Duration::from_millis(100);
 
 /// What is logged when writes wait.
 const WAIT: &str =
-    "clients' writes wait: neither a majority of the Dukes nor all replicas stand by this master";
+    "pausing writes: neither a majority of the Dukes nor all replicas confirm this master";
 
 /// The lease of one server, by which it takes writes while it is master.
 #[derive(Debug)]
@@ -112,7 +112,7 @@ impl Lease {
             }
             mandate.send_modify(|mandate| {
                 if let Err(error) = mandate.presume(self.followers.as_deref()) {
-                    warn!(%error, "cannot read a number from the file of --followers");
+                    warn!(%error, "cannot read a number from the --followers file");
                 }
             });
             tokio::select! {
@@ -206,7 +206,7 @@ impl Lease {
             };
             if ended.get().is_some() {
                 self.metrics.stop_writes(false);
-                info!("clients' writes go on when the last hold ends");
+                info!("lease renewed; writes resume when the current pause ends");
             }
         }
     }
@@ -266,7 +266,7 @@ impl Lease {
             let service = &self.dukes.service;
             warn!(
                 service,
-                "has never heard a majority of the Dukes: see that this pod may connect to them"
+                "the agent has never reached a majority of the Dukes; check DNS and network policies"
             );
         }
         let (ended, mut was_refused) = (ended.get_or_init(Instant::now), false);
@@ -277,7 +277,7 @@ impl Lease {
                 Ok(_) => self.metrics.stop_writes(true),
                 Err(error @ LinkError::Refused(_)) if !was_refused => {
                     was_refused = true;
-                    warn!(%error, "cannot hold clients' writes");
+                    warn!(%error, "cannot pause writes");
                 }
                 // A server that is busy or starting hears of the next one.
                 Err(_) => {}

@@ -61,7 +61,7 @@ pub(crate) enum LinkError {
     #[error("{0}")]
     Refused(String),
     /// Something came that nobody asked for; the text is the other side's, if it is an error.
-    #[error("it spoke unasked: {0}")]
+    #[error("unexpected message: {0}")]
     Unasked(String),
     /// The password file cannot be read.
     #[error("cannot read the password file {}: {source}", path.display())]
@@ -263,7 +263,9 @@ pub(crate) fn passwords(users: &Path) -> Result<Vec<String>, LinkError> {
 /// Why somebody is no Duke that knows the agent.
 fn refused(reply: &Frame) -> LinkError {
     let told = reply.as_error().map(shown);
-    LinkError::Refused(told.unwrap_or_else(|| "it does not know the agent's password".to_owned()))
+    LinkError::Refused(
+        told.unwrap_or_else(|| "the peer does not know the agent's password".to_owned()),
+    )
 }
 
 /// What the other side said, fit for a log and an answer.

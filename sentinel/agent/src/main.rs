@@ -23,7 +23,7 @@ fn obey() -> anyhow::Result<ExitCode> {
         Arguments::Help => print(USAGE)?,
         Arguments::Idle => return start(duke_agent::idle()),
         Arguments::Install(folder) => duke_agent::install(&folder)
-            .with_context(|| format!("cannot leave a copy in {}", folder.display()))?,
+            .with_context(|| format!("cannot install the agent in {}", folder.display()))?,
         Arguments::PreStop(socket) => duke_agent::pre_stop(&socket)
             .with_context(|| format!("cannot reach an agent at {}", socket.display()))?,
         Arguments::Run(settings) => return start(duke_agent::run(*settings)),

@@ -54,37 +54,37 @@ impl Metrics {
         let to = &mut self.registry;
         to.register(
             "server_ready",
-            "Whether the server is a master or in sync with it (1) or not (0), as its readiness says",
+            "1 if the server is ready (a master, or a replica in sync), otherwise 0",
             self.server_ready.clone(),
         );
         to.register(
             "server_restarts",
-            "How often the agent started a server again that had ended; Kubernetes does not count these",
+            "Server restarts by the agent, which Kubernetes does not count as container restarts",
             self.server_restarts.clone(),
         );
         to.register(
             "writes_bounded",
-            "Whether the server is a master whose clients' writes would wait if it were cut off now (1) or not (0)",
+            "1 if the server is a master that the agent would fence in a network partition, otherwise 0",
             self.writes_bounded.clone(),
         );
         to.register(
             "writes_waiting",
-            "Whether clients' writes wait because neither Dukes nor replicas stand by this master (1) or not (0)",
+            "1 if writes are paused because neither a majority of the Dukes nor all replicas confirm this master, otherwise 0",
             self.writes_waiting.clone(),
         );
         to.register(
             "writes_stopped",
-            "How often clients' writes began to wait for that reason",
+            "Times the agent fenced the master by pausing writes",
             self.writes_stopped.clone(),
         );
         to.register(
             "relays",
-            "How often the agent listened in its server's place, to pass clients on to the next master",
+            "Times the agent began to relay clients from a former master to the new one",
             self.relays.clone(),
         );
         to.register(
             "relayed_connections",
-            "Connections that it passed on",
+            "Connections that the agent relayed",
             self.relayed_connections.clone(),
         );
         to.register(
@@ -129,7 +129,7 @@ impl Metrics {
         self.server_ready.set(i64::from(is_ready));
         let mut text = String::new();
         if let Err(error) = encode(&mut text, &self.registry) {
-            warn!(%error, "cannot write the metrics down");
+            warn!(%error, "cannot encode the metrics");
         }
         text
     }

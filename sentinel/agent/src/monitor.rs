@@ -126,7 +126,7 @@ impl Monitor {
         let entered = timeout(LOGIN_PATIENCE, Link::enter(&self.server, &self.users));
         let mut link = match entered.await {
             Ok(entered) => entered.map_err(|error| ended(&error))?,
-            Err(_) => return Err(lost("the server does not let the agent in in time")),
+            Err(_) => return Err(lost("connecting to the server timed out")),
         };
         let (mut asked, mut has_run_id) = (begun, false);
         loop {
@@ -136,7 +136,7 @@ impl Monitor {
                 .as_slice()
             {
                 [ping, role] => Answer::read(ping, role),
-                _ => Answer::Refused("it answered something else".to_owned()),
+                _ => Answer::Refused("unexpected reply to PING and ROLE".to_owned()),
             };
             if let Answer::Refused(reason) = answer {
                 return Err(refused(reason));

@@ -85,7 +85,7 @@ impl Answer {
         match (read_role(role), unsaved) {
             (Some(role), None) => Self::Role(role),
             (Some(role), Some(words)) => Self::Unsaved(role, words),
-            (None, _) => Self::Refused("it answered ROLE as no server does".to_owned()),
+            (None, _) => Self::Refused("invalid reply to ROLE".to_owned()),
         }
     }
 }
@@ -127,7 +127,7 @@ pub enum Contact {
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
 pub enum Astray {
     /// It is or follows a master that has been replaced.
-    #[error("the server takes {former} for the master, and the Dukes name {named}")]
+    #[error("the server treats {former} as the master, but the Dukes report {named}")]
     Replaced {
         /// Where that is.
         former: IpAddr,
@@ -135,7 +135,7 @@ pub enum Astray {
         named: IpAddr,
     },
     /// Nothing comes by its link.
-    #[error("the replica does not hear its master")]
+    #[error("the replica receives no data from its master")]
     Unheard,
 }
 
@@ -260,9 +260,9 @@ impl Knowledge {
     /// Why not.
     pub fn readiness(&self, now: Instant) -> Result<&'static str, String> {
         match &self.contact {
-            Contact::Absent => return Err("nobody listens on the server's port".to_owned()),
+            Contact::Absent => return Err("the server is not listening".to_owned()),
             Contact::Refused(reason) => {
-                return Err(format!("the server refuses the agent: {reason}"));
+                return Err(format!("the agent's health check failed: {reason}"));
             }
             Contact::Open | Contact::Lost(_) => {}
         }
@@ -277,13 +277,13 @@ impl Knowledge {
             Role::Master { .. } => (self.heard.unwrap_or(asked), MASTER_PATIENCE, "master"),
             Role::Replica(Replication::InSync) => (asked, REPLICA_PATIENCE, "replica in sync"),
             Role::Replica(Replication::Copying) => {
-                return Err("the replica is being given its copy".to_owned());
+                return Err("a full sync is in progress".to_owned());
             }
             Role::Replica(Replication::Down) => {
                 return Err("the replica has no connection to its master".to_owned());
             }
             Role::Replica(Replication::Nobody) => {
-                return Err("no Duke has given the server a role yet".to_owned());
+                return Err("waiting for the Dukes to assign a role".to_owned());
             }
         };
         let age = now.saturating_duration_since(since);

@@ -214,7 +214,7 @@ impl Relay {
             }
             self.phase.send_replace(Phase::StandsIn);
             self.metrics.begin_relay();
-            info!(master = %*leads_to.borrow(), "passes clients on to the new master");
+            info!(master = %*leads_to.borrow(), "relaying clients to the new master");
             pending::<()>().await;
         };
         tokio::select! {
@@ -292,7 +292,7 @@ impl Relay {
                         claim: Some(claim),
                     });
                 }
-                Err(error) => info!(%error, "cannot stand in for the server"),
+                Err(error) => info!(%error, "cannot start the relay"),
             }
             sleep(pause).await;
             pause = (pause * 2).min(ASK_AGAIN);

@@ -102,7 +102,7 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
         never = agent.report_exits_early() => never,
         code = Box::pin(agent.keep_running()) => return Ok(agent.end(code?).await),
     };
-    info!("was told to stop");
+    info!("shutting down");
     let preparation = async {
         let time_up = async {
             signals.next().await;
@@ -112,7 +112,7 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
             }
         };
         tokio::select! {
-            () = time_up => warn!("stops the server before it is ready for that, since no time is left"),
+            () = time_up => warn!("the grace period expired; stopping the server before the handover or shutdown script finished"),
             is_replica = agent.prepare_to_stop() => if let Some(hook) = hook {
                 drop(hook);
                 drop(timeout(SIGNAL_PATIENCE, signals.next()).await);
@@ -307,7 +307,7 @@ impl Agent {
         }
         let order = ["CONFIG", "SET", "replica-priority", "0"];
         if let Err(error) = self.link.order(&order).await {
-            warn!(%error, "cannot keep the server from being promoted");
+            warn!(%error, "cannot set replica-priority to 0 before shutdown");
         }
         let promoted = self.monitor.wait_until(Knowledge::is_master);
         drop(timeout(PROMOTION_PATIENCE, promoted).await);
@@ -351,7 +351,7 @@ impl Agent {
             if present != *earlier {
                 let answer = self.link.order(&["PING"]).await;
                 if !matches!(answer, Err(LinkError::Closed | LinkError::Io(_))) {
-                    info!("the server went on behind a snapshot, which is not its last one");
+                    info!("the server saved an RDB file and is still running");
                     *earlier = present;
                 }
             }
@@ -393,7 +393,7 @@ impl Agent {
         let known = self.monitor.knowledge();
         if let Some(run_id) = known.run_id.as_ref().filter(|_| known.was_followed) {
             let dukes = self.dukes.report_exit(run_id).await;
-            info!(dukes, "reported the master's end");
+            info!(dukes, "reported the master's exit to the Dukes");
         }
     }
 

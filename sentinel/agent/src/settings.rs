@@ -111,7 +111,7 @@ impl Settings {
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 pub enum ArgumentError {
     /// A value that does not fit its option.
-    #[error("'{value}' is no value for {option}: give {wanted}")]
+    #[error("invalid value '{value}' for {option}: expected {wanted}")]
     BadValue {
         /// The option.
         option: String,
@@ -127,7 +127,7 @@ pub enum ArgumentError {
     #[error("{0} needs a value")]
     NoValue(String),
     /// A word that is no option.
-    #[error("'{0}' is no option; --help lists all options")]
+    #[error("unknown option '{0}'; --help lists all options")]
     Unknown(String),
 }
 
@@ -262,7 +262,7 @@ fn parse_options(
         tls,
         tls_port,
         users: users.ok_or(ArgumentError::Missing("--users"))?,
-        command: command.ok_or(ArgumentError::Missing("the server's command behind --"))?,
+        command: command.ok_or(ArgumentError::Missing("the server's command after --"))?,
     })))
 }
 
@@ -320,19 +320,19 @@ mod tests {
     fn what_cannot_be_obeyed_is_refused_by_name() {
         for (line, said) in [
             ("--announce-ip 10.0.0.7", "--dukes is missing"),
-            ("--announce-ip $(POD_IP)", "give an IP address"),
-            ("--dukes 26379", "give HOST:PORT"),
-            ("--dukes duke-shop:http", "give HOST:PORT"),
-            ("--grace-period -1", "give seconds"),
-            ("--port 70000", "give a port"),
-            ("--server localhost", "give IP:PORT"),
+            ("--announce-ip $(POD_IP)", "expected an IP address"),
+            ("--dukes 26379", "expected HOST:PORT"),
+            ("--dukes duke-shop:http", "expected HOST:PORT"),
+            ("--grace-period -1", "expected seconds"),
+            ("--port 70000", "expected a port"),
+            ("--server localhost", "expected IP:PORT"),
             ("--users", "--users needs a value"),
-            ("--password secret", "'--password' is no option"),
+            ("--password secret", "unknown option '--password'"),
             ("install", "install needs a value"),
-            ("--restarts often", "give a number"),
+            ("--restarts often", "expected a number"),
             (
                 "--announce-ip ::1 --dukes d:1 --users /u --",
-                "the server's command behind -- is missing",
+                "the server's command after -- is missing",
             ),
         ] {
             let error = parsed(line).unwrap_err().to_string();

@@ -149,7 +149,7 @@ impl Supervisor {
                 length: ended - started,
                 came_up,
             });
-            warn!(code, starts_again = pause.is_some(), "the server has ended");
+            warn!(code, starts_again = pause.is_some(), "the server exited");
             after_end(&known).await;
             let fault = self.drain_output().await.filter(|_| !came_up);
             let Some(pause) = pause else {
@@ -194,13 +194,13 @@ impl Supervisor {
     pub(crate) async fn run_script(&self, script: &Path, deadline: Instant) {
         let child = match self.reaper.spawn(Command::new("/bin/sh").arg(script)) {
             Ok(child) => child,
-            Err(error) => return warn!(%error, "cannot run the shutdown script by /bin/sh"),
+            Err(error) => return warn!(%error, "cannot run the shutdown script with /bin/sh"),
         };
         match timeout_at(deadline, child.ended()).await {
-            Ok(0) => info!("the shutdown script has ended"),
+            Ok(0) => info!("the shutdown script finished"),
             Ok(code) => warn!(code, "the shutdown script has failed"),
             Err(_) => {
-                warn!("kills the shutdown script: the rest of the grace period is the server's");
+                warn!("killing the shutdown script to leave the server time to save");
                 child.end_group(Signal::KILL).await;
             }
         }
@@ -247,7 +247,7 @@ impl Supervisor {
         if let Some(folder) = self.data.clone()
             && let Ok(Err(error)) = spawn_blocking(move || leftovers::remove(&folder)).await
         {
-            warn!(%error, "cannot remove what former servers had not finished writing");
+            warn!(%error, "cannot remove stale temporary files");
         }
     }
 

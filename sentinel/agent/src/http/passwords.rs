@@ -81,7 +81,10 @@ impl Passwords {
                 let line = format!("{} {exporter}", taken.fingerprint);
                 Page::line(StatusCode::OK, &line)
             }
-            None => Page::line(StatusCode::SERVICE_UNAVAILABLE, "not known yet"),
+            None => Page::line(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the passwords have not been read yet",
+            ),
         }
     }
 
@@ -112,11 +115,11 @@ impl Passwords {
         }
         let reloaded = self.reload().await;
         if is_new && known.is_some() {
-            info!("the pod has changed passwords");
+            info!("the pod's passwords changed");
             if let Err(reason) = &reloaded {
                 warn!(
                     reason,
-                    "the exporter keeps the former one until it is restarted"
+                    "the exporter keeps its old password until it restarts"
                 );
             }
         }
@@ -131,7 +134,9 @@ impl Passwords {
     async fn reload(&self) -> Result<(), String> {
         match duke_http::get(self.exporter, RELOAD, RELOAD_PATIENCE).await {
             Ok((StatusCode::OK, page)) if page.trim_end() == RELOADED => Ok(()),
-            Ok((status, _)) => Err(format!("it answers {status}, and not that it has done so")),
+            Ok((status, _)) => Err(format!(
+                "the exporter did not confirm the reload (HTTP {status})"
+            )),
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => Ok(()),
             Err(error) => Err(error.to_string()),
         }

@@ -84,7 +84,7 @@ impl Keeper {
                     intact.find(first, run_id);
                 }
             }
-            Err(error) => warn!(%error, "cannot find out how the server was stopped"),
+            Err(error) => warn!(%error, "cannot check whether the last shutdown was clean"),
         }
     }
 
@@ -131,7 +131,7 @@ impl Keeper {
                 .on_disk(move |folder| leave_mark(folder, &run_ids))
                 .await
         {
-            warn!(%error, "cannot note that the server was stopped with all of its data");
+            warn!(%error, "cannot record the clean shutdown");
         }
     }
 
@@ -178,7 +178,7 @@ impl Keeper {
             (None, _) if self.has_looked.load(Ordering::Acquire) => Page::missing(),
             (None, _) => Page::line(
                 StatusCode::SERVICE_UNAVAILABLE,
-                "the note has yet to be read",
+                "the lineage file has not been read yet",
             ),
         }
     }
@@ -197,13 +197,13 @@ impl Keeper {
         let next = lineage.clone();
         match self.on_disk(move |folder| next.write(folder)).await {
             Ok(()) => {
-                info!(lineage = lineage.text(), "noted where the data is from");
+                info!(lineage = lineage.text(), "updated the lineage file");
                 *self.known() = Some(lineage);
                 self.is_news(String::new());
             }
             Err(error) if self.is_news(error.to_string()) => {
                 let folder = self.folder.display();
-                warn!(%error, %folder, "cannot note where the data is from");
+                warn!(%error, %folder, "cannot write the lineage file");
             }
             Err(_) => {}
         }

@@ -88,7 +88,7 @@ impl Tls {
             {
                 info!(
                     encrypts,
-                    "speaks to the Dukes as the server does to its own"
+                    "applied the server's tls-replication setting to Duke connections"
                 );
             }
             sleep(LOOK).await;
@@ -105,7 +105,7 @@ impl Tls {
         let shaken = shaken.await;
         let had_failed = self.has_failed.swap(shaken.is_err(), Ordering::Relaxed);
         if let (Err(error), false) = (&shaken, had_failed) {
-            warn!(%error, "could not speak TLS with whoever is at a Duke's address");
+            warn!(%error, "TLS handshake with a Duke or agent failed");
         }
         shaken
     }
@@ -125,7 +125,8 @@ impl Tls {
 impl ResolvesServerCert for Tls {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let identity = self.identity();
-        let identity = identity.inspect_err(|error| warn!(%error, "has no certificate to show"));
+        let identity =
+            identity.inspect_err(|error| warn!(%error, "cannot load the TLS certificate"));
         Some(Arc::clone(&identity.ok()?.certificate))
     }
 }
@@ -139,7 +140,7 @@ impl Identity {
         }
         let names = names.lines().map(|name| name.to_owned().try_into());
         let names: Vec<ServerName<'static>> = names.collect::<Result<_, _>>()?;
-        let name = names.first().ok_or("the group has no name")?.clone();
+        let name = names.first().ok_or("duke.names is empty")?.clone();
         let provider = Arc::new(ring::default_provider());
         let verifier = ServerVerifier::new(Arc::new(trusted), &provider);
         let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;

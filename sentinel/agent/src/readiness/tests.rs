@@ -154,7 +154,7 @@ fn a_server_that_is_gone_or_refuses_is_unready_at_once() {
     assert_eq!(knowledge.role(), None);
     let (begin, knowledge) = known(&[(0, MASTER), (0, Answer::Refused("NOPERM".to_owned()))]);
     let refused = knowledge.readiness(begin).unwrap_err();
-    assert_eq!(refused, "the server refuses the agent: NOPERM");
+    assert_eq!(refused, "the agent's health check failed: NOPERM");
 }
 
 #[test]

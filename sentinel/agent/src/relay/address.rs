@@ -129,7 +129,7 @@ impl Address {
                 Err(LinkError::Io(error)) if is_absence(&error) => return,
                 Err(LinkError::Closed | LinkError::Io(_)) => RETRY,
                 Err(error) => {
-                    warn!(%error, "cannot tell the server where to listen");
+                    warn!(%error, "cannot restore the server's bind address; retrying");
                     REFUSED_RETRY
                 }
             };
@@ -186,8 +186,8 @@ impl Claim {
         };
         match timeout(ORDER_PATIENCE, cut_off_applications(&mut link)).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => debug!(%error, "could not send clients away"),
-            Err(_) => debug!("the server did not send its clients away in time"),
+            Ok(Err(error)) => debug!(%error, "cannot disconnect clients"),
+            Err(_) => debug!("disconnecting clients timed out"),
         }
     }
 }

@@ -74,9 +74,11 @@ impl LateClients {
         sleep(pause).await;
         for _ in 0..ATTEMPTS {
             match timeout(PATIENCE, self.cut_off()).await {
-                Ok(Ok(())) => return info!("cut off whoever still came to the former master"),
-                Ok(Err(error)) => debug!(%error, "could not cut off late clients"),
-                Err(_) => debug!("the server did not cut off late clients in time"),
+                Ok(Ok(())) => {
+                    return info!("disconnected the remaining clients of the former master");
+                }
+                Ok(Err(error)) => debug!(%error, "cannot disconnect late clients"),
+                Err(_) => debug!("disconnecting late clients timed out"),
             }
             sleep(PATIENCE).await;
         }

@@ -121,7 +121,7 @@ impl Listener {
                     tasks.spawn(async move {
                         let passed = pass_on(Caller(stream), port, master, is_over, &shared);
                         if let Err(error) = passed.await {
-                            debug!(%error, "a connection that was passed on ended badly");
+                            debug!(%error, "a relayed connection failed");
                         }
                     });
                 }
@@ -177,7 +177,7 @@ impl Tunnels {
             () = is_late => {}
         }
         if !self.tasks.is_empty() {
-            debug!("connections were cut that waited for an answer");
+            debug!("closed relayed connections with pending replies");
         }
     }
 }

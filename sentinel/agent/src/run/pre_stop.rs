@@ -35,7 +35,7 @@ impl PreStop {
         if let Some(listener) = &self.0 {
             match listener.accept().await {
                 Ok((hook, _)) => return hook,
-                Err(error) => warn!(%error, "cannot hear the preStop hook"),
+                Err(error) => warn!(%error, "cannot accept the preStop hook's connection"),
             }
         }
         pending().await

@@ -66,7 +66,7 @@ impl Users {
                 .chain(hashes)
                 .collect();
             self.server.order(&words).await?;
-            info!(user, "gave a user the passwords of its renewed file");
+            info!(user, "applied a user's new passwords from users.acl");
         }
         Ok(())
     }

@@ -18,10 +18,7 @@ pub(super) fn remove(folder: &Path) -> io::Result<()> {
         let entry = entry?;
         if let Some(name) = entry.file_name().to_str().filter(|name| is_leftover(name)) {
             fs::remove_file(entry.path())?;
-            info!(
-                name,
-                "removed what a former server had not finished writing"
-            );
+            info!(name, "removed a stale temporary file");
         }
     }
     Ok(())

@@ -53,7 +53,7 @@ fn an_output_buffer_overrun_is_reported_on_both_sides() {
     master.becomes(200, "master");
     fill(&master, 1000);
     let replica = replica_of("overrun", master.server.port());
-    replica.becomes(503, "the replica is being given its copy");
+    replica.becomes(503, "a full sync is in progress");
     master.ask(&["SET", "large", &"x".repeat(200_000)]);
     assert_eq!(
         master.reports("OutputBufferOverrun"),

@@ -44,9 +44,7 @@ fn writes_wait_while_neither_dukes_nor_all_replicas_stand_by_a_master() {
     });
     duke.forget_master();
     goes.kill();
-    wait_for("the reason", || {
-        master.log().contains("clients' writes wait")
-    });
+    wait_for("the reason", || master.log().contains("pausing writes"));
     wait_for("the hold", || is_told("duke_agent_writes_waiting 1"));
     let mut held = None;
     wait_for("writes to wait", || {
@@ -69,7 +67,7 @@ fn writes_wait_for_the_replica_of_the_pods_file_while_no_duke_was_ever_heard() {
     let master = pod.start();
     master.waits_for_server();
     wait_for("writes to wait", || write(&master).1.is_none());
-    wait_for("the reason", || master.log().contains("has never heard"));
+    wait_for("the reason", || master.log().contains("has never reached"));
     let lines = format!("replicaof 127.0.0.1 {}\n", pod.port);
     let _replica = Process::server("unheard-replica", free_port(), &lines);
     wait_for("writes to be taken", || write(&master).1.is_some());

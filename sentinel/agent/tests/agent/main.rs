@@ -56,10 +56,10 @@ fn a_replica_is_ready_once_it_has_its_copy() {
     let slowly = "rdb-key-save-delay 4000\nrepl-diskless-sync-delay 1\n";
     let master = Process::server("sync-master", first, slowly);
     fill(&master, 500);
-    agent.becomes(503, "the replica is being given its copy");
+    agent.becomes(503, "a full sync is in progress");
     agent.becomes(200, "replica in sync");
     agent.ask(&["REPLICAOF", "127.0.0.1", "1"]);
-    agent.becomes(503, "no Duke has given the server a role yet");
+    agent.becomes(503, "waiting for the Dukes to assign a role");
     agent.ask(&["REPLICAOF", "NO", "ONE"]);
     agent.becomes(200, "master");
 }
@@ -79,7 +79,7 @@ fn a_replica_whose_link_is_up_and_silent_is_not_ready() {
     .start();
     agent.becomes(200, "replica in sync");
     master.signal("STOP");
-    agent.becomes(503, "the replica does not hear its master");
+    agent.becomes(503, "the replica receives no data from its master");
     master.signal("CONT");
     agent.becomes(200, "replica in sync");
 }
@@ -125,11 +125,11 @@ fn a_server_that_does_not_let_the_agent_in_is_not_ready() {
     agent.ask(&["ACL", "DELUSER", "agent"]);
     let rights = ["on", ">other", "resetkeys", "-@all", "+ping", "+role"];
     agent.ask(&[&["ACL", "SETUSER", "agent"], rights.as_slice()].concat());
-    agent.becomes(503, "the server refuses the agent: WRONGPASS");
+    agent.becomes(503, "the agent's health check failed: WRONGPASS");
     std::fs::write(agent.folder.join("agent"), "other\n").unwrap();
     agent.becomes(200, "master");
     agent.ask(&["ACL", "SETUSER", "agent", "-role"]);
-    agent.becomes(503, "the server refuses the agent: NOPERM");
+    agent.becomes(503, "the agent's health check failed: NOPERM");
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn a_server_that_its_node_stops_beside_the_agent_is_intact_if_it_saves_then() {
         agent.signal("TERM");
         wait_for("the hand-over", || agent.log().contains("asked the Dukes"));
         agent.ask(&["SAVE"]);
-        wait_for("it to be seen", || agent.log().contains("went on behind"));
+        wait_for("it to be seen", || agent.log().contains("is still running"));
         fill(&agent, 20);
         agent.ask(&["SHUTDOWN"]);
         agent.ends_with(0);
@@ -246,7 +246,7 @@ fn a_change_of_roles_is_seen_while_the_server_writes_a_snapshot() {
     wait_for("it to fork", || says(&["BGSAVE"]).contains("started"));
     agent.ask(&["CLIENT", "KILL", "USER", "agent"]);
     agent.ask(&["REPLICAOF", "127.0.0.1", "1"]);
-    agent.becomes(503, "no Duke has given");
+    agent.becomes(503, "waiting for the Dukes");
     assert!(
         !agent.log().contains("the server does not answer"),
         "the agent waited for its timeout: {}",
@@ -260,5 +260,7 @@ fn a_change_of_roles_is_seen_while_the_server_writes_a_snapshot() {
     });
     assert!(says(&["INFO"]).contains("rdb_bgsave_in_progress:1"));
     agent.kill_server();
-    wait_for("its child's end", || agent.log().contains("has ended"));
+    wait_for("its child's end", || {
+        agent.log().contains("the server exited")
+    });
 }

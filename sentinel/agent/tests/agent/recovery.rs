@@ -50,7 +50,7 @@ impl Group {
             duke,
             stopped: Vec::new(),
         };
-        group.peer.becomes(503, "no Duke has given");
+        group.peer.becomes(503, "waiting for the Dukes");
         group.promote(&group.peer);
         group.rejoin();
         fill(&group.peer, KEYS);
@@ -139,7 +139,7 @@ impl Group {
 }
 
 fn follow(replica: &Process, master: &Process) {
-    replica.becomes(503, "no Duke has given");
+    replica.becomes(503, "waiting for the Dukes");
     replica.ask_directly(&["REPLICAOF", "127.0.0.1", &master.server.port().to_string()]);
     replica.waits_for_info("master_link_status:up");
     master.waits_for_info("state=online");
@@ -201,7 +201,7 @@ fn damaged_files_stay_while_they_may_be_the_last_copy() {
         ..group.pod
     }
     .start();
-    empty.becomes(503, "no Duke has given");
+    empty.becomes(503, "waiting for the Dukes");
     group.promote(&empty);
     stays(&mut group, "may lack");
 }
@@ -297,7 +297,7 @@ fn a_clean_restart_needs_only_a_partial_resync() {
             // It stops before it follows its successor.
             group.agent.ask_directly(&["REPLICAOF", "127.0.0.1", "1"]);
             group.promote(&group.peer);
-            group.agent.becomes(503, "no Duke has given");
+            group.agent.becomes(503, "waiting for the Dukes");
         }
         group.stop();
         group.peer.ask_directly(&["CONFIG", "RESETSTAT"]);

@@ -129,7 +129,7 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
     assert!(moved.elapsed() >= Duration::from_secs(3));
     assert_eq!(late.read(&mut [0; 8]).unwrap(), 0, "it is to come again");
     wait_for("the last ones to be cut off", || {
-        scene.agent.log().contains("whoever still came")
+        scene.agent.log().contains("the remaining clients")
     });
     assert!(is_replica(&mut duke), "it may be in the midst of a move");
     scene.agent.becomes(200, "replica in sync");
@@ -199,7 +199,7 @@ fn nobody_is_led_to_a_master_that_was_replaced_while_the_port_was_waited_for() {
     wait_for("it to try again", || attempts() > before + 1);
     drop(holder);
     wait_for("it to stand in", || {
-        scene.agent.log().contains("passes clients on")
+        scene.agent.log().contains("relaying clients")
     });
     assert!(scene.agent.log().contains(&format!("127.0.0.1:{next}")));
 }
@@ -227,7 +227,7 @@ fn clients_do_not_wait_for_a_former_master_that_cuts_the_agent_off_and_is_busy()
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
     scene.duke.move_master();
     wait_for("the agent to stand in", || {
-        scene.agent.log().contains("passes clients on")
+        scene.agent.log().contains("relaying clients")
     });
     let orders = b"CLIENT KILL TYPE normal\r\nCLIENT PAUSE 60000 ALL\r\n";
     inner.write_all(orders).unwrap();
@@ -356,7 +356,7 @@ fn clients_of_a_master_that_died_just_before_its_pod_stops_are_passed_on() {
     scene.agent.kill_server();
     scene.agent.signal("TERM");
     wait_for("the hand-over to be over", || {
-        scene.agent.log().contains("the hand-over is over")
+        scene.agent.log().contains("handover finished")
     });
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
     scene.duke.fail_over();
@@ -368,10 +368,10 @@ fn clients_of_a_master_that_died_just_before_its_pod_stops_are_passed_on() {
 fn clients_of_a_master_that_made_way_just_before_its_pod_stops_are_passed_on() {
     let mut scene = scene("overtaken", &[]);
     scene.duke.begin_move();
-    scene.agent.becomes(503, "no Duke has given");
+    scene.agent.becomes(503, "waiting for the Dukes");
     scene.agent.signal("TERM");
     wait_for("the hand-over to be over", || {
-        scene.agent.log().contains("the hand-over is over")
+        scene.agent.log().contains("handover finished")
     });
     // This answer takes most of a second: an agent that waits for no successor has ended by then.
     assert_eq!(scene.agent.get("/ready").0, 503);
@@ -537,7 +537,7 @@ fn clients_of_a_slow_service_are_relayed_again_and_never_stay_on_a_replica() {
     let scene = scene("slow-service", &[]);
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
     scene.duke.move_master();
-    scene.agent.logs("passes clients on");
+    scene.agent.logs("relaying clients");
     let write_until_closed = || {
         let mut client = TcpStream::connect(scene.agent.server).unwrap();
         let reply = ask(&mut client, &["SET", "a", "1"]).unwrap();
@@ -547,7 +547,7 @@ fn clients_of_a_slow_service_are_relayed_again_and_never_stay_on_a_replica() {
     for _ in 0..2 {
         assert_eq!(write_until_closed(), Frame::ok());
     }
-    scene.agent.logs("whoever still came");
+    scene.agent.logs("the remaining clients");
     assert!(write_until_closed().as_error().is_some());
 }
 

@@ -181,7 +181,7 @@ fn a_master_whose_hook_is_cut_short_saves_its_data_at_once() {
     agent.ends_with(0);
     hook.wait().unwrap();
     let log = agent.log();
-    assert!(!log.contains("the hand-over is over"), "{log}");
+    assert!(!log.contains("handover finished"), "{log}");
     assert!(agent.folder.join("dump.rdb").exists(), "{log}");
 }
 
@@ -205,7 +205,7 @@ fn a_server_that_could_not_save_its_data_is_told_again_to_stop() {
         ..Pod::named("insist")
     }
     .start();
-    agent.becomes(503, "no Duke has given the server a role yet");
+    agent.becomes(503, "waiting for the Dukes to assign a role");
     let snapshot = agent.folder.join("dump.rdb");
     fs::create_dir(&snapshot).unwrap();
     agent.signal("TERM");
@@ -245,7 +245,9 @@ fn a_server_below_a_shell_that_outlasts_the_signal_is_stopped_too() {
     .start();
     agent.becomes(200, "master");
     agent.signal("TERM");
-    wait_for("the hand-over", || agent.log().contains("is over"));
+    wait_for("the hand-over", || {
+        agent.log().contains("handover finished")
+    });
     wait_for("the server to save", || {
         agent.folder.join("dump.rdb").exists()
     });
@@ -331,7 +333,7 @@ fn a_shutdown_script_finds_the_server_running() {
     let script = "until [ -e go ]; do sleep 0.01; done; redis-cli -p PORT GET a > found; exit 3";
     let mut agent = stopped_with("script", script, "60");
     wait_for("the hand-over to be over", || {
-        agent.log().contains("the hand-over is over")
+        agent.log().contains("handover finished")
     });
     fs::write(agent.folder.join("go"), "").unwrap();
     agent.ends_with(0);
@@ -350,24 +352,21 @@ fn a_replica_that_is_promoted_during_its_shutdown_script_is_handed_over() {
     let script = "until [ -e go ]; do sleep 0.01; done";
     fs::write(folder(pod.name).join("script"), script).unwrap();
     let mut agent = pod.start();
-    agent.becomes(503, "no Duke has given the server a role yet");
+    agent.becomes(503, "waiting for the Dukes to assign a role");
     agent.signal("TERM");
     wait_for("it to be let go", || agent.log().contains("NotMaster"));
     agent.ask(&["REPLICAOF", "NO", "ONE"]);
     fs::write(agent.folder.join("go"), "").unwrap();
     agent.ends_with(0);
     let log = agent.log();
-    assert!(
-        log.contains("asked the Dukes to hand the master over"),
-        "{log}"
-    );
+    assert!(log.contains("asked the Dukes for a switchover"), "{log}");
 }
 
 #[test]
 fn a_shutdown_script_that_hangs_leaves_the_server_its_time_to_save() {
     let mut agent = stopped_with("hangs", "sleep 100", "2");
     agent.ends_with(0);
-    assert!(agent.log().contains("kills the shutdown script"));
+    assert!(agent.log().contains("killing the shutdown script"));
     assert!(agent.folder.join("dump.rdb").exists(), "{}", agent.log());
 }
 
@@ -393,7 +392,7 @@ fn a_server_that_does_not_listen_yet_is_stopped_at_once() {
         ..Pod::named("early")
     }
     .start();
-    agent.becomes(503, "nobody listens on the server's port");
+    agent.becomes(503, "the server is not listening");
     agent.signal("TERM");
     agent.ends_with(143);
 }

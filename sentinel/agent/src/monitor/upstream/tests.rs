@@ -83,7 +83,7 @@ async fn a_master_that_was_replaced_is_not_ready_nor_are_its_replicas() {
         pod.electorate
             .name(&[Some(right), Some(OTHER), Some(OTHER)]);
         let reason = pod.readiness_after(FOUND).await.unwrap_err();
-        assert!(reason.ends_with("the Dukes name 10.0.0.3"), "{reason}");
+        assert!(reason.ends_with("the Dukes report 10.0.0.3"), "{reason}");
         pod.electorate.name(&[Some(right); 3]);
         pod.readiness_after(CLEARED).await.unwrap();
     }
@@ -118,7 +118,7 @@ async fn a_replica_that_misses_its_masters_heartbeat_is_not_ready_whatever_dukes
     pod.electorate.name(&[None; 3]);
     pod.heard_its_master(HEARTBEAT_SECONDS + 8);
     let reason = pod.readiness_after(FOUND).await.unwrap_err();
-    assert_eq!(reason, "the replica does not hear its master");
+    assert_eq!(reason, "the replica receives no data from its master");
     pod.heard_its_master(0);
     assert_eq!(pod.readiness_after(CLEARED).await, Ok("replica in sync"));
 }
