@@ -245,7 +245,8 @@ impl Agent {
             if let Err(reason) = recovery.repair(fault).await {
                 // Plain text, because the operator leaves JSON lines out of a termination message.
                 drop(writeln!(io::stdout(), "{reason}"));
-                return Ok(code);
+                // Redis exits with 0 when a module is missing, and the kubelet keeps the message only after a failure.
+                return Ok(code.max(1));
             }
             next_repair = Instant::now() + REPAIR_INTERVAL;
         }

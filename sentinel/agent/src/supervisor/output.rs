@@ -15,7 +15,7 @@ use super::diagnosis::{Diagnosis, Fault, Finding};
 /// Longer lines are copied in pieces.
 const LINE_MAX: u64 = 16 * 1024;
 /// How long to wait for the end of the output. A daemon that a wrapper script started can keep the pipe open.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The output of one server process.
 #[derive(Debug)]
@@ -40,14 +40,19 @@ impl Output {
 
 fn copy(from: impl Read, mut to: impl Write, found: impl Fn(Finding)) -> Option<Fault> {
     let (mut from, mut line) = (BufReader::new(from), Vec::new());
-    let mut diagnosis = Diagnosis::default();
+    let (mut diagnosis, mut batch) = (Diagnosis::default(), Vec::new());
     while let Ok(1..) = from.by_ref().take(LINE_MAX).read_until(b'\n', &mut line) {
-        // An unwritable log must not stop the server.
-        drop(to.write_all(&line).and_then(|()| to.flush()));
-        if let Some(finding) = diagnosis.read(&String::from_utf8_lossy(&line)) {
+        let finding = diagnosis.read(&String::from_utf8_lossy(&line));
+        batch.append(&mut line);
+        // One write for all lines that have arrived, so that the copy is faster than the server.
+        if finding.is_some() || !from.buffer().contains(&b'\n') {
+            // An unwritable log must not stop the server.
+            drop(to.write_all(&batch).and_then(|()| to.flush()));
+            batch.clear();
+        }
+        if let Some(finding) = finding {
             found(finding);
         }
-        line.clear();
     }
     diagnosis.fault
 }

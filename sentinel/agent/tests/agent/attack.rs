@@ -154,8 +154,8 @@ fn a_flood_does_not_have_the_server_asked_without_end() {
         }
         over.store(true, Ordering::Relaxed);
     });
-    // Five times a second, and what the beginning and the end make of it.
-    let most = begin.elapsed().as_secs() * 5 + 10;
+    // Five times a second, once more each time for requests that arrive during a slow reply, and what the beginning and the end make of it.
+    let most = begin.elapsed().as_secs() * 10 + 20;
     let asked = commands() - before;
     assert!(
         asked <= most,
@@ -213,7 +213,10 @@ fn a_server_that_is_none_fills_nothing() {
     }
     drop(listener);
     wait_for("the server to be gone", || {
-        agent.get("/ready").1.starts_with("nobody listens")
+        agent
+            .get("/ready")
+            .1
+            .starts_with("the server is not listening")
     });
     let own = agent.memory_kib("RssAnon");
     assert!(own < OWN_KIB_MAX, "holds {own} KiB");

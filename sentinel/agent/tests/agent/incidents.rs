@@ -65,6 +65,9 @@ fn an_output_buffer_overrun_is_reported_on_both_sides() {
             .1
             .contains("{kind=\"OutputBufferOverrun\"} 1")
     );
+    // On Redis 7.0 the fork keeps the connection open.
+    master.kill_server();
+    master.logs("the server exited");
     replica.reports("SyncFailed");
 }
 
@@ -112,7 +115,7 @@ fn a_full_disk_is_reported() {
 #[test]
 fn no_log_line_is_lost_when_the_server_exits() {
     let mut agent = Pod {
-        command: &["seq", "20000"],
+        command: &["seq", "-f", "%0100.0f", "2000"],
         ..Pod::named("chatty")
     }
     .launch();
@@ -121,7 +124,7 @@ fn no_log_line_is_lost_when_the_server_exits() {
     assert!(
         log.lines()
             .filter_map(|line| line.parse::<u32>().ok())
-            .eq(1..=20_000)
+            .eq(1..=2000)
     );
 }
 
