@@ -5,6 +5,7 @@
 //! and how long after Duke's `+switch-master` the new master stands in labels, slices and status. Besides, what agents take at rest.
 //! Prints tables, which `cargo verify --record` keeps in `docs/measurements.md`.
 
+pub mod fleet;
 mod floor;
 mod footprint;
 mod group;

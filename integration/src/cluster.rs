@@ -18,6 +18,7 @@ use crate::{
     place, process, progress,
 };
 
+pub(crate) mod api_only;
 pub(crate) mod bare;
 pub(crate) mod cgroup;
 mod control;

@@ -93,6 +93,8 @@ enum Verb {
     Bench(bench::Plan),
     /// Compares a Pipeline with Redis Sentinel, with up to 2 GB of data under constant writes.
     BenchLoad(bench::load::Plan),
+    /// Measures the operator with thousands of Pipelines, on a real API server with modelled pods.
+    Fleet(bench::fleet::Plan),
     /// Runs a tier of checks and tests.
     Verify(verify::Choice),
     /// Runs Duke's simulator without a release build.
@@ -127,6 +129,8 @@ enum Verb {
     Policy,
     #[command(hide = true)]
     Enter { folder: PathBuf },
+    #[command(hide = true)]
+    FleetRun(bench::fleet::Case),
     #[command(hide = true)]
     Forward { address: SocketAddr },
     #[command(hide = true)]
@@ -255,6 +259,8 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::Simulate { words } => return pass(simulator::command().await?.args(words)).await,
         Verb::Bench(plan) => Box::pin(bench::run(name, &plan)).await?,
         Verb::BenchLoad(plan) => Box::pin(bench::load::run(name, &plan)).await?,
+        Verb::Fleet(plan) => Box::pin(bench::fleet::run(&plan)).await?,
+        Verb::FleetRun(case) => Box::pin(bench::fleet::measure(&case)).await?,
         Verb::Upstream(plan) => return Ok(verdict(upstream::run(&plan).await?)),
         Verb::Stock { name } => {
             let unpacked = Stock::named(&name)?.ensure().await?;

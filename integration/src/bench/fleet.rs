@@ -1,0 +1,201 @@
+//! `cargo testbed fleet`: what thousands of Pipelines cost the operator.
+//!
+//! The operator, the API server and etcd are real. One process models the rest: `workloads` stands in for kubelets and
+//! Kubernetes' controllers, `servers` for Redis and the Dukes. Every Pipeline has the default spec, and all share a namespace.
+
+mod failover;
+mod operator;
+mod servers;
+mod workloads;
+
+use std::{
+    fmt::Display,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use kube::{Client, config::Kubeconfig};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::{process::Command, time::sleep};
+
+use self::{operator::Operator, servers::Servers};
+use super::table::cell;
+use crate::{
+    cluster::{
+        ClusterName,
+        api_only::ApiOnly,
+        bare::{Sweeper, Wire},
+    },
+    debian::package,
+    place, process, progress,
+};
+
+/// How long any phase may go without reaching its goal, or set-up without progress.
+const TIMEOUT: Duration = Duration::from_mins(2);
+/// How long CPU time and requests are counted at rest.
+const REST: Duration = Duration::from_secs(30);
+/// The operator has one connection to each server and two to each Duke.
+const CONNECTIONS_PER_GROUP: u64 = 9;
+/// Open files for everything else.
+const SPARE_FILES: u64 = 500;
+
+/// What to measure.
+#[derive(Debug, Clone, Args)]
+pub struct Plan {
+    /// Fleet sizes, separated by commas.
+    #[arg(long, value_delimiter = ',', default_value = "200,2000", value_parser = clap::value_parser!(u16).range(10..=4000))]
+    pipelines: Vec<u16>,
+    /// The operator binary to measure. Defaults to a release build of the working tree.
+    #[arg(long)]
+    operator: Option<PathBuf>,
+}
+
+/// The arguments of the part that runs inside the network namespace.
+#[derive(Debug, Clone, Args)]
+pub struct Case {
+    folder: PathBuf,
+    operator: PathBuf,
+    sizes: Vec<u16>,
+}
+
+/// Starts a control plane, measures each size, and removes the control plane.
+///
+/// # Errors
+/// When a prerequisite is missing or the fleet does not become Ready.
+pub async fn run(plan: &Plan) -> Result<()> {
+    ensure!(
+        rustix::process::geteuid().is_root(),
+        "the benchmark creates a network namespace: run it as root"
+    );
+    let mut sizes = plan.pipelines.clone();
+    sizes.sort_unstable();
+    raise_file_limit(sizes.last().copied().unwrap_or_default())?;
+    let operator = match &plan.operator {
+        Some(path) => path
+            .canonicalize()
+            .with_context(|| format!("--operator {}", path.display()))?,
+        None => build_operator().await?,
+    };
+    package::ensure().await?;
+    let sweeper = Sweeper::start()?;
+    let name = ClusterName::new("fleet")?;
+    let folder = place::clusters()?.join(name.as_str());
+    let network = Wire::lay(name, 0).await?;
+    let outcome = async {
+        let api = ApiOnly { folder: &folder };
+        progress::step("starting the API server", Box::pin(api.start(&network))).await?;
+        let mut inner = network.command(place::program()?);
+        inner.arg("fleet-run").args([&folder, &operator]);
+        let status = inner
+            .args(sizes.iter().map(u16::to_string))
+            .status()
+            .await?;
+        ensure!(status.success(), "the benchmark failed ({status})");
+        Ok(())
+    }
+    .await;
+    network.remove().await?;
+    sweeper.finish().await?;
+    outcome
+}
+
+fn raise_file_limit(size: u16) -> Result<()> {
+    let needed = u64::from(size) * CONNECTIONS_PER_GROUP + SPARE_FILES;
+    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+    ensure!(
+        maximum.is_none_or(|maximum| maximum >= needed),
+        "{size} Pipelines need {needed} open files: raise `ulimit -Hn` or lower --pipelines"
+    );
+    let current = maximum;
+    Ok(setrlimit(Resource::Nofile, Rlimit { current, maximum })?)
+}
+
+async fn build_operator() -> Result<PathBuf> {
+    const PROGRAM: &str = "pipeline-operator";
+    let mut cargo = Command::new("cargo");
+    process::by_hand(&mut cargo)
+        .current_dir(place::workspace())
+        .args(["build", "--release", "--locked"])
+        .args(["--package", PROGRAM, "--bin", PROGRAM]);
+    progress::step("building the operator", process::run(&mut cargo)).await?;
+    Ok(place::target()?.join("release").join(PROGRAM))
+}
+
+/// Grows the fleet to each size in turn and prints the results as they come.
+///
+/// # Errors
+/// When the fleet does not become Ready or the operator exits.
+pub async fn measure(case: &Case) -> Result<()> {
+    let api = ApiOnly {
+        folder: &case.folder,
+    };
+    let client = Client::try_from(Kubeconfig::read_from(api.admin_kubeconfig())?)?;
+    let servers = Servers::listen()?;
+    progress::print("\n| Pipelines | measurement | result |\n|---|---|---|");
+    for &size in &case.sizes {
+        let what = format!("creating {size} Pipelines and their pods");
+        progress::step(&what, workloads::grow(&client, &servers, size)).await?;
+        let mut first = Operator::start(&case.operator, &api)?;
+        let ready = Box::pin(workloads::until_ready(&client, size));
+        let ready = progress::step("waiting until all are Ready", ready).await;
+        ready.with_context(|| first.last_log_lines())?;
+        first.until_quiet(&servers).await?;
+        first.stop(&servers).await?;
+
+        let mut operator = Operator::start(&case.operator, &api)?;
+        cold_start(size, &mut operator, &servers).await?;
+        at_rest(size, &mut operator, &servers).await?;
+        failovers(size, &client, &servers).await?;
+        row(size, "peak memory, MiB", operator.memory_mib("VmHWM:")?);
+        operator.stop(&servers).await?;
+    }
+    Ok(())
+}
+
+fn row(size: u16, measurement: &str, result: impl Display) {
+    progress::print(&format!("| {size} | {measurement} | {result} |"));
+}
+
+async fn cold_start(size: u16, operator: &mut Operator, servers: &Servers) -> Result<()> {
+    let quiet = operator.until_quiet(servers).await?;
+    let seconds = quiet.map_or_else(
+        || format!("over {}", TIMEOUT.as_secs()),
+        |took| format!("{:.1}", took.as_secs_f64()),
+    );
+    row(size, "cold start until quiet, s", seconds);
+    row(
+        size,
+        "API requests of a cold start",
+        operator.take_requests()?,
+    );
+    Ok(())
+}
+
+async fn at_rest(size: u16, operator: &mut Operator, servers: &Servers) -> Result<()> {
+    let (cpu, polls, started) = (operator.cpu_time()?, servers.polls(), Instant::now());
+    sleep(REST).await;
+    let (cpu, elapsed) = (operator.cpu_time()?.saturating_sub(cpu), started.elapsed());
+    let millicores = cpu.div_duration_f64(elapsed) * 1e3;
+    row(size, "CPU at rest, millicores", millicores.round());
+    // An overloaded operator polls less often, which the CPU figure alone would hide.
+    let rate = f64::from(servers.polls() - polls) / elapsed.as_secs_f64();
+    row(size, "groups polled per second", rate.round());
+    row(size, "memory at rest, MiB", operator.memory_mib("VmRSS:")?);
+    let what = format!("API requests in {} s at rest", REST.as_secs());
+    row(size, &what, operator.take_requests()?);
+    Ok(())
+}
+
+async fn failovers(size: u16, client: &Client, servers: &Servers) -> Result<()> {
+    let (labels, statuses) = failover::measure(client, servers).await?;
+    for (what, times) in [("labels", labels), ("status", statuses)] {
+        let timeouts = times.iter().filter(|ms| **ms >= failover::TIMEOUT_MS);
+        let [median, p99] = [50, 99].map(|percent| cell(&times, percent));
+        let (count, timeouts) = (times.len(), timeouts.count());
+        let result = format!("p50 {median}, p99 {p99} ({count} failovers, {timeouts} timed out)");
+        row(size, &format!("failover to {what}, ms"), result);
+    }
+    Ok(())
+}
