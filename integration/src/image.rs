@@ -18,6 +18,7 @@ use crate::{
 pub(crate) mod archive;
 pub(crate) mod oci;
 mod project;
+pub mod released;
 
 pub(crate) use project::layer;
 pub use project::{
