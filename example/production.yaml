@@ -21,7 +21,6 @@ spec:
   pipeline:
     customConfig:
       - appendonly yes
-      - maxmemory 96mb
       - maxmemory-policy noeviction
     resources:
       requests:

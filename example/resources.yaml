@@ -1,13 +1,11 @@
-# Requests and limits. Keep the memory limit well above maxmemory: replication buffers and RDB forks
-# need the rest.
+# Requests and limits. The operator derives maxmemory from the memory limit, leaving room for
+# replication buffers and RDB forks.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:
   name: sized
 spec:
   pipeline:
-    customConfig:
-      - maxmemory 64mb
     resources:
       requests:
         cpu: 25m

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand, builder::NonEmptyStringValueParser};
 
 use crate::{api::image, telemetry::Format};
 
@@ -64,6 +64,12 @@ pub struct Run {
     /// Image of the agents, and of the Dukes of Pipelines that do not set spec.duke.image.
     #[arg(long, env = "DUKE_IMAGE", default_value = image::DUKE, global = true)]
     pub duke_image: String,
+    /// Server image of new Pipelines that do not set spec.pipeline.image. Existing ones keep theirs.
+    #[arg(long, env = "REDIS_IMAGE", default_value = image::REDIS, value_parser = NonEmptyStringValueParser::new(), global = true)]
+    pub redis_image: String,
+    /// Default exporter image. Existing Pipelines get it with their next rolling update.
+    #[arg(long, env = "EXPORTER_IMAGE", default_value = image::EXPORTER, value_parser = NonEmptyStringValueParser::new(), global = true)]
+    pub exporter_image: String,
     /// Namespace to watch. Empty watches all namespaces.
     #[arg(long, env = "WATCH_NAMESPACE", default_value = "", global = true)]
     pub watch_namespace: String,

@@ -99,11 +99,13 @@ pub struct Objects {
     pub pod_monitor: Option<PodMonitor>,
     /// The alerts about the group, likewise.
     pub prometheus_rule: Option<PrometheusRule>,
+    /// The Services of `spec.services.additional`.
+    pub additional_services: Vec<Service>,
 }
 
 impl Objects {
-    /// Lists the objects in the order in which they are applied.
-    pub(crate) fn into_list(self) -> Vec<Object> {
+    /// Lists the objects in the order in which they are applied, without disabled budgets.
+    pub(crate) fn into_list(self, resolved: &Resolved) -> Vec<Object> {
         let Self {
             users,
             tls,
@@ -125,6 +127,7 @@ impl Objects {
             binding,
             pod_monitor,
             prometheus_rule,
+            additional_services,
         } = self;
         let all = [
             certificate.map(Object::from),
@@ -141,14 +144,15 @@ impl Objects {
             Some(data_service.into()),
             Some(duke_service.into()),
             Some(replicas_service.into()),
-            Some(data_budget.into()),
-            Some(duke_budget.into()),
+            resolved.data.has_budget.then(|| data_budget.into()),
+            resolved.duke.has_budget.then(|| duke_budget.into()),
             client.map(Object::from),
             binding.map(Object::from),
             pod_monitor.map(Object::from),
             prometheus_rule.map(Object::from),
         ];
-        all.into_iter().flatten().collect()
+        let additional = additional_services.into_iter().map(Object::from);
+        all.into_iter().flatten().chain(additional).collect()
     }
 }
 
@@ -258,6 +262,7 @@ pub(crate) fn objects_with(resolved: &Resolved, state: &State<'_>) -> Objects {
         replicas_service: hash::stamp(service::replicas(resolved)),
         pods_service: hash::stamp(service::pods(resolved)),
         duke_service: hash::stamp(service::duke(resolved)),
+        additional_services: service::additional(resolved).map(hash::stamp).collect(),
         data_budget: hash::stamp(budget::data(resolved, state.data_budget_closed)),
         duke_budget: hash::stamp(budget::duke(resolved, state.duke_budget_closed)),
         data_policy: access.map(|access| hash::stamp(network_policy::data(resolved, access))),
@@ -291,8 +296,11 @@ fn users_secret(resolved: &Resolved, state: &State<'_>) -> Secret {
 
 /// The metadata of an owned object.
 fn metadata(resolved: &Resolved, component: Component, name: String) -> ObjectMeta {
+    let mut labels = resolved.inherited.labels.clone();
+    labels.extend(label::all(&resolved.name, component));
     ObjectMeta {
-        labels: Some(label::all(&resolved.name, component)),
+        annotations: Some(resolved.inherited.annotations.clone()).filter(|all| !all.is_empty()),
+        labels: Some(labels),
         name: Some(name),
         namespace: Some(resolved.namespace.clone()),
         owner_references: Some(vec![resolved.owner()]),

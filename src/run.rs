@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
-use kube::Config;
+use kube::{Client, Config};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
@@ -27,6 +27,9 @@ const FAREWELL_LIMIT: Duration = Duration::from_secs(5);
 
 /// How long a standby is given to take a Lease that was given back.
 const HEAD_START: Duration = Duration::from_secs(3);
+
+/// The longest pause between attempts at API discovery.
+const DISCOVERY_PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Why work has ended.
 enum Ended {
@@ -66,23 +69,53 @@ pub async fn run(arguments: Run) -> anyhow::Result<()> {
         &arguments.lease_name,
         instance.clone(),
     );
-    let setup = Setup {
+    let mut setup = Setup {
         requests,
         watches,
         namespace: Some(arguments.watch_namespace).filter(|namespace| !namespace.is_empty()),
         defaults: Defaults {
             duke_image: arguments.duke_image,
+            redis_image: arguments.redis_image,
+            exporter_image: arguments.exporter_image,
+            fixed_ids: true,
             operator_namespace: arguments.pod_namespace,
         },
         metrics: Arc::clone(&metrics),
         instance,
     };
     info!(version = env!("CARGO_PKG_VERSION"), "started");
+    let working = async {
+        if let Some(found) = stop
+            .run_until_cancelled(is_openshift(&setup.requests))
+            .await
+        {
+            setup.defaults.fixed_ids = !found;
+            lead(&mut leader, &setup, &readiness, &stop).await;
+        }
+    };
     tokio::select! {
         failed = serving => match failed {
             Err(error) => Err(error).with_context(|| format!("serving on {}", arguments.listen)),
         },
-        () = lead(&mut leader, &setup, &readiness, &stop) => Ok(()),
+        () = working => Ok(()),
+    }
+}
+
+/// Whether the cluster assigns user IDs to pods. Retries until the API server answers.
+async fn is_openshift(client: &Client) -> bool {
+    let mut pause = Duration::from_millis(100);
+    loop {
+        match client.list_api_groups().await {
+            Ok(served) => {
+                return served
+                    .groups
+                    .iter()
+                    .any(|group| group.name == "security.openshift.io");
+            }
+            Err(error) => warn!(%error, "could not list API groups; retrying"),
+        }
+        tokio::time::sleep(pause).await;
+        pause = (pause * 2).min(DISCOVERY_PAUSE_MAX);
     }
 }
 

@@ -13,6 +13,13 @@ imagePullSecrets: []
 # Image of the agents, and the default image of the Dukes. Defaults to the operator's image.
 dukeImage: ""
 
+# Default server image of new Pipelines, for registry mirrors. Existing Pipelines keep theirs.
+# Defaults to docker.io/library/redis:7.2.16.
+redisImage: ""
+
+# Default exporter image. Defaults to docker.io/oliver006/redis_exporter:v1.69.0.
+exporterImage: ""
+
 # Watch only the release's namespace. No ClusterRole is created.
 namespaced: false
 

@@ -15,6 +15,8 @@ const FOREIGN: &[&str] = &[
     "affinity",
     "conditions",
     "emptyDir",
+    "env",
+    "imagePullSecrets",
     "installerResources",
     "namespaceSelector",
     "nodeAffinity",

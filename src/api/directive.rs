@@ -119,11 +119,15 @@ const AT_START: &[&str] = &[
     "bio_cpulist",
     "databases",
     "disable-thp",
+    "hash-seed",
     "io-threads",
     "io-threads-do-reads",
+    "key-memory-histograms",
     "loadmodule",
     "logfile",
+    "mptcp",
     "rdbchecksum",
+    "repl-mptcp",
     "server-cpulist",
     "server_cpulist",
     "set-proc-title",
@@ -144,6 +148,11 @@ const SEVERAL_VALUES: &[&str] = &[
     "shutdown-on-sigint",
     "shutdown-on-sigterm",
 ];
+
+/// Whether spaces in a directive's value separate arguments.
+pub(crate) fn takes_several_values(directive: &str) -> bool {
+    SEVERAL_VALUES.contains(&directive)
+}
 
 /// Whether a server would not start with the line, because it has more values than the directive takes. A running server
 /// does not tell.

@@ -43,6 +43,8 @@ pub const MADE_FOR: &str = "kubernetes.lol/made-for";
 /// Annotation of StatefulSet and Deployment: their pods' template as it was rendered, which stays in
 /// force until the user asks for something else.
 pub const TEMPLATE: &str = "kubernetes.lol/template";
+/// Annotation of the StatefulSet: the server image to run while `spec.pipeline.image` is unset.
+pub const DEFAULT_IMAGE: &str = "kubernetes.lol/default-image";
 /// Annotation of a Pipeline, and then of its pods: when the user asked for their restart. The same
 /// that `kubectl rollout restart` writes.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";

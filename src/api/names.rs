@@ -21,6 +21,8 @@ pub const RESERVED_ENDINGS: [&str; 3] = ["-master", "-replicas", "-pods"];
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Names {
     pipeline: String,
+    cluster_domain: Option<String>,
+    additional_services: Vec<String>,
 }
 
 impl Names {
@@ -29,7 +31,30 @@ impl Names {
     pub fn new(pipeline: &str) -> Self {
         Self {
             pipeline: pipeline.to_owned(),
+            cluster_domain: None,
+            additional_services: Vec::new(),
         }
+    }
+
+    /// Adds a cluster domain and more Services to [`Self::hosts`].
+    pub(crate) fn with_dns(
+        self,
+        cluster_domain: Option<String>,
+        additional_services: Vec<String>,
+    ) -> Self {
+        Self {
+            cluster_domain: cluster_domain.filter(|domain| domain != "cluster.local"),
+            additional_services,
+            ..self
+        }
+    }
+
+    /// The hosts that [`Self::with_dns`] added, without wildcards.
+    pub(crate) fn added_hosts(&self, namespace: &str) -> Vec<String> {
+        let standard = Self::new(&self.pipeline).hosts(namespace);
+        let mut hosts = self.hosts(namespace);
+        hosts.retain(|host| !standard.contains(host) && !host.starts_with('*'));
+        hosts
     }
 
     /// The Pipeline's own name.
@@ -96,14 +121,20 @@ impl Names {
     /// lengths: of the Services first, then of the pods, then of whoever is in a pod itself.
     #[must_use]
     pub fn hosts(&self, namespace: &str) -> Vec<String> {
-        let endings = [
+        let mut endings = vec![
             String::new(),
             format!(".{namespace}"),
             format!(".{namespace}.svc"),
             format!(".{namespace}.svc.cluster.local"),
         ];
+        endings.extend(
+            self.cluster_domain
+                .iter()
+                .map(|domain| format!(".{namespace}.svc.{domain}")),
+        );
         let services = [self.data(), self.replicas_service(), self.duke()];
-        let services = services.iter().flat_map(|service| {
+        let services = services.iter().chain(&self.additional_services);
+        let services = services.flat_map(|service| {
             endings
                 .iter()
                 .map(move |ending| format!("{service}{ending}"))

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::{
     api::{
         core::v1::{
-            EmptyDirVolumeSource, NodeAffinity, PersistentVolumeClaimSpec, PodAffinity,
-            PodAntiAffinity, ResourceRequirements, Toleration,
+            EmptyDirVolumeSource, EnvVar, NodeAffinity, PersistentVolumeClaimSpec, PodAffinity,
+            PodAntiAffinity, PodSpec, ResourceRequirements, Toleration,
         },
         networking::v1::NetworkPolicyPeer,
     },
@@ -17,7 +17,7 @@ use k8s_openapi::{
 };
 
 use super::{
-    Durability, GROUP, MonitoringSpec, VERSION,
+    Durability, GROUP, Metadata, MonitoringSpec, ServicesSpec, VERSION,
     directive::{self, Directive},
     names::Names,
     spec::{PullPolicy, auth::Discovery},
@@ -60,6 +60,14 @@ pub struct Resolved {
     pub durability: Durability,
     /// Whom Dukes tell where the master is.
     pub discovery: Discovery,
+    /// Labels and annotations of every object and pod.
+    pub inherited: Metadata,
+    /// Settings of the Services, and additional Services.
+    pub services: ServicesSpec,
+    /// IP families of the Services. Empty for the cluster's default.
+    pub ip_families: Vec<String>,
+    /// IP family policy of the Services.
+    pub ip_family_policy: Option<String>,
 }
 
 /// Where the passwords of ordinary clients come from.
@@ -149,6 +157,14 @@ pub struct Data {
     pub storage: Storage,
     /// Where the pods may run.
     pub placement: Placement,
+    /// The server image while the spec names none.
+    pub default_image: String,
+    /// Directories whose modules the agent has the server load.
+    pub module_folders: &'static [&'static str],
+    /// What is merged over the generated pod template.
+    pub overrides: PodOverrides,
+    /// Whether the pods have a disruption budget.
+    pub has_budget: bool,
 }
 
 impl Data {
@@ -227,6 +243,21 @@ pub struct Duke {
     pub settings: BTreeMap<&'static str, u64>,
     /// Where the pods may run.
     pub placement: Placement,
+    /// What is merged over the generated pod template.
+    pub overrides: PodOverrides,
+    /// Whether the pods have a disruption budget.
+    pub has_budget: bool,
+}
+
+/// A validated `podTemplate`. Its affinity and tolerations are in [`Placement`].
+#[derive(Clone, Debug, PartialEq)]
+pub struct PodOverrides {
+    /// Labels and annotations.
+    pub metadata: Metadata,
+    /// The partial pod spec, including pull secrets.
+    pub spec: Box<PodSpec>,
+    /// Whether the generated template sets user and group IDs.
+    pub fixed_ids: bool,
 }
 
 /// What runs in a container.
@@ -249,6 +280,10 @@ pub struct Exporter {
     pub container: Container,
     /// Whether the kubelet probes it.
     pub probes: bool,
+    /// Its arguments.
+    pub args: Vec<String>,
+    /// Additional environment variables.
+    pub env: Vec<EnvVar>,
 }
 
 /// Where the data of a pod lies.

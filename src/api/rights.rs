@@ -59,6 +59,25 @@ pub fn bounds() -> String {
     rules.join(" ")
 }
 
+/// All commands except `BACKUP`, whose AOF grows until the backup is sealed.
+///
+/// Servers before Redis 8.10 reject an ACL file that names it, and one file serves mixed versions
+/// during an update. So this denies its category and restores the commands that all versions have.
+const ALL_BUT_BACKUP: &str = "+@all -@admin +bgrewriteaof +bgsave +client +lastsave +latency \
+     +monitor +pfdebug +pfselftest +role +save +slowlog";
+
+/// Rewrites `rules` so that a grant of all commands excludes `BACKUP`, if `image` may have it.
+pub(crate) fn without_backup(rules: &str, image: &str) -> String {
+    if !super::image::may_have_backup(image) {
+        return rules.to_owned();
+    }
+    let rules = rules.split(' ').map(|rule| match rule {
+        "+@all" | "allcommands" => ALL_BUT_BACKUP,
+        other => other,
+    });
+    rules.collect::<Vec<_>>().join(" ")
+}
+
 /// The entry of [`DENIED`] that a command falls under, if it does.
 #[must_use]
 pub fn denied(command: &str) -> Option<(&'static str, &'static str)> {

@@ -167,7 +167,11 @@ fn has_claim(object: &str) -> String {
 /// A Pipeline keeps its kind of storage.
 #[must_use]
 pub fn claim_kind_is_fixed() -> Rule {
-    Rule::new(format!("{} == {}", has_claim("self"), has_claim("oldSelf"))).message(
+    let [new, old] = ["self", "oldSelf"].map(|object| {
+        let claim = has_claim(object);
+        format!("({claim} || (has({object}.storage) && has({object}.storage.size)))")
+    });
+    Rule::new(format!("{new} == {old}")).message(
         "spec.pipeline.storage: cannot change between emptyDir and PVCs; create a new Pipeline \
          and copy the data",
     )
@@ -239,4 +243,64 @@ pub fn duke_directives() -> Rule {
             names.join(", "),
         ),
     ))
+}
+
+/// The `config` map sets no directive that would break the group.
+pub(crate) fn config_directives() -> Rule {
+    let names: Vec<&str> = REFUSED.iter().map(|(name, _)| *name).collect();
+    let prefixes: Vec<&str> = REFUSED_PREFIXES.iter().map(|(prefix, _)| *prefix).collect();
+    let rule = format!(
+        "!self.exists(key, key in ['{}'] || key.startsWith('{}'))",
+        names.join("', '"),
+        prefixes.join("') || key.startsWith('")
+    );
+    Rule::new(rule).message(Message::Message(format!(
+        "must not set directives that the operator manages or that would break the group: {}, {}*",
+        names.join(", "),
+        prefixes.join("*, ")
+    )))
+}
+
+pub(crate) const HOST_NETWORK: &str =
+    "the host network is not supported, because each pod needs its own IP address; remove it";
+
+pub(crate) const SERVICE_NAME: &str =
+    "the prefixes pipeline- and duke- are reserved for generated Services; choose another name";
+
+pub(crate) fn service_name() -> Rule {
+    Rule::new("!self.startsWith('pipeline-') && !self.startsWith('duke-')").message(SERVICE_NAME)
+}
+
+pub(crate) const IP_FAMILIES: &str =
+    "two ipFamilies must differ, and need ipFamilyPolicy PreferDualStack or RequireDualStack";
+
+pub(crate) fn ip_families() -> Rule {
+    Rule::new(
+        "!has(self.ipFamilies) || self.ipFamilies.size() < 2 || \
+         (self.ipFamilies[0] != self.ipFamilies[1] && has(self.ipFamilyPolicy) && \
+         self.ipFamilyPolicy.endsWith('DualStack'))",
+    )
+    .message(IP_FAMILIES)
+}
+
+pub(crate) const STORAGE_SHORTHAND: &str =
+    "set only one of size, emptyDir and persistentVolumeClaim; storageClassName needs size";
+
+pub(crate) fn storage_shorthand() -> Rule {
+    Rule::new(
+        "has(self.size) ? !has(self.emptyDir) && !has(self.persistentVolumeClaim) : \
+         !has(self.storageClassName)",
+    )
+    .message(STORAGE_SHORTHAND)
+}
+
+pub(crate) fn shorthand_is_fixed() -> Rule {
+    let same = ["size", "storageClassName"].map(|field| {
+        let (new, old) = (format!("self.{field}"), format!("oldSelf.{field}"));
+        format!("(has({new}) ? has({old}) && {new} == {old} : !has({old}))")
+    });
+    Rule::new(same.join(" && ")).message(
+        "size and storageClassName cannot be changed; revert them, or create a new Pipeline and \
+         copy the data",
+    )
 }

@@ -4,21 +4,38 @@
 //! the operator's version (images, resources) are not written into the schema: they would stick to
 //! stored objects. Checks that need one field stand beside it; their texts are in [`rule`].
 
-use k8s_openapi::api::core::v1::{Affinity, NodeAffinity, ResourceRequirements, Toleration};
+use std::collections::BTreeMap;
+
+use k8s_openapi::{
+    api::core::v1::{
+        Affinity, EnvVar, LocalObjectReference, NodeAffinity, ResourceRequirements, Toleration,
+    },
+    apimachinery::pkg::util::intstr::IntOrString,
+};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use self::{
-    auth::AuthSpec, binding::BindingSpec, monitoring::MonitoringSpec, network::NetworkingSpec,
-    storage::StorageSpec, tls::TlsSpec,
+    auth::AuthSpec,
+    binding::BindingSpec,
+    module::ModulesSpec,
+    monitoring::MonitoringSpec,
+    network::NetworkingSpec,
+    pod::{DisruptionBudgetSpec, Metadata, PodTemplate},
+    service::ServicesSpec,
+    storage::StorageSpec,
+    tls::TlsSpec,
 };
-use super::{rule, status::PipelineStatus};
+use super::{names::Names, rule, status::PipelineStatus};
 
 pub mod auth;
 pub mod binding;
+pub mod module;
 pub mod monitoring;
 pub mod network;
+pub mod pod;
+pub mod service;
 pub mod storage;
 pub mod tls;
 pub mod user;
@@ -130,6 +147,26 @@ pub struct PipelineSpec {
     /// Tolerations of all pods. `tolerations` in `pipeline` or `duke` overrides them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tolerations: Vec<Toleration>,
+
+    /// Labels and annotations for the pods and every object that the operator creates; not for
+    /// PVCs. A change causes a rolling update.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub inherited_metadata: Metadata,
+
+    /// Settings of the group's Services, and additional Services.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub services: ServicesSpec,
+}
+
+impl Pipeline {
+    /// The names of its objects and hosts.
+    pub(crate) fn names(&self) -> Names {
+        let additional = self.spec.services.additional.iter();
+        Names::new(self.metadata.name.as_deref().unwrap_or_default()).with_dns(
+            self.spec.networking.cluster_domain.clone(),
+            additional.map(|service| service.name.clone()).collect(),
+        )
+    }
 }
 
 /// Which writes survive the loss of the master. With `Async`, a partitioned master keeps accepting
@@ -197,8 +234,8 @@ pub struct DataSpec {
     #[x_kube(validation = rule::data_replicas())]
     pub replicas: i32,
 
-    /// Server image: Redis 7.0 or later, or Valkey. While this is unset, a group keeps the image it
-    /// runs. Defaults to `docker.io/library/redis:7.2.16`, or the operator's `--redis-image`.
+    /// Server image: Redis 7.0 or later, or Valkey. A group keeps the default that it was created
+    /// with. Defaults to `docker.io/library/redis:7.2.16`, or the operator's `--redis-image`.
     #[schemars(length(min = 1, max = 512))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
@@ -269,6 +306,29 @@ pub struct DataSpec {
     /// Never schedule two data pods on one node. Defaults to `spec.hardAntiAffinity`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hard_anti_affinity: Option<bool>,
+
+    /// Directives of redis.conf as a map, which patches can merge. Applied like `customConfig`,
+    /// which it must not contradict. Quote `"yes"` and `"no"` in YAML.
+    #[schemars(with = "BTreeMap<String, IntOrString>", extend("maxProperties" = 128))]
+    #[x_kube(validation = rule::config_directives())]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub config: BTreeMap<String, serde_json::Value>,
+
+    /// Modules that the servers load. A change causes a rolling update.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub modules: ModulesSpec,
+
+    /// Pull secrets for all images of the data pods.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub image_pull_secrets: Vec<LocalObjectReference>,
+
+    /// The disruption budget of the data pods.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub disruption_budget: DisruptionBudgetSpec,
+
+    /// Merged over the generated template of the data pods. A change causes a rolling update.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub pod_template: PodTemplate,
 }
 
 impl Default for DataSpec {
@@ -288,6 +348,11 @@ impl Default for DataSpec {
             affinity: None,
             tolerations: None,
             hard_anti_affinity: None,
+            config: BTreeMap::new(),
+            modules: ModulesSpec::default(),
+            image_pull_secrets: Vec::new(),
+            disruption_budget: DisruptionBudgetSpec::default(),
+            pod_template: PodTemplate::default(),
         }
     }
 }
@@ -353,6 +418,43 @@ pub struct DukeSpec {
     /// Never schedule two Dukes on one node. Defaults to `spec.hardAntiAffinity`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hard_anti_affinity: Option<bool>,
+
+    /// Time without a reply until the master counts as down, in milliseconds. Up to a quarter
+    /// shorter for a consistently fast master; crashes are detected at once. Defaults to `1000`.
+    #[schemars(range(min = 1, max = 2_147_483_647))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub down_after_milliseconds: Option<i32>,
+
+    /// Time limit of a failover attempt, in milliseconds. Defaults to `10000`.
+    #[schemars(range(min = 1, max = 2_147_483_647))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failover_timeout_milliseconds: Option<i32>,
+
+    /// Number of replicas that resynchronize at once after a failover. Defaults to `1`.
+    #[schemars(range(min = 1, max = 2_147_483_647))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parallel_syncs: Option<i32>,
+
+    /// Pull secrets for all images of the Duke pods.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub image_pull_secrets: Vec<LocalObjectReference>,
+
+    /// The disruption budget of the Duke pods.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub disruption_budget: DisruptionBudgetSpec,
+
+    /// Merged over the generated template of the Duke pods. A change causes a rolling update.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub pod_template: PodTemplate,
+
+    /// Names under which Sentinel clients find the master, in addition to `mymaster`. A change
+    /// restarts the Dukes one at a time.
+    #[schemars(
+        length(max = 16),
+        inner(regex(pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$"))
+    )]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub master_names: Vec<String>,
 }
 
 impl Default for DukeSpec {
@@ -369,6 +471,13 @@ impl Default for DukeSpec {
             affinity: None,
             tolerations: None,
             hard_anti_affinity: None,
+            down_after_milliseconds: None,
+            failover_timeout_milliseconds: None,
+            parallel_syncs: None,
+            master_names: Vec::new(),
+            image_pull_secrets: Vec::new(),
+            disruption_budget: DisruptionBudgetSpec::default(),
+            pod_template: PodTemplate::default(),
         }
     }
 }
@@ -398,6 +507,15 @@ pub struct ExporterSpec {
     /// Omit the exporter's liveness probe, which can fail under heavy load. Defaults to `false`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disable_probes: bool,
+
+    /// Exporter arguments. The operator sets addresses and credentials; the exporter's user cannot
+    /// read keys.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub args: Vec<String>,
+
+    /// Additional environment variables.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub env: Vec<EnvVar>,
 }
 
 /// Image pull policy. Defaults to `IfNotPresent`.

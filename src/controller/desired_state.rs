@@ -101,7 +101,7 @@ impl DesiredState {
         certificates: &mut encryption::Known,
     ) -> Result<Self, Box<InvalidSpec>> {
         let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
-        let names = Names::new(pipeline.metadata.name.as_deref().unwrap_or_default());
+        let names = pipeline.names();
         let owner = Owner {
             pipeline: names.pipeline(),
             uid: pipeline.metadata.uid.as_deref().unwrap_or_default(),
@@ -122,6 +122,7 @@ impl DesiredState {
         let tls = encryption.client.clone();
         let credentials = status.is_known.then(|| operator(&passwords, tls));
         let has_served = has_served(pipeline, caches, &names);
+        let defaults = &group_defaults(defaults, pipeline, caches, owner);
         // What is wrong with `spec.tls` is said also while pods are made without it.
         let as_written = resolve(pipeline, defaults);
         let pipeline = &encryption.with_tls(pipeline, has_served);
@@ -213,6 +214,20 @@ impl InvalidSpec {
             passwords: false,
         }
     }
+}
+
+fn group_defaults(
+    defaults: &Defaults,
+    pipeline: &Pipeline,
+    caches: &Caches,
+    owner: Owner<'_>,
+) -> Defaults {
+    let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
+    let live = caches
+        .stateful_sets
+        .get(namespace, &pipeline.names().data());
+    let live = live.filter(|it| !matches!(owner.ownership(&it.metadata), Ownership::Foreign(_)));
+    defaults.for_group(pipeline, live.as_deref())
 }
 
 /// The directives that running servers were given last, as their ConfigMap lists them.
@@ -354,5 +369,8 @@ fn plain(
         enabled: true,
         ..ExporterSpec::default()
     });
-    resolve(&plain, defaults).ok()
+    let bare = resolve(&plain, defaults);
+    // Admission policies may require these labels, so keep them unless they are what is invalid.
+    plain.spec.inherited_metadata = pipeline.spec.inherited_metadata.clone();
+    resolve(&plain, defaults).or(bare).ok()
 }

@@ -7,19 +7,17 @@
 use std::{collections::BTreeMap, fmt};
 
 use k8s_openapi::{
-    api::core::v1::{Affinity, ResourceRequirements, Toleration},
-    apimachinery::pkg::api::resource::Quantity,
+    api::core::v1::ResourceRequirements, apimachinery::pkg::api::resource::Quantity,
 };
 
-pub use self::duke::DUKE_CONFIG;
+pub use self::{defaults::Defaults, duke::DUKE_CONFIG};
 pub use crate::api::resolved::{
     Auth, Claim, Container, Data, Duke, Exporter, Placement, Resolved, Storage,
 };
 use crate::api::{
-    AuthSpec, DataSpec, Discovery, ExporterSpec, PasswordSecret, Pipeline, PipelineSpec, TlsSpec,
-    directive::{self, Directive},
-    image, label,
+    AuthSpec, DataSpec, Discovery, PasswordSecret, Pipeline, PipelineSpec, TlsSpec, image, label,
     names::{NAME_MAX, Names, RESERVED_ENDINGS},
+    rights,
     rule::{self, DATA_REPLICAS_MAX, GRACE_PERIOD_MAX},
 };
 
@@ -27,24 +25,6 @@ use crate::api::{
 const GRACE_PERIOD: i64 = 30;
 /// Where a data server finds its configuration.
 pub const SERVER_CONFIG: &str = "/etc/pipeline/redis.conf";
-
-/// What the operator adds to a spec from its own environment.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Defaults {
-    /// The image of the Dukes of Pipelines that name none, and of all agents.
-    pub duke_image: String,
-    /// The namespace of the operator's own pods.
-    pub operator_namespace: String,
-}
-
-impl Default for Defaults {
-    fn default() -> Self {
-        Self {
-            duke_image: image::DUKE.to_owned(),
-            operator_namespace: "default".to_owned(),
-        }
-    }
-}
 
 /// One thing that keeps a spec from being followed.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -87,19 +67,20 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         hard_anti_affinity,
         node_affinity,
         tolerations,
+        inherited_metadata,
+        services,
     } = &pipeline.spec;
     let common = Placement {
         node_affinity: node_affinity.clone(),
-        pod_affinity: None,
-        pod_anti_affinity: None,
         hard_anti_affinity: *hard_anti_affinity,
         tolerations: tolerations.clone(),
+        ..Placement::default()
     };
     let name = pipeline.metadata.name.clone().unwrap_or_default();
     check_name(&name, &mut problems);
     let annotations = pipeline.metadata.annotations.as_ref();
     let restarted_at = annotations.and_then(|all| all.get(label::RESTARTED_AT).cloned());
-    let names = Names::new(&name);
+    let names = pipeline.names();
     if let Some(tls) = tls {
         check_tls(tls, &names, &mut problems);
     }
@@ -108,7 +89,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         ..resolve_data(data, &common, defaults, &mut problems)
     };
     let durability = durability::resolve(*durability, &mut data, &mut problems);
-    let resolved = Resolved {
+    let mut resolved = Resolved {
         name,
         namespace: pipeline.metadata.namespace.clone().unwrap_or_default(),
         uid: pipeline.metadata.uid.clone().unwrap_or_default(),
@@ -126,19 +107,20 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         duke: duke::resolve(duke, &common, defaults, &mut problems),
         durability,
         discovery: auth.as_ref().map_or(Discovery::Open, |auth| auth.discovery),
+        inherited: metadata::resolve("spec.inheritedMetadata", inherited_metadata, &mut problems),
+        services: service::resolve(services, &mut problems),
+        ip_families: networking.ip_families.clone(),
+        ip_family_policy: Some(networking.ip_family_policy.clone()).filter(|it| !it.is_empty()),
     };
+    for user in &mut resolved.users {
+        user.rights = rights::without_backup(&user.rights, &resolved.data.container.image);
+    }
     if resolved.duke.exporter.is_some() && resolved.discovery == Discovery::Password {
         let why = "cannot authenticate with spec.auth.discovery: Password; disable it and scrape \
             the Dukes' own metrics";
         problems.add("spec.duke.exporter", why);
     }
-    if problems.0.is_empty() {
-        Ok(resolved)
-    } else {
-        Err(Unresolvable {
-            problems: problems.0,
-        })
-    }
+    problems.into_result().map(|()| resolved)
 }
 
 /// The problems found so far.
@@ -146,6 +128,14 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
 struct Problems(Vec<Problem>);
 
 impl Problems {
+    fn into_result(self) -> Result<(), Unresolvable> {
+        if self.0.is_empty() {
+            Ok(())
+        } else {
+            Err(Unresolvable { problems: self.0 })
+        }
+    }
+
     fn add(&mut self, field: impl Into<String>, message: impl Into<String>) {
         self.0.push(Problem {
             field: field.into(),
@@ -254,36 +244,27 @@ fn resolve_data(
         image,
         image_pull_policy,
         resources,
-        custom_config,
+        custom_config: _,
         command,
         installer_resources,
         exporter,
         shutdown_config_map,
         termination_grace_period_seconds,
         storage,
-        affinity,
-        tolerations,
+        affinity: _,
+        tolerations: _,
         hard_anti_affinity,
+        config: _,
+        modules: _,
+        image_pull_secrets: _,
+        disruption_budget,
+        pod_template: _,
     } = spec;
-    let image = image.clone().unwrap_or_else(|| image::REDIS.to_owned());
-    if command
-        .iter()
-        .any(|word| word.eq_ignore_ascii_case("--appendonly"))
-    {
-        problems.add(
-            "spec.pipeline.command",
-            "with --appendonly, a server that has an RDB file but no AOF starts empty; set it in \
-             customConfig instead",
-        );
-    }
-    let command = if command.is_empty() {
-        vec![
-            image::server_program(&image).to_owned(),
-            SERVER_CONFIG.to_owned(),
-        ]
-    } else {
-        command.clone()
-    };
+    let image = image
+        .clone()
+        .unwrap_or_else(|| defaults.redis_image.clone());
+    let command = server_command(command, &image, problems);
+    let pods = pod_template::Section::data(spec);
     let grace_period = termination_grace_period_seconds.unwrap_or(GRACE_PERIOD);
     if !(1..=GRACE_PERIOD_MAX).contains(&grace_period) {
         problems.add(
@@ -299,98 +280,40 @@ fn resolve_data(
             command,
             resources: resources.clone().unwrap_or_else(|| requests("50m", "64Mi")),
         },
-        custom: resolve_directives(custom_config, problems),
-        exporter: exporter.as_ref().and_then(resolve_exporter),
+        custom: config::resolve(spec, problems),
+        exporter: exporter::resolve("spec.pipeline", exporter.as_ref(), defaults, problems),
         speaks_tls: false,
         agent_image: defaults.duke_image.clone(),
         installer_resources: installer_resources.clone(),
         shutdown: shutdown_config_map.clone(),
         grace_period,
         storage: storage::resolve(storage.clone().unwrap_or_default(), problems),
-        placement: place(
-            common,
-            affinity.as_ref(),
-            tolerations.as_deref(),
-            *hard_anti_affinity,
-        ),
+        placement: pods.placement(common, *hard_anti_affinity, problems),
+        overrides: pods.overrides(defaults, problems),
+        has_budget: disruption_budget.enabled,
+        default_image: defaults.redis_image.clone(),
+        module_folders: config::module_folders(spec, problems),
     }
 }
 
-fn resolve_exporter(spec: &ExporterSpec) -> Option<Exporter> {
-    let ExporterSpec {
-        enabled,
-        image,
-        image_pull_policy,
-        resources,
-        disable_probes,
-    } = spec;
-    enabled.then(|| Exporter {
-        container: Container {
-            image: image.clone().unwrap_or_else(|| image::EXPORTER.to_owned()),
-            pull_policy: image_pull_policy.unwrap_or_default(),
-            command: Vec::new(),
-            resources: resources.clone().unwrap_or_else(|| requests("10m", "24Mi")),
-        },
-        probes: !disable_probes,
-    })
-}
-
-fn resolve_directives(lines: &[String], problems: &mut Problems) -> Vec<Directive> {
-    let mut directives = Vec::new();
-    for (index, line) in lines.iter().enumerate() {
-        let field = format!("spec.pipeline.customConfig[{index}]");
-        match directive::parse(line) {
-            Ok(None) => {}
-            Ok(Some(directive)) => {
-                if let Some(problem) = directive_problem(&directive) {
-                    problems.add(field, problem);
-                }
-                directives.push(directive);
-            }
-            Err(error) => problems.add(field, error.to_string()),
-        }
+fn server_command(command: &[String], image: &str, problems: &mut Problems) -> Vec<String> {
+    if command
+        .iter()
+        .any(|word| word.eq_ignore_ascii_case("--appendonly"))
+    {
+        problems.add(
+            "spec.pipeline.command",
+            "with --appendonly, a server that has an RDB file but no AOF starts empty; set it in \
+             customConfig instead",
+        );
     }
-    directives
-}
-
-/// Why a directive may not stand in a spec, with the remedy.
-fn directive_problem(directive: &Directive) -> Option<String> {
-    let name = &directive.name;
-    if let Some(remedy) = directive::refusal(name) {
-        return Some(format!("{name} may not be set: {remedy}; remove the line"));
-    }
-    if name == "replica-priority" && directive.value.trim() == "0" {
-        let why = "it applies to all pods, so no data pod could become master; remove it";
-        return Some(format!("{name} may not be 0: {why}"));
-    }
-    if directive::has_too_many_values(directive) {
-        let value = &directive.value;
-        return Some(format!(
-            "{name} takes one value; quote it: {name} \"{value}\""
-        ));
-    }
-    let (word, remedy) = directive::foreign_size(directive)?;
-    Some(format!(
-        "servers cannot read the size {word} of {name}; write {remedy}"
-    ))
-}
-
-/// A section's placement: its own parts where it has them, the spec's for the rest.
-fn place(
-    common: &Placement,
-    affinity: Option<&Affinity>,
-    tolerations: Option<&[Toleration]>,
-    hard_anti_affinity: Option<bool>,
-) -> Placement {
-    let affinity = affinity.cloned().unwrap_or_default();
-    Placement {
-        node_affinity: affinity
-            .node_affinity
-            .or_else(|| common.node_affinity.clone()),
-        pod_affinity: affinity.pod_affinity,
-        pod_anti_affinity: affinity.pod_anti_affinity,
-        hard_anti_affinity: hard_anti_affinity.unwrap_or(common.hard_anti_affinity),
-        tolerations: tolerations.map_or_else(|| common.tolerations.clone(), <[_]>::to_vec),
+    if command.is_empty() {
+        vec![
+            image::server_program(image).to_owned(),
+            SERVER_CONFIG.to_owned(),
+        ]
+    } else {
+        command.to_vec()
     }
 }
 
@@ -406,9 +329,15 @@ fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
 }
 
 mod binding;
+mod config;
+mod defaults;
 mod duke;
 mod durability;
+mod exporter;
+mod metadata;
 mod network;
+mod pod_template;
+mod service;
 mod storage;
 mod template_hashes;
 #[cfg(test)]

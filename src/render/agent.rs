@@ -63,6 +63,9 @@ pub fn command(resolved: &resolved::Resolved) -> Vec<String> {
     if data.shutdown.is_some() {
         options.push(("--shutdown", format!("{SHUTDOWN_FOLDER}/{SHUTDOWN_FILE}")));
     }
+    for folder in data.module_folders {
+        options.push(("--modules", (*folder).to_owned()));
+    }
     // A script that names the file by itself reads a mount of it which is renewed only with the container.
     let mut words = data.container.command.iter();
     if !words.any(|word| word.contains(CONFIG_FILE)) {

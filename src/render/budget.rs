@@ -36,8 +36,10 @@ fn budget(
     closed: Option<&str>,
 ) -> PodDisruptionBudget {
     let mut metadata = metadata(resolved, component, name);
-    metadata.annotations =
-        closed.map(|why| [(label::CLOSED_BECAUSE.to_owned(), why.to_owned())].into());
+    if let Some(why) = closed {
+        let annotations = metadata.annotations.get_or_insert_default();
+        annotations.insert(label::CLOSED_BECAUSE.to_owned(), why.to_owned());
+    }
     PodDisruptionBudget {
         metadata,
         spec: Some(PodDisruptionBudgetSpec {

@@ -6,12 +6,9 @@
 use k8s_openapi::{
     api::{
         apps::v1::{Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment},
-        core::v1::{
-            Container, EmptyDirVolumeSource, Lifecycle, LifecycleHandler, PodTemplateSpec,
-            SleepAction,
-        },
+        core::v1::{Container, EmptyDirVolumeSource, Lifecycle, LifecycleHandler, SleepAction},
     },
-    apimachinery::pkg::{apis::meta::v1::ObjectMeta, util::intstr::IntOrString},
+    apimachinery::pkg::util::intstr::IntOrString,
 };
 
 use super::{
@@ -19,9 +16,7 @@ use super::{
     user::{CLIENTS, Identity},
 };
 use crate::api::{
-    DUKE_METRICS_PORT, DUKE_PORT, DUKE_READY_PORT, Discovery,
-    label::{self, Component},
-    resolved::Resolved,
+    DUKE_METRICS_PORT, DUKE_PORT, DUKE_READY_PORT, Discovery, label::Component, resolved::Resolved,
 };
 
 /// The user of the Duke image.
@@ -74,10 +69,6 @@ pub fn deployment(resolved: &Resolved) -> Deployment {
     }
     spec.volumes = Some(volumes);
     let metadata = metadata(resolved, Component::Duke, resolved.names.duke());
-    let annotations = pod::annotations(Component::Duke, &spec, resolved.restarted_at.as_deref());
-    // Its Service leads to a new Duke without an operator.
-    let mut labels = label::all(&resolved.name, Component::Duke);
-    labels.insert(label::ROLE.to_owned(), label::ROLE_DUKE.to_owned());
     Deployment {
         metadata: made_for(metadata, &resolved.template_hashes.duke),
         spec: DeploymentSpec {
@@ -90,14 +81,7 @@ pub fn deployment(resolved: &Resolved) -> Deployment {
                 }),
                 type_: Some("RollingUpdate".to_owned()),
             }),
-            template: PodTemplateSpec {
-                metadata: Some(ObjectMeta {
-                    annotations: Some(annotations),
-                    labels: Some(labels),
-                    ..ObjectMeta::default()
-                }),
-                spec: Some(spec),
-            },
+            template: pod::template(resolved, Component::Duke, spec),
             ..DeploymentSpec::default()
         },
         ..Deployment::default()
@@ -106,7 +90,9 @@ pub fn deployment(resolved: &Resolved) -> Deployment {
 
 fn container(resolved: &Resolved) -> Container {
     let mut container = pod::container(Component::Duke.as_str(), &resolved.duke.container);
-    container.env = Some(vec![pod::own_address()]);
+    // A Duke ignores state that another pod wrote, such as a restored copy.
+    let instance = pod::field_variable("DUKE_INSTANCE", "metadata.uid");
+    container.env = Some(vec![pod::own_address(), instance]);
     let metrics = resolved.duke.tells_metrics;
     let metrics = metrics.then(|| pod::port(service::METRICS, DUKE_METRICS_PORT));
     let ports = std::iter::once(pod::port(service::DUKE, DUKE_PORT)).chain(metrics);

@@ -93,8 +93,9 @@ fn narrowed(query: &str, matchers: &str) -> Option<String> {
 /// The metadata with the user's labels beside ours, which cannot be taken.
 fn labelled(resolved: &Resolved, labels: &BTreeMap<String, String>) -> ObjectMeta {
     let mut metadata = metadata(resolved, Component::Data, resolved.names.data());
-    let ours = metadata.labels.take().unwrap_or_default();
-    metadata.labels = Some(labels.clone().into_iter().chain(ours).collect());
+    let all = metadata.labels.get_or_insert_default();
+    all.extend(labels.clone());
+    all.extend(label::all(&resolved.name, Component::Data));
     metadata
 }
 

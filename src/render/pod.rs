@@ -21,6 +21,9 @@ use crate::api::{
 };
 
 pub mod exporter;
+mod template;
+
+pub(super) use template::template;
 
 /// The scheme of a probe by TLS.
 pub const HTTPS: &str = "HTTPS";
@@ -129,27 +132,39 @@ pub fn container(name: &str, resolved: &resolved::Container) -> Container {
         // What a process says last before it ends badly is the reason that the status gives.
         termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
         security_context: Some(SecurityContext {
-            allow_privilege_escalation: Some(false),
-            capabilities: Some(Capabilities {
-                drop: Some(vec!["ALL".to_owned()]),
-                ..Capabilities::default()
-            }),
             read_only_root_filesystem: Some(true),
-            ..SecurityContext::default()
+            ..restricted()
         }),
         ..Container::default()
+    }
+}
+
+/// What restricted Pod Security requires of every container.
+fn restricted() -> SecurityContext {
+    SecurityContext {
+        allow_privilege_escalation: Some(false),
+        capabilities: Some(Capabilities {
+            drop: Some(vec!["ALL".to_owned()]),
+            ..Capabilities::default()
+        }),
+        ..SecurityContext::default()
     }
 }
 
 /// The environment variable `POD_IP`, for a program that has to tell others its address.
 #[must_use]
 pub fn own_address() -> EnvVar {
+    field_variable("POD_IP", "status.podIP")
+}
+
+/// A variable with the value of one of the pod's own fields.
+pub(super) fn field_variable(name: &str, path: &str) -> EnvVar {
     EnvVar {
-        name: "POD_IP".to_owned(),
+        name: name.to_owned(),
         value: None,
         value_from: Some(EnvVarSource {
             field_ref: Some(ObjectFieldSelector {
-                field_path: "status.podIP".to_owned(),
+                field_path: path.to_owned(),
                 ..ObjectFieldSelector::default()
             }),
             ..EnvVarSource::default()
@@ -287,7 +302,13 @@ pub fn annotations(
         .flatten()
         .filter(|volume| volume.empty_dir.is_some());
     let folders: Vec<&str> = folders.map(|volume| volume.name.as_str()).collect();
+    // A restored Duke state would attach a clone to the original group.
+    let unsaved = match component {
+        Component::Data => "launch",
+        Component::Duke => "data",
+    };
     let all = [
+        ("backup.velero.io/backup-volumes-excludes", Some(unsaved)),
         (
             "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes",
             Some(&*folders.join(",")),

@@ -267,6 +267,8 @@ pub fn config_map(resolved: &Resolved, files: &Files) -> ConfigMap {
         ..ConfigMap::default()
     };
     files.write(&resolved.names, &mut config_map);
+    let annotations = config_map.metadata.annotations.get_or_insert_default();
+    annotations.extend(resolved.inherited.annotations.clone());
     config_map
 }
 

@@ -11,10 +11,11 @@ use k8s_openapi::{
     api::core::v1::{Service, ServicePort, ServiceSpec},
     apimachinery::pkg::util::intstr::IntOrString,
 };
+use kube::ResourceExt as _;
 
 use super::metadata;
 use crate::api::{
-    DUKE_PORT, METRICS_PORT, REDIS_PORT, REDIS_TLS_PORT,
+    DUKE_PORT, METRICS_PORT, REDIS_PORT, REDIS_TLS_PORT, ServiceOptions, ServiceTarget,
     label::{self, Component},
     resolved::Resolved,
 };
@@ -52,7 +53,7 @@ pub fn data(resolved: &Resolved) -> Service {
     if resolved.data.exporter.is_some() {
         ports.push(to(NO_POD_METRICS, port(METRICS, METRICS_PORT)));
     }
-    service(
+    let service = service(
         resolved,
         Component::Data,
         resolved.names.data(),
@@ -65,21 +66,52 @@ pub fn data(resolved: &Resolved) -> Service {
             )),
             ..ServiceSpec::default()
         },
-    )
+    );
+    with_options(service, &resolved.services.master)
 }
 
 /// The replicas, by their role label. One that is not in sync is not ready, and left out.
 #[must_use]
 pub fn replicas(resolved: &Resolved) -> Service {
     let name = resolved.names.replicas_service();
-    by_role(resolved, Component::Data, name, label::ROLE_REPLICA)
+    let service = by_role(resolved, Component::Data, name, label::ROLE_REPLICA);
+    with_options(service, &resolved.services.replicas)
 }
 
 /// The Dukes. Those without memory of their group are not ready and left out, as are those that the group has lost.
 #[must_use]
 pub fn duke(resolved: &Resolved) -> Service {
     let name = resolved.names.duke();
-    by_role(resolved, Component::Duke, name, label::ROLE_DUKE)
+    let service = by_role(resolved, Component::Duke, name, label::ROLE_DUKE);
+    with_options(service, &resolved.services.discovery)
+}
+
+/// The Services of `spec.services.additional`.
+pub(super) fn additional(resolved: &Resolved) -> impl Iterator<Item = Service> {
+    resolved.services.additional.iter().map(|service| {
+        let (component, role) = match service.target {
+            ServiceTarget::Master => (Component::Data, label::ROLE_MASTER),
+            ServiceTarget::Replicas => (Component::Data, label::ROLE_REPLICA),
+            ServiceTarget::Discovery => (Component::Duke, label::ROLE_DUKE),
+        };
+        by_role(resolved, component, service.name.clone(), role)
+    })
+}
+
+fn with_options(mut service: Service, options: &ServiceOptions) -> Service {
+    let ServiceOptions {
+        labels,
+        annotations,
+        traffic_distribution,
+    } = options.clone();
+    service.labels_mut().extend(labels);
+    if !annotations.is_empty() {
+        service.annotations_mut().extend(annotations);
+    }
+    if !traffic_distribution.is_empty() {
+        service.spec.get_or_insert_default().traffic_distribution = Some(traffic_distribution);
+    }
+    service
 }
 
 /// The data pods' own names, ready or not: a peer is found by its name before it is ready.
@@ -133,6 +165,8 @@ fn service(
     name: String,
     mut spec: ServiceSpec,
 ) -> Service {
+    spec.ip_families = Some(resolved.ip_families.clone()).filter(|all| !all.is_empty());
+    spec.ip_family_policy.clone_from(&resolved.ip_family_policy);
     spec.type_ = Some("ClusterIP".to_owned());
     Service {
         metadata: metadata(resolved, component, name),

@@ -10,8 +10,7 @@ use k8s_openapi::{
             StatefulSetUpdateStrategy,
         },
         core::v1::{
-            Container, EnvVar, EnvVarSource, ObjectFieldSelector, PersistentVolumeClaim,
-            PodTemplateSpec, Volume, VolumeMount,
+            Container, EnvVar, PersistentVolumeClaim, PodTemplateSpec, Volume, VolumeMount,
         },
     },
     apimachinery::pkg::apis::meta::v1::ObjectMeta,
@@ -24,12 +23,11 @@ use super::{
 };
 use crate::api::{
     AGENT_PORT, DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT,
+    image::SERVER_USER,
     label::{self, Component},
     resolved::{Claim, Resolved, Storage},
 };
 
-/// The user of the servers' images, whose data they own.
-const USER: i64 = 999;
 /// The volumes that are ours, but for that of the data.
 pub const VOLUMES: [&str; 7] = [
     agent::NAME,
@@ -52,7 +50,9 @@ pub fn stateful_set(resolved: &Resolved) -> StatefulSet {
             Some(vec![claim_template(claim)]),
         ),
     };
-    let metadata = metadata(resolved, Component::Data, resolved.names.data());
+    let mut metadata = metadata(resolved, Component::Data, resolved.names.data());
+    let annotations = metadata.annotations.get_or_insert_default();
+    annotations.insert(label::DEFAULT_IMAGE.to_owned(), data.default_image.clone());
     StatefulSet {
         metadata: made_for(metadata, &resolved.template_hashes.data),
         spec: StatefulSetSpec {
@@ -106,7 +106,12 @@ fn claim_template(claim: &Claim) -> PersistentVolumeClaim {
 
 fn template(resolved: &Resolved) -> PodTemplateSpec {
     let data = &resolved.data;
-    let mut spec = pod::spec(&resolved.name, Component::Data, &data.placement, USER);
+    let mut spec = pod::spec(
+        &resolved.name,
+        Component::Data,
+        &data.placement,
+        SERVER_USER,
+    );
     spec.containers = vec![agent::installer::container(data), server(resolved)];
     if let Some(wanted) = &data.exporter {
         spec.containers
@@ -114,21 +119,17 @@ fn template(resolved: &Resolved) -> PodTemplateSpec {
     }
     spec.termination_grace_period_seconds = Some(data.grace_period);
     spec.volumes = Some(volumes(resolved));
-    let annotations = pod::annotations(Component::Data, &spec, resolved.restarted_at.as_deref());
-    PodTemplateSpec {
-        metadata: Some(ObjectMeta {
-            annotations: Some(annotations),
-            labels: Some(label::all(&resolved.name, Component::Data)),
-            ..ObjectMeta::default()
-        }),
-        spec: Some(spec),
-    }
+    pod::template(resolved, Component::Data, spec)
 }
 
 fn server(resolved: &Resolved) -> Container {
     let data = &resolved.data;
     let mut container = pod::container(Component::Data.as_str(), &data.container);
-    let command = with_own_path(&data.container.command);
+    let mut command = with_own_path(&data.container.command);
+    // Behind a service mesh the master sees the proxy's address. A custom command may not take options.
+    if matches!(&data.container.command[..], [program, _] if program.ends_with("-server")) {
+        command.extend(["--replica-announce-ip", "$(POD_IP)"].map(str::to_owned));
+    }
     container.command = Some([agent::command(resolved), command].concat());
     let mut ports = vec![pod::port(service::REDIS, REDIS_PORT)];
     let mut lives_at = REDIS_PORT;
@@ -155,7 +156,10 @@ fn server(resolved: &Resolved) -> Container {
     if data.speaks_tls {
         mounts.push(pod::mount(tls::VOLUME, tls::FOLDER, true));
     }
-    let mut variables = vec![own_name(), pod::own_address()];
+    let mut variables = vec![
+        pod::field_variable(POD_NAME, "metadata.name"),
+        pod::own_address(),
+    ];
     if data.shutdown.is_some() {
         variables.extend(shutdown_variables(resolved));
     }
@@ -166,20 +170,6 @@ fn server(resolved: &Resolved) -> Container {
 
 /// The variable by which a pod finds its own file.
 const POD_NAME: &str = "POD_NAME";
-
-fn own_name() -> EnvVar {
-    EnvVar {
-        name: POD_NAME.to_owned(),
-        value: None,
-        value_from: Some(EnvVarSource {
-            field_ref: Some(ObjectFieldSelector {
-                field_path: "metadata.name".to_owned(),
-                ..ObjectFieldSelector::default()
-            }),
-            ..EnvVarSource::default()
-        }),
-    }
-}
 
 /// A server's command with its file by the path that has the pod's name in it. Servers tell that path, so that Dukes know a
 /// master that is back from another pod that has come to its address.

@@ -14,7 +14,9 @@ use crate::{
 };
 
 mod network;
+mod options;
 mod pod_state;
+mod pod_template;
 mod pods;
 
 /// Every Pipeline in a file of `example/`, by the file's name.
@@ -48,6 +50,14 @@ fn resolved(spec: Value) -> Resolved {
     pipeline.metadata.namespace = Some("market".to_owned());
     pipeline.metadata.uid = Some("0b5e55ed".to_owned());
     resolve(&pipeline, &Defaults::default()).unwrap()
+}
+
+/// Why a spec is refused.
+fn refusal(spec: Value) -> String {
+    let pipeline = Pipeline::new("shop", serde_json::from_value(spec).unwrap());
+    resolve(&pipeline, &Defaults::default())
+        .unwrap_err()
+        .to_string()
 }
 
 fn passwords() -> Passwords {
@@ -101,6 +111,7 @@ fn values(objects: &Objects) -> Vec<Value> {
         binding,
         pod_monitor,
         prometheus_rule,
+        additional_services,
     } = objects;
     let in_clear = |secret: &Secret| {
         let mut clear = value(secret);
@@ -130,6 +141,7 @@ fn values(objects: &Objects) -> Vec<Value> {
     let all = all.chain(certificate.iter().map(value));
     let all = all.chain(pod_monitor.iter().map(value));
     let all = all.chain(prometheus_rule.iter().map(value));
+    let all = all.chain(additional_services.iter().map(value));
     all.chain(others.map(in_clear)).collect()
 }
 

@@ -160,7 +160,10 @@ pub fn secret(
     data.insert(IN_FORCE_JSON.to_owned(), in_force.to_string());
     let rotation = passwords.rotation().json();
     data.extend(rotation.map(|text| (ROTATION_JSON.to_owned(), text)));
-    data.insert(USERS_ACL.to_owned(), users_acl(passwords, clients, users));
+    let all = client_rights(clients);
+    let narrowed = rights::without_backup(&all, &resolved.data.container.image);
+    let acl = users_acl(passwords, clients, users).replacen(&all, &narrowed, 1);
+    data.insert(USERS_ACL.to_owned(), acl);
     // Also where Dukes ask nobody: those that did until now have it mounted.
     data.insert(CLIENTS.to_owned(), client_list(clients));
     let replica = Identity::Replica;

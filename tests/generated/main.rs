@@ -109,6 +109,13 @@ fn everything_speaks_of_one_version() {
 }
 
 #[test]
+fn descriptions_name_the_default_images() {
+    for text in [crd_yaml(), read("charts/pipelineoperator/values.yaml")] {
+        assert!(text.contains(image::REDIS) && text.contains(image::EXPORTER));
+    }
+}
+
+#[test]
 fn the_charts_readme_names_every_value() {
     let values = fs::read_to_string(path("charts/pipelineoperator/values.yaml")).unwrap();
     let readme = fs::read_to_string(path("charts/pipelineoperator/README.md")).unwrap();

@@ -35,6 +35,8 @@ const KUBERNETES: &[(&str, &str)] = &[
     ("affinity", "Affinity"),
     ("conditions", "Condition"),
     ("emptyDir", "EmptyDirVolumeSource"),
+    ("env", "EnvVar"),
+    ("imagePullSecrets", "LocalObjectReference"),
     ("installerResources", "ResourceRequirements"),
     ("namespaceSelector", "LabelSelector"),
     ("nodeAffinity", "NodeAffinity"),
@@ -158,6 +160,9 @@ fn kind(name: &str, schema: &JSONSchemaProps, types: &[Type<'_>]) -> String {
             most.unwrap_or_default(),
             kind(name, items, types)
         );
+    }
+    if name == "spec" && schema.x_kubernetes_preserve_unknown_fields == Some(true) {
+        return "Kubernetes PodSpec".to_owned();
     }
     if let Some(kind) = kubernetes_type(name) {
         return format!("Kubernetes {kind}");

@@ -75,6 +75,14 @@ spec:
               value: {{ include "pipelineoperator.name" . }}
             - name: DUKE_IMAGE
               value: {{ default (include "pipelineoperator.image" .) .Values.dukeImage }}
+            {{- with .Values.redisImage }}
+            - name: REDIS_IMAGE
+              value: {{ . | quote }}
+            {{- end }}
+            {{- with .Values.exporterImage }}
+            - name: EXPORTER_IMAGE
+              value: {{ . | quote }}
+            {{- end }}
             {{- if .Values.namespaced }}
             - name: WATCH_NAMESPACE
               value: {{ .Release.Namespace | quote }}

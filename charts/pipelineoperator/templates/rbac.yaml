@@ -71,6 +71,35 @@ subjects:
     namespace: {{ .Release.Namespace | quote }}
 {{- if not .Values.namespaced }}
 ---
+# Lets the built-in view, edit and admin roles read Pipelines.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "pipelineoperator.name" . }}-view
+  labels:
+    {{- include "pipelineoperator.labels" . | nindent 4 }}
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+  - apiGroups: [kubernetes.lol]
+    resources: [pipeline, pipeline/scale, pipeline/status]
+    verbs: [get, list, watch]
+---
+# Lets the built-in edit and admin roles manage Pipelines.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "pipelineoperator.name" . }}-edit
+  labels:
+    {{- include "pipelineoperator.labels" . | nindent 4 }}
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+  - apiGroups: [kubernetes.lol]
+    resources: [pipeline, pipeline/scale]
+    verbs: [create, update, patch, delete, deletecollection]
+---
 # Lets Service Binding controllers (https://servicebinding.io) find a Pipeline's Secret.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

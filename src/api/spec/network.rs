@@ -9,13 +9,40 @@ use super::is_default;
 use crate::api::rule;
 
 /// The network around a group.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
+#[x_kube(validation = rule::ip_families())]
 pub struct NetworkingSpec {
     /// Network policies that restrict ingress to the group's pods. The network plugin must enforce
     /// them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub network_policy: NetworkPolicySpec,
+
+    /// The cluster's DNS domain, for the names in generated certificates. Defaults to
+    /// `cluster.local`.
+    #[schemars(
+        length(max = 100),
+        regex(
+            pattern = r"^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\.)*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$"
+        )
+    )]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster_domain: Option<String>,
+
+    /// IP families of all Services: `IPv4`, `IPv6` or both. Kubernetes cannot change the first
+    /// family of an existing Service. Defaults to the cluster's primary family.
+    #[schemars(length(max = 2), inner(length(max = 4), regex(pattern = "^IPv[46]$")))]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ip_families: Vec<String>,
+
+    /// IP family policy of all Services: `SingleStack`, `PreferDualStack` or `RequireDualStack`.
+    /// Defaults to `SingleStack`.
+    #[schemars(
+        length(max = 16),
+        regex(pattern = "^(SingleStack|PreferDualStack|RequireDualStack)?$")
+    )]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ip_family_policy: String,
 }
 
 /// Who may connect to the group's pods. Holds where the cluster's network enforces such policies.

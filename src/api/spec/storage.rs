@@ -13,7 +13,7 @@ use crate::api::rule;
 /// Where a data pod keeps its data: on an empty directory, or on a volume of its own.
 #[derive(Clone, Debug, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = rule::one_storage())]
+#[x_kube(validation = rule::one_storage(), validation = rule::storage_shorthand(), validation = rule::shorthand_is_fixed())]
 pub struct StorageSpec {
     /// Keep the PVCs when the Pipeline or its StatefulSet is deleted.
     #[serde(default = "yes")]
@@ -27,6 +27,18 @@ pub struct StorageSpec {
     /// removed later.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub persistent_volume_claim: Option<ClaimTemplate>,
+
+    /// Size of one PVC per data pod, such as `10Gi`: a shorthand for `persistentVolumeClaim`. It
+    /// cannot be added, changed or removed later.
+    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]*(\.[0-9]+)?[MGTP]i?$"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub size: Option<String>,
+
+    /// Storage class of the PVCs that `size` creates. It cannot be changed later. Defaults to the
+    /// cluster's default class.
+    #[schemars(length(max = 253))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub storage_class_name: Option<String>,
 }
 
 impl Default for StorageSpec {
@@ -35,6 +47,8 @@ impl Default for StorageSpec {
             keep_after_deletion: yes(),
             empty_dir: None,
             persistent_volume_claim: None,
+            size: None,
+            storage_class_name: None,
         }
     }
 }

@@ -61,7 +61,7 @@ impl Render for DesiredState {
             authority: self.authority.as_ref(),
             issuer: self.issuer.as_ref(),
         };
-        let mut all = render::objects_with(&self.resolved, &state).into_list();
+        let mut all = render::objects_with(&self.resolved, &state).into_list(&self.resolved);
         all.extend(self.render_slices(&input.endpoints));
         all
     }

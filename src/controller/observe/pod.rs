@@ -3,12 +3,15 @@
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
+use k8s_openapi::{
+    api::core::v1::{Container, ContainerStatus, Pod},
+    apimachinery::pkg::util::intstr::IntOrString,
+};
 use kube::ResourceExt as _;
 
 use super::trouble;
 use crate::{
-    api::{label, names::DATA_VOLUME},
+    api::{AGENT_PORT, DUKE_READY_PORT, label, names::DATA_VOLUME},
     kubernetes::pod::{is_terminated, main_status},
     render::{pod::HTTPS, server_config::DATA_FOLDER},
 };
@@ -206,7 +209,9 @@ impl PodFacts {
 fn is_probed_by_tls(pod: &Pod) -> bool {
     let containers = pod.spec.iter().flat_map(|spec| &spec.containers);
     let mut probes = containers.filter_map(|it| it.readiness_probe.as_ref()?.http_get.as_ref());
-    probes.any(|probe| probe.scheme.as_deref() == Some(HTTPS))
+    // Sidecars may have HTTPS probes of their own.
+    let ours = [AGENT_PORT, DUKE_READY_PORT].map(|port| IntOrString::Int(port.into()));
+    probes.any(|probe| ours.contains(&probe.port) && probe.scheme.as_deref() == Some(HTTPS))
 }
 
 /// In seconds; the API server writes its default of 30 into every pod.

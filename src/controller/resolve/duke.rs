@@ -1,10 +1,10 @@
 //! The Dukes: how many, what they run, and their settings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Defaults, Problems, place, requests, resolve_exporter};
+use super::{Defaults, Problems, exporter, pod_template::Section, requests};
 use crate::api::{
-    DUKE_METRICS_PORT, DukeSpec,
+    DUKE_METRICS_PORT, DukeSpec, MASTER_NAME,
     directive::{self, DUKE_SETTINGS},
     resolved::{Container, Duke, Placement},
     rule::DUKE_REPLICAS_MAX,
@@ -34,13 +34,20 @@ pub(super) fn resolve(
         image,
         image_pull_policy,
         resources,
-        custom_config,
+        custom_config: _,
         command,
         quorum,
         exporter,
-        affinity,
-        tolerations,
+        affinity: _,
+        tolerations: _,
         hard_anti_affinity,
+        down_after_milliseconds: _,
+        failover_timeout_milliseconds: _,
+        parallel_syncs: _,
+        master_names: _,
+        image_pull_secrets: _,
+        disruption_budget,
+        pod_template: _,
     } = spec;
     if *replicas == 2 {
         problems.add(
@@ -55,48 +62,83 @@ pub(super) fn resolve(
     };
     // Nobody knows what a command of the user's does.
     let tells_metrics = command.is_empty();
-    let command = if tells_metrics {
-        // What an older Duke would not understand stands here and not in the ConfigMap: that is renewed with the
-        // operator, while pods keep their image and their command.
-        let metrics = DUKE_METRICS_PORT.to_string();
-        [
-            "/duke",
-            DUKE_CONFIG,
-            "--sentinel",
-            "announce-ip",
-            "$(POD_IP)",
-            "--duke",
-            "metrics-port",
-            &metrics,
-        ]
-        .map(str::to_owned)
-        .to_vec()
-    } else {
-        command.clone()
-    };
+    let pods = Section::duke(spec);
     Duke {
         replicas,
         quorum,
         container: Container {
             image: image.clone().unwrap_or_else(|| defaults.duke_image.clone()),
             pull_policy: image_pull_policy.unwrap_or_default(),
-            command,
+            command: resolve_command(spec, problems),
             resources: resources.clone().unwrap_or_else(|| requests("50m", "16Mi")),
         },
         tells_metrics,
-        exporter: exporter.as_ref().and_then(resolve_exporter),
-        settings: resolve_settings(custom_config, problems),
-        placement: place(
-            common,
-            affinity.as_ref(),
-            tolerations.as_deref(),
-            *hard_anti_affinity,
-        ),
+        exporter: exporter::resolve("spec.duke", exporter.as_ref(), defaults, problems),
+        settings: resolve_settings(spec, problems),
+        placement: pods.placement(common, *hard_anti_affinity, problems),
+        overrides: pods.overrides(defaults, problems),
+        has_budget: disruption_budget.enabled,
     }
 }
 
-fn resolve_settings(lines: &[String], problems: &mut Problems) -> BTreeMap<&'static str, u64> {
-    let mut settings = BTreeMap::from(DUKE_DEFAULTS);
+/// Options that older Dukes would refuse go here and not into the ConfigMap, which an operator
+/// upgrade rewrites while pods keep their image and command.
+fn resolve_command(spec: &DukeSpec, problems: &mut Problems) -> Vec<String> {
+    let aliases = spec.master_names.iter().map(String::as_str);
+    let aliases: BTreeSet<&str> = aliases.filter(|name| *name != MASTER_NAME).collect();
+    if !spec.command.is_empty() {
+        if !aliases.is_empty() {
+            let why = "cannot be combined with a custom command; pass --duke alias NAME there";
+            problems.add("spec.duke.masterNames", why);
+        }
+        return spec.command.clone();
+    }
+    let metrics = DUKE_METRICS_PORT.to_string();
+    let mut words = vec!["/duke", DUKE_CONFIG];
+    words.extend(["--sentinel", "announce-ip", "$(POD_IP)"]);
+    words.extend(["--duke", "metrics-port", metrics.as_str()]);
+    for name in aliases {
+        words.extend(["--duke", "alias", name]);
+    }
+    words.into_iter().map(str::to_owned).collect()
+}
+
+/// The defaults, overridden by `customConfig` and by the typed fields.
+fn resolve_settings(spec: &DukeSpec, problems: &mut Problems) -> BTreeMap<&'static str, u64> {
+    let mut settings = custom_settings(&spec.custom_config, problems);
+    for (option, field, value) in [
+        (
+            "down-after-milliseconds",
+            "downAfterMilliseconds",
+            spec.down_after_milliseconds,
+        ),
+        (
+            "failover-timeout",
+            "failoverTimeoutMilliseconds",
+            spec.failover_timeout_milliseconds,
+        ),
+        ("parallel-syncs", "parallelSyncs", spec.parallel_syncs),
+    ] {
+        let Some(value) = value else { continue };
+        let field = format!("spec.duke.{field}");
+        let value = u64::try_from(value).unwrap_or(0);
+        if value == 0 {
+            problems.add(field, "must be at least 1");
+        } else if settings
+            .insert(option, value)
+            .is_some_and(|custom| custom != value)
+        {
+            problems.add(
+                field,
+                format!("contradicts {option} in spec.duke.customConfig; remove one"),
+            );
+        }
+    }
+    DUKE_DEFAULTS.into_iter().chain(settings).collect()
+}
+
+fn custom_settings(lines: &[String], problems: &mut Problems) -> BTreeMap<&'static str, u64> {
+    let mut settings = BTreeMap::new();
     let known: Vec<&str> = DUKE_SETTINGS.iter().map(|(name, _)| *name).collect();
     for (index, line) in lines.iter().enumerate() {
         let field = format!("spec.duke.customConfig[{index}]");
@@ -121,7 +163,7 @@ fn resolve_settings(lines: &[String], problems: &mut Problems) -> BTreeMap<&'sta
         };
         match directive.value.parse::<u64>() {
             Ok(value) if value >= *least && u32::try_from(value).is_ok() => {
-                settings.insert(name, value);
+                settings.insert(*name, value);
             }
             Ok(_) | Err(_) => problems.add(
                 field,

@@ -6,7 +6,9 @@ use k8s_openapi::{
 
 use super::{Defaults, Problems};
 use crate::api::{
-    ClientPods, NetworkPolicySpec, NetworkingSpec, resolved::NetworkAccess, rule::NO_SELECTOR,
+    ClientPods, NetworkPolicySpec, NetworkingSpec,
+    resolved::NetworkAccess,
+    rule::{IP_FAMILIES, NO_SELECTOR},
 };
 
 /// Resolves who may connect; nothing if there are to be no policies.
@@ -17,7 +19,15 @@ pub(super) fn resolve(
 ) -> Option<NetworkAccess> {
     let NetworkingSpec {
         network_policy: NetworkPolicySpec { enabled, clients },
+        cluster_domain: _,
+        ip_families,
+        ip_family_policy,
     } = spec;
+    if let [first, second] = ip_families.as_slice()
+        && (first == second || !ip_family_policy.ends_with("DualStack"))
+    {
+        problems.add("spec.networking", IP_FAMILIES);
+    }
     let is_empty = |pods: &ClientPods| *pods == ClientPods::default();
     if clients.iter().any(is_empty) {
         problems.add("spec.networking.networkPolicy.clients", NO_SELECTOR);

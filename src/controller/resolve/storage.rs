@@ -1,11 +1,17 @@
 //! Where data pods keep their data.
 
+use k8s_openapi::{
+    api::core::v1::{PersistentVolumeClaimSpec, VolumeResourceRequirements},
+    apimachinery::pkg::api::resource::Quantity,
+};
+
 use super::Problems;
 use crate::{
     api::{
         ClaimTemplate, StorageSpec,
         names::DATA_VOLUME,
         resolved::{Claim, Storage},
+        rule,
     },
     render::stateful_set::VOLUMES,
 };
@@ -15,6 +21,8 @@ pub(super) fn resolve(spec: StorageSpec, problems: &mut Problems) -> Storage {
         keep_after_deletion,
         empty_dir,
         persistent_volume_claim,
+        size,
+        storage_class_name,
     } = spec;
     let field = "spec.pipeline.storage";
     if empty_dir.is_some() && persistent_volume_claim.is_some() {
@@ -23,7 +31,15 @@ pub(super) fn resolve(spec: StorageSpec, problems: &mut Problems) -> Storage {
             "emptyDir and persistentVolumeClaim are mutually exclusive; remove one",
         );
     }
-    let Some(ClaimTemplate { metadata, mut spec }) = persistent_volume_claim else {
+    let is_misused = match size {
+        Some(_) => empty_dir.is_some() || persistent_volume_claim.is_some(),
+        None => storage_class_name.is_some(),
+    };
+    if is_misused {
+        problems.add(field, rule::STORAGE_SHORTHAND);
+    }
+    let shorthand = size.map(|size| claim_of(size, storage_class_name));
+    let Some(ClaimTemplate { metadata, mut spec }) = persistent_volume_claim.or(shorthand) else {
         return Storage::EmptyDir(empty_dir.unwrap_or_default());
     };
     let requests = spec
@@ -53,4 +69,18 @@ pub(super) fn resolve(spec: StorageSpec, problems: &mut Problems) -> Storage {
         spec,
         keep: keep_after_deletion,
     }))
+}
+
+fn claim_of(size: String, storage_class_name: Option<String>) -> ClaimTemplate {
+    ClaimTemplate {
+        metadata: None,
+        spec: PersistentVolumeClaimSpec {
+            resources: Some(VolumeResourceRequirements {
+                requests: Some([("storage".to_owned(), Quantity(size))].into()),
+                limits: None,
+            }),
+            storage_class_name,
+            ..PersistentVolumeClaimSpec::default()
+        },
+    }
 }

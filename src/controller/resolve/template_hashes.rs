@@ -12,9 +12,10 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use super::config;
 use crate::{
     api::{
-        DataSpec, Discovery, DukeSpec, Durability, PipelineSpec,
+        DataSpec, Discovery, DukeSpec, Durability, Metadata, PipelineSpec,
         directive::{self, Directive},
         resolved::TemplateHashes,
     },
@@ -35,10 +36,19 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
         hard_anti_affinity,
         node_affinity,
         tolerations,
+        inherited_metadata,
+        services: _,
     } = spec;
     let placement = (hard_anti_affinity, node_affinity, tolerations);
     let data = digest(&(of_data(pipeline), placement, restarted_at));
     let duke = digest(&(of_dukes(duke), placement, restarted_at));
+    let [data, duke] = [data, duke].map(|hash| {
+        if *inherited_metadata == Metadata::default() {
+            hash
+        } else {
+            digest(&(inherited_metadata, hash))
+        }
+    });
     let asks = auth
         .as_ref()
         .is_some_and(|auth| auth.discovery == Discovery::Password);
@@ -67,15 +77,21 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
 
 fn of_data(spec: &DataSpec) -> (DataSpec, BTreeSet<String>) {
     let at_start = |line: &Directive| directive::needs_restart(&line.name);
-    let lines = spec.custom_config.iter();
+    let mapped = spec
+        .config
+        .iter()
+        .map(|(name, value)| config::map_line(name, value));
+    let lines = spec.custom_config.iter().cloned().chain(mapped);
     let restarting = lines
-        .filter_map(|line| directive::parse(line).ok().flatten())
+        .filter_map(|line| directive::parse(&line).ok().flatten())
         .filter(at_start)
         .map(|directive| directive.line)
         .collect();
     let mut spec = spec.clone();
     spec.replicas = 0;
     spec.custom_config.clear();
+    spec.config.clear();
+    spec.disruption_budget.enabled = true;
     // An exporter that is switched off is none.
     spec.exporter = spec.exporter.filter(|exporter| exporter.enabled);
     // Kept or not after deletion is a field of the StatefulSet, not of its pods.
@@ -90,6 +106,10 @@ fn of_dukes(spec: &DukeSpec) -> DukeSpec {
     spec.replicas = 0;
     spec.custom_config.clear();
     spec.quorum = None;
+    spec.down_after_milliseconds = None;
+    spec.failover_timeout_milliseconds = None;
+    spec.parallel_syncs = None;
+    spec.disruption_budget.enabled = true;
     spec.exporter = spec.exporter.filter(|exporter| exporter.enabled);
     spec
 }

@@ -57,3 +57,26 @@ async fn policies_come_and_go_with_the_spec_and_are_put_back_when_somebody_opens
     );
     assert!(api.objects().contains_key(other));
 }
+
+#[tokio::test]
+async fn additional_services_and_budgets_follow_the_spec() {
+    let added = "/api/v1/namespaces/tea/services/rfs";
+    let budget = "/apis/policy/v1/namespaces/tea/poddisruptionbudgets/duke-oolong";
+    let changed = json!({
+        "services": { "additional": [{ "name": "rfs", "target": "Discovery" }] },
+        "duke": { "disruptionBudget": { "enabled": false } },
+    });
+    let api = cluster(&json!({}));
+    for (spec, exist) in [
+        (json!({}), [false, true]),
+        (changed, [true, false]),
+        (json!({}), [false, true]),
+    ] {
+        api.edit(PIPELINE, |object| object["spec"] = spec.clone());
+        settle(&operator(&api), &api).await;
+        assert_eq!(
+            [added, budget].map(|path| api.objects().contains_key(path)),
+            exist
+        );
+    }
+}

@@ -101,3 +101,21 @@ async fn dukes_that_remember_nothing_are_replaced_at_once() {
     settle(&operator(&api), &api).await;
     assert_eq!(away(), 1);
 }
+
+#[tokio::test]
+async fn a_released_group_keeps_its_server_image_through_restarts() {
+    let api = cluster(&json!({}));
+    settle(&operator(&api), &api).await;
+    api.edit(STATEFUL_SET, |object| {
+        let annotations = object["metadata"]["annotations"].as_object_mut().unwrap();
+        annotations.remove(label::DEFAULT_IMAGE);
+    });
+    for time in ["once", "twice"] {
+        api.edit(PIPELINE, |object| {
+            object["metadata"]["annotations"] = json!({ (label::RESTARTED_AT): time });
+        });
+        settle(&operator(&api), &api).await;
+        let pod = &api.objects()[STATEFUL_SET]["spec"]["template"]["spec"];
+        assert_eq!(pod["containers"][1]["image"], "docker.io/library/redis:7.0");
+    }
+}

@@ -141,6 +141,7 @@ fn data(redis: &mut Fields, omitted: &mut Omissions) -> DataSpec {
         affinity: placement::take(redis, omitted),
         tolerations: redis.take("tolerations", omitted),
         hard_anti_affinity: redis.take("hardAntiAffinity", omitted),
+        ..DataSpec::default()
     }
 }
 
@@ -197,7 +198,7 @@ fn exporter(redis: &mut Fields, omitted: &mut Omissions) -> Option<ExporterSpec>
         image: exporter.text("image", omitted),
         image_pull_policy: exporter.take("imagePullPolicy", omitted),
         resources: exporter.take("resources", omitted),
-        disable_probes: false,
+        ..ExporterSpec::default()
     };
     let reasons = [
         (
@@ -234,6 +235,7 @@ fn storage(redis: &mut Fields, omitted: &mut Omissions) -> Option<StorageSpec> {
         keep_after_deletion: storage.take("keepAfterDeletion", omitted).unwrap_or(true),
         empty_dir: storage.take("emptyDir", omitted),
         persistent_volume_claim: claim,
+        ..StorageSpec::default()
     };
     storage.finish(&[], omitted);
     Some(spec)

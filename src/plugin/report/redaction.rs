@@ -15,6 +15,7 @@ const ANNOTATIONS: &[&str] = &[
     label::ACCEPT_DATA_LOSS,
     label::CANDIDATE,
     label::CLOSED_BECAUSE,
+    label::DEFAULT_IMAGE,
     label::HASH,
     label::LIVE_DIRECTIVES,
     label::MADE_FOR,
@@ -56,6 +57,15 @@ fn redact_fields(fields: &mut Map<String, Value>) {
                 for (name, text) in annotations {
                     if !ANNOTATIONS.contains(&name.as_str()) {
                         *text = REDACTED.into();
+                    }
+                }
+            }
+            ("config", Value::Object(directives)) => {
+                for (name, value) in directives {
+                    if is_secret(name) {
+                        *value = REDACTED.into();
+                    } else {
+                        redact(value);
                     }
                 }
             }
@@ -179,6 +189,16 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn secret_directives_in_the_config_map_are_redacted() {
+        let mut spec = json!({ "config": { "ldap.bind-passwd": "canary", "hz": 20 } });
+        redact(&mut spec);
+        assert_eq!(
+            spec["config"],
+            json!({ "ldap.bind-passwd": REDACTED, "hz": 20 })
+        );
+    }
 
     #[test]
     fn no_secret_is_left_in_what_people_write() {

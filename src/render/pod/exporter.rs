@@ -62,6 +62,8 @@ fn container(
         ]);
         mounts.push(pod::mount(tls::VOLUME, tls::FOLDER, true));
     }
+    variables.extend_from_slice(&exporter.env);
+    container.args = Some(exporter.args.clone()).filter(|all| !all.is_empty());
     container.env = Some(variables);
     container.ports = Some(vec![pod::port(port, METRICS_PORT)]);
     container.volume_mounts = Some(mounts).filter(|all| !all.is_empty());

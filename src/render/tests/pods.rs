@@ -152,7 +152,8 @@ fn the_agent_is_the_first_process_whatever_the_command() {
         assert!(line.starts_with("/launch/duke-agent "), "{line}");
         line.split_once("127.0.0.1:6379 ").unwrap().1.to_owned()
     };
-    let server = "-- redis-server /etc/pipeline-config/$(POD_NAME).conf";
+    let server =
+        "-- redis-server /etc/pipeline-config/$(POD_NAME).conf --replica-announce-ip $(POD_IP)";
     assert_eq!(started(json!({})), server);
     assert_eq!(
         started(json!({ "shutdownConfigMap": "careful" })),

@@ -5,7 +5,7 @@ use jiff::ToSpan as _;
 use super::{Facts, Offer, try_out};
 use crate::{
     api::{ClientAuth, condition::Reason},
-    certificate::{Authority, Certificate, split},
+    certificate::{self, Authority, Certificate, Purpose, split},
     render::tls::{self, Bundle},
 };
 
@@ -88,5 +88,18 @@ fn handed_over(facts: &Facts<'_>, present: &Bundle, next: &Authority) -> Option<
 /// Whether it is good now, and in so many hours. One that was made under a wrong clock may begin later.
 fn lasts(facts: &Facts<'_>, offer: &Offer, hours: i64) -> bool {
     let is_valid = |at| try_out(facts, offer, ClientAuth::Require, at).is_ok();
-    is_valid(facts.now) && is_valid(facts.now + hours.hours())
+    is_valid(facts.now) && is_valid(facts.now + hours.hours()) && has_added_hosts(facts, offer)
+}
+
+/// Whether the certificate covers the cluster domain and the additional Services of the spec.
+fn has_added_hosts(facts: &Facts<'_>, offer: &Offer) -> bool {
+    let hosts = facts.names.added_hosts(facts.namespace);
+    hosts.chunks(1).all(|names| {
+        let purpose = Purpose {
+            names,
+            is_shown: false,
+            at: facts.now,
+        };
+        certificate::check(&offer.certificate, &offer.authorities, &purpose).is_ok()
+    })
 }

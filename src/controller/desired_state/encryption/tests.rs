@@ -288,3 +288,27 @@ fn pods_that_speak_tls_keep_it_when_its_secret_is_lost() {
         assert_eq!(decision.client, Some(nobody), "it is not asked in clear");
     }
 }
+
+#[test]
+fn a_generated_certificate_is_reissued_once_for_new_names() {
+    let mut known = Known::default();
+    let mut before = own(&mut known, 0);
+    for services in [vec![], vec!["rfs-oolong".to_owned()]] {
+        let facts = Facts {
+            names: &Names::new("oolong").with_dns(Some("corp.example".to_owned()), services),
+            namespace: "tea",
+            spec: Some(&TlsSpec::default()),
+            named: &Reading::Unread,
+            mounted: None,
+            authority: None,
+            pods: &[],
+            now: now(),
+        };
+        let mut offer = || decide(&facts, &mut known).wish.unwrap().offer.unwrap();
+        let after = offer();
+        assert_ne!(after.certificate, before.certificate);
+        assert_eq!(after.authorities, before.authorities);
+        assert_eq!(offer(), after);
+        before = after;
+    }
+}
