@@ -36,6 +36,7 @@ const FAULTS: &[(&str, Fault)] = &[
     ("with foreign version", Fault::UnreadableFormat),
     ("Unknown type or opcode", Fault::UnreadableFormat),
     ("Unknown command '", Fault::UnreadableFormat),
+    ("error: unknown command '", Fault::UnreadableFormat),
     ("Failed loading library", Fault::UnreadableFormat),
     ("Wrong signature trying to load", Fault::UnknownHeader),
     ("Bad file format reading the append", Fault::UnknownHeader),
