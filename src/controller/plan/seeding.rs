@@ -75,7 +75,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
     memory.unfit_since = refusal.map(|_| memory.unfit_since.unwrap_or(now.seen.at));
     if ordered.is_none() && !has_to_choose {
         let has_lasted = Memory::lasted(memory.unfit_since, now.seen.at);
-        return match refusal.filter(|_| has_lasted >= PATIENCE) {
+        return match refusal.filter(|_| choice::is_time_to_ask(now, has_lasted)) {
             Some(why) => Seeding::Undecided(with_order(choice::offer(now, why), order)),
             None => Seeding::NotNeeded,
         };
@@ -279,7 +279,12 @@ fn steps(
         let lost = chosen.lost.map(|lost| format!("{IS_LOST}{lost}"));
         let lost = lost.unwrap_or_default();
         let cause = chosen.lost.map_or(Cause::Routine, |_| Cause::DataLoss);
-        let why = format!("nobody can elect; {name} is chosen: {why}{lost}");
+        let occasion = if now.is_fresh() {
+            "the group is new"
+        } else {
+            "the Dukes cannot elect a master"
+        };
+        let why = format!("{occasion}, so the operator selected {name}: {why}{lost}");
         steps.push(Step::new(action, why).caused_by(cause));
         seed
     });

@@ -410,7 +410,9 @@ fn master_of_dukes(now: &Situation<'_>) -> Verdict {
 /// Why nobody is sure who is master. Dukes whose node has died count until they are known to be gone.
 fn lack_of_dukes(now: &Situation<'_>) -> String {
     let what = "too few Dukes can be asked who is master";
-    let lost = now.silent().filter(|duke| duke.facts.terminating);
+    let lost = now
+        .silent()
+        .filter(|duke| duke.facts.is_overdue(now.seen.time));
     let lost: Vec<String> = lost
         .map(|duke| {
             let node = duke.facts.node.as_deref().unwrap_or("no node");

@@ -200,7 +200,7 @@ fn of_condition(
     }
     let is_any = |reasons: &[Reason]| reasons.iter().any(|one| one.as_str() == known.reason);
     // A new group has no master for a while, and that is no news.
-    let has_past = after.last_master.is_some();
+    let has_past = after.last_master.is_some() && after.phase != Some(Phase::Pending);
     let lacks_master = has_past
         && known.type_ == ConditionType::MasterAvailable.as_str()
         && !is_any(&[Reason::FailingOver, Reason::Seeding]);

@@ -174,8 +174,7 @@ fn liveness_of_missing(now: &Situation<'_>, memory: &Memory, node: &DataNode) ->
     let (pod, place) = (&node.pod, &node.node);
     let may_live = |why: &str| {
         Liveness::MayLive(format!(
-            "{pod} was removed from {place}, but {why}; it may run on there until that kubelet has \
-             stopped it, or the Node is removed or tainted node.kubernetes.io/out-of-service"
+            "{pod} was removed from {place} and may still be running there: {why}"
         ))
     };
     match now.seen.kubelets.get(place) {
@@ -189,7 +188,10 @@ fn liveness_of_missing(now: &Situation<'_>, memory: &Memory, node: &DataNode) ->
                 may_live("its kubelet has not spoken since")
             }
         }
-        Some(Kubelet::NotReady) => may_live("that node is not Ready"),
+        Some(Kubelet::NotReady) => may_live(
+            "that node is not Ready; if it is permanently powered off, delete the Node or taint it \
+             with node.kubernetes.io/out-of-service",
+        ),
         Some(Kubelet::Unknown(why)) => may_live(why),
         None => may_live("its kubelet has not been asked yet"),
     }

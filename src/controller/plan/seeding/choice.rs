@@ -41,6 +41,10 @@ mod serving;
 /// replica that was in sync is taken although another one does not answer.
 pub const PATIENCE: Duration = Duration::from_secs(12);
 
+/// How long pods may take to start before a user is asked to choose without them. Attaching a volume
+/// or pulling an image can take minutes.
+const START_LIMIT: Duration = Duration::from_mins(5);
+
 /// Who becomes master.
 #[derive(Debug)]
 pub(super) enum Choice<'a> {
@@ -132,8 +136,33 @@ fn candidates<'a>(now: &Situation<'a>) -> Vec<Candidate<'a>> {
     pods.filter_map(|pod| Candidate::of(now, pod)).collect()
 }
 
-/// Waiting goes on for as long as it takes; a human is asked as well when it takes long, but not while pods still have time to
-/// stop, as those of an earlier Pipeline of the name.
+/// Whether to offer `accept-data-loss` after waiting for so long. It is not offered while a data pod
+/// is starting or stopping normally: the group is likely to recover without a loss.
+pub(super) fn is_time_to_ask(now: &Situation<'_>, waited: Duration) -> bool {
+    let pods = || now.seen.data.iter().filter(|pod| !pod.facts.is_over());
+    let is_stopping =
+        |pod: &DataPod| pod.facts.gone_by.is_some() && !pod.facts.is_overdue(now.seen.time);
+    let mut claimed = now.seen.claims.range(..now.holders_end());
+    let lacks_pod = claimed.any(|(ordinal, _)| pods().all(|pod| pod.ordinal != *ordinal));
+    let patience = if lacks_pod || pods().any(is_starting) {
+        START_LIMIT
+    } else {
+        PATIENCE
+    };
+    waited >= patience && !pods().any(is_stopping)
+}
+
+fn is_starting(pod: &DataPod) -> bool {
+    if let Some(report) = pod.answer.given() {
+        return report.loading;
+    }
+    let facts = &pod.facts;
+    // A pod gets its role label once its server is in sync.
+    let is_new = facts.main == MainContainer::NeverRan || (!facts.ready && facts.role.is_none());
+    is_new && !facts.terminating && (facts.trouble.is_none() || facts.claim_awaited_since.is_some())
+}
+
+/// Keeps waiting, and also offers the choices to a user once that takes too long.
 fn wait<'a>(
     now: &Situation<'_>,
     memory: &Memory,
@@ -141,9 +170,7 @@ fn wait<'a>(
     why: String,
 ) -> Choice<'a> {
     let has_lasted = Memory::lasted(memory.leaderless_since, now.seen.at);
-    let mut data = now.seen.data.iter().filter(|pod| !pod.facts.is_over());
-    let is_stopping = data.any(|pod| pod.facts.gone_by > Some(now.seen.time));
-    if has_lasted < PATIENCE || is_stopping || candidates.is_empty() {
+    if !is_time_to_ask(now, has_lasted) || candidates.is_empty() {
         return Choice::Wait(why);
     }
     Choice::Undecided(with_choices(&why, candidates))

@@ -18,6 +18,7 @@ use crate::{
 };
 
 mod absence;
+mod advice;
 mod awaited;
 mod confirmed;
 mod data_loss;
