@@ -59,6 +59,9 @@ pub const SWITCHOVER_TO: &str = "kubernetes.lol/switchover-to";
 /// Annotation of a Pipeline, set by a human and removed by the operator: the passwords of the group's own users are
 /// changed. The value tells one order from the next.
 pub const ROTATE_PASSWORDS: &str = "kubernetes.lol/rotate-passwords";
+/// Annotation of an EndpointSlice that Kubernetes manages: the version of the operator's emptied
+/// slice after which the operator last touched it.
+pub(crate) const REFRESHED_AFTER: &str = "kubernetes.lol/refreshed-after";
 /// Annotation of a pod: when its kubelet was last asked to renew its files.
 pub const FILES_REQUESTED: &str = "kubernetes.lol/files-requested";
 

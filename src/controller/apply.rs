@@ -239,6 +239,7 @@ impl Executor<'_> {
                 role,
                 deposes: _,
             } => self.label(name, uid, *role).await,
+            Action::RefreshSlice { name, emptied } => self.refresh_slice(name, emptied).await,
             Action::RenewFiles { name, uid, at } => self.renew_files(name, uid, *at).await,
             Action::RecordSeed {
                 status,
@@ -327,6 +328,7 @@ impl Executor<'_> {
             | Action::DeletePod { .. }
             | Action::LabelPod { .. }
             | Action::RecordSeed { .. }
+            | Action::RefreshSlice { .. }
             | Action::RenewFiles { .. } => Ok(()),
         };
         ordered.map_err(|source| Error::Server { step, source })

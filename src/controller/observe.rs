@@ -152,6 +152,8 @@ pub struct Observation {
     pub switchover: Option<String>,
     /// Where Kubernetes' own slices of the Service `pipeline-<NAME>` send those who want the master.
     pub selected: BTreeSet<IpAddr>,
+    /// Those slices.
+    pub master_slices: Vec<Arc<EndpointSlice>>,
     /// The order of a human to change all passwords of the group's own users.
     pub rotation: Option<String>,
 }
@@ -362,6 +364,7 @@ fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
     let order = |annotation: &str| pipeline.annotations().get(annotation).cloned();
     let recorded = status.data_nodes.iter().map(|node| node.uid.as_str());
     let recorded: Vec<&str> = recorded.collect();
+    let master_slices = master_slices(caches, &namespace, &names);
     Observation {
         at: Instant::now(),
         time: Timestamp::now(),
@@ -377,14 +380,15 @@ fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
         kubelets: BTreeMap::new(),
         order: order(label::ACCEPT_DATA_LOSS),
         switchover: order(label::SWITCHOVER_TO),
-        selected: selected(caches, &namespace, &names),
+        selected: selected(&master_slices),
+        master_slices,
         rotation: order(label::ROTATE_PASSWORDS),
         status,
     }
 }
 
-/// The ready pods that the EndpointSlice controller has found for the master's port, also while they are being deleted.
-fn selected(caches: &Caches, namespace: &str, names: &Names) -> BTreeSet<IpAddr> {
+/// The slices that the EndpointSlice controller manages for the master's port.
+fn master_slices(caches: &Caches, namespace: &str, names: &Names) -> Vec<Arc<EndpointSlice>> {
     let service = names.data();
     // Kubernetes copies the labels of a Service to its slices.
     let mut found = caches.slices.of_pipeline(namespace, names.pipeline());
@@ -398,13 +402,20 @@ fn selected(caches: &Caches, namespace: &str, names: &Names) -> BTreeSet<IpAddr>
         };
         is(label::SERVICE_NAME, &service) && is(label::SLICE_MANAGER, label::SLICE_CONTROLLER)
     });
-    let leads_to_master = |slice: &&Arc<EndpointSlice>| {
-        let mut ports = slice.ports.iter().flatten();
-        ports.any(|port| port.name.as_deref() == Some(service::REDIS))
-    };
-    let endpoints = found
+    found.retain(|slice| has_master_port(slice));
+    found
+}
+
+/// Whether a slice of the Service `pipeline-<NAME>` routes the master's port.
+pub(super) fn has_master_port(slice: &EndpointSlice) -> bool {
+    let mut ports = slice.ports.iter().flatten();
+    ports.any(|port| port.name.as_deref() == Some(service::REDIS))
+}
+
+/// The ready pods that the EndpointSlice controller has found for the master's port, also while they are being deleted.
+fn selected(slices: &[Arc<EndpointSlice>]) -> BTreeSet<IpAddr> {
+    let endpoints = slices
         .iter()
-        .filter(leads_to_master)
         .flat_map(|slice| slice.endpoints.iter().flatten());
     endpoints
         .filter(|endpoint| {

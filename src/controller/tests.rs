@@ -33,6 +33,7 @@ mod monitoring;
 mod network;
 mod ownership;
 mod rotation;
+mod slices;
 mod tls;
 mod traces;
 mod turns;

@@ -1,6 +1,6 @@
 //! Writes a Pipeline's objects and pods, and puts each response into the caches.
 //!
-//! Every request is safe to repeat, and none changes an object that has another owner.
+//! Every request is safe to repeat, and none overwrites an object that has another owner.
 
 use k8s_openapi::{
     api::{core::v1::Pod, policy::v1::Eviction},
@@ -110,6 +110,14 @@ impl Writer<'_> {
         } }));
         let adopted = self.patch(&object.id(), &managed(), &patch).await?;
         self.caches.remember(adopted, true);
+        Ok(())
+    }
+
+    /// Merges annotations into those of an object.
+    pub(crate) async fn annotate(&self, id: &ObjectId, annotations: Value) -> kube::Result<()> {
+        let patch = Patch::Merge(json!({ "metadata": { "annotations": annotations } }));
+        let annotated = self.patch(id, &managed(), &patch).await?;
+        self.caches.remember(annotated, false);
         Ok(())
     }
 

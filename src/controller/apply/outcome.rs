@@ -118,6 +118,7 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
         | Action::LabelPod { .. }
         | Action::Promote { .. }
         | Action::RecordSeed { .. }
+        | Action::RefreshSlice { .. }
         | Action::RenewFiles { .. }
         | Action::SeedDuke { .. }
         | Action::SetClientAccess { .. }

@@ -14,7 +14,7 @@ use crate::{
     controller::plan::step::Removal,
     kubernetes::{
         error::is_unknown_kind,
-        kind::{Object, ObjectId},
+        kind::{Kind, Object, ObjectId},
         write::{Creation, Writer},
     },
 };
@@ -97,6 +97,19 @@ impl Executor<'_> {
         let annotations = json!({ "annotations": { (label::FILES_REQUESTED): at.to_string() } });
         let marked = self.writer().mark_pod(name, uid, annotations).await;
         marked.map_err(|source| refused("RenewFiles", name, source))
+    }
+
+    /// Annotates a slice with the version of the emptied one, which this plan may just have written.
+    pub(super) async fn refresh_slice(&self, name: &str, emptied: &str) -> Result<(), Error> {
+        let emptied = self.caches.slices.get(self.namespace, emptied);
+        let version = emptied.and_then(|slice| slice.resource_version());
+        let id = ObjectId {
+            kind: Kind::EndpointSlice,
+            name: name.to_owned(),
+        };
+        let annotations = json!({ (label::REFRESHED_AFTER): version });
+        let annotated = self.writer().annotate(&id, annotations).await;
+        annotated.map_err(|source| refused("RefreshSlice", &id.to_string(), source))
     }
 
     /// Replaces the status of one version of the Pipeline. A patch would cost the API server half as much again, and leave

@@ -22,6 +22,7 @@ use crate::{
     },
 };
 
+mod refresh;
 pub mod renewal;
 pub mod template;
 
@@ -73,13 +74,12 @@ pub fn changes(wanted: Vec<Object>, seen: &Observation, memory: &mut Memory) -> 
     for object in wanted {
         changes.wanted.insert(object.id());
         let kind = object.kind();
-        let Some(step) = change(object, seen, memory) else {
-            continue;
-        };
-        changes.touches_pods |= matches!(kind, Kind::StatefulSet);
         if kind == Kind::EndpointSlice {
-            changes.slices.push(step);
-        } else {
+            let refreshes = refresh::steps(&object, seen);
+            changes.slices.extend(change(object, seen, memory));
+            changes.slices.extend(refreshes);
+        } else if let Some(step) = change(object, seen, memory) {
+            changes.touches_pods |= kind == Kind::StatefulSet;
             changes.others.push(step);
         }
     }

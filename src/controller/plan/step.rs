@@ -99,6 +99,13 @@ pub enum Action {
         /// When that is asked.
         at: Timestamp,
     },
+    /// Touch an EndpointSlice that Kubernetes manages, so that proxies read its endpoints again.
+    RefreshSlice {
+        /// The slice's name.
+        name: String,
+        /// The name of the operator's slice that was emptied.
+        emptied: String,
+    },
     /// Give a Duke memory of the group.
     SeedDuke {
         /// The Duke.
@@ -195,6 +202,7 @@ impl Action {
             Self::LabelPod { .. } => "LabelPod",
             Self::Promote { .. } => "Promote",
             Self::RecordSeed { .. } => "RecordSeed",
+            Self::RefreshSlice { .. } => "RefreshSlice",
             Self::RenewFiles { .. } => "RenewFiles",
             Self::SeedDuke { .. } => "SeedDuke",
             Self::SetClientAccess { .. } => "SetClientAccess",
@@ -231,6 +239,7 @@ impl Action {
             | Self::DeletePod { .. }
             | Self::LabelPod { .. }
             | Self::RecordSeed { .. }
+            | Self::RefreshSlice { .. }
             | Self::RenewFiles { .. } => None,
         }
     }
@@ -247,7 +256,7 @@ impl Action {
         let is_slice = self
             .object()
             .is_some_and(|object| matches!(object, Object::EndpointSlice(_)));
-        is_slice || matches!(self, Self::LabelPod { .. })
+        is_slice || matches!(self, Self::LabelPod { .. } | Self::RefreshSlice { .. })
     }
 
     /// The object of ours that is written, as it is wanted.
@@ -262,6 +271,7 @@ impl Action {
             | Self::LabelPod { .. }
             | Self::Promote { .. }
             | Self::RecordSeed { .. }
+            | Self::RefreshSlice { .. }
             | Self::RenewFiles { .. }
             | Self::SeedDuke { .. }
             | Self::SetClientAccess { .. }
@@ -294,6 +304,9 @@ impl Action {
             Self::LabelPod {
                 name, uid, role, ..
             } => Some((format!("label Pod/{name}"), format!("{role:?} {uid}"))),
+            Self::RefreshSlice { name, .. } => {
+                Some((format!("refresh EndpointSlice/{name}"), String::new()))
+            }
             // One that is refused is the same request whenever it is made.
             Self::RenewFiles { name, uid, at: _ } => {
                 Some((format!("renew Pod/{name}"), uid.clone()))
@@ -337,6 +350,7 @@ impl Action {
             | Self::DeletePod { .. }
             | Self::DeleteUser { .. }
             | Self::FailOver { .. }
+            | Self::RefreshSlice { .. }
             | Self::RenewFiles { .. }
             | Self::SeedDuke { .. }
             | Self::SetClientAccess { .. }

@@ -71,6 +71,7 @@ pub fn of_step(step: &Step) -> Option<Event> {
         | Action::Create(_)
         | Action::LabelPod { .. }
         | Action::Promote { .. }
+        | Action::RefreshSlice { .. }
         | Action::RenewFiles { .. }
         | Action::SeedDuke { .. }
         | Action::SetClientAccess { .. }

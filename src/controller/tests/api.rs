@@ -42,6 +42,7 @@ struct State {
     forbidden: Vec<String>,
     eviction_refusal: Option<EvictionRefusal>,
     version: u64,
+    history: Vec<Value>,
     requests: Vec<String>,
     fault: Option<(usize, Fault)>,
 }
@@ -136,6 +137,11 @@ impl Api {
     /// All objects by path.
     pub(super) fn objects(&self) -> BTreeMap<String, Value> {
         self.0.lock().unwrap().objects.clone()
+    }
+
+    /// Every stored version of every object, in the order in which a watch delivers them.
+    pub(super) fn history(&self) -> Vec<Value> {
+        self.0.lock().unwrap().history.clone()
     }
 
     /// All requests so far.
@@ -309,6 +315,7 @@ impl State {
             object["metadata"]["uid"] = json!(format!("uid-{version}"));
         }
         self.objects.insert(path.to_owned(), object.clone());
+        self.history.push(object.clone());
         object
     }
 }

@@ -183,6 +183,7 @@ impl Scene {
             order: None,
             switchover: None,
             selected: [node(0).ip()].into(),
+            master_slices: Vec::new(),
             rotation: None,
         };
         let mut scene = Self {

@@ -17,6 +17,7 @@ fn line(step: &Step) -> String {
         Action::Adopt { object, .. } | Action::Apply(object) | Action::Create(object) => {
             format!("{name} {}", object.id())
         }
+        Action::RefreshSlice { name: slice, .. } => format!("{name} {slice}"),
         Action::DeleteObject { id, .. } => format!("{name} {id}"),
         Action::DeletePod { name: pod, .. } | Action::RenewFiles { name: pod, .. } => {
             format!("{name} {pod}")
