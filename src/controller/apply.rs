@@ -25,6 +25,7 @@ use super::{
 use crate::{
     api::label::ROLE_MASTER,
     kubernetes::{
+        drift::baseline::Deviations,
         kind::{Kind, Object},
         ownership::Owner,
         store::Caches,
@@ -151,7 +152,10 @@ impl Executor<'_> {
                 };
                 self.metrics.stepped(name, counted);
                 match outcome {
-                    Ok(()) => {
+                    Ok(rewritten) => {
+                        if let Some(object) = step.action.object() {
+                            memory.baselines.note_response(object.id(), rewritten);
+                        }
                         info!(step = name, why = step.why, "took a step");
                         execution.done.push(step);
                     }
@@ -186,7 +190,7 @@ impl Executor<'_> {
         &self,
         batch: &'s [Step],
         memory: &Memory,
-    ) -> Vec<(&'s Step, Result<(), Error>)> {
+    ) -> Vec<(&'s Step, Result<Deviations, Error>)> {
         let mut by_server: BTreeMap<Option<SocketAddr>, Vec<&Step>> = BTreeMap::new();
         for step in batch {
             by_server
@@ -218,15 +222,18 @@ impl Executor<'_> {
         outcomes.into_iter().flatten().collect()
     }
 
-    async fn execute_step(&self, action: &Action, memory: &Memory) -> Result<(), Error> {
-        match action {
+    /// Returns what admission rewrote, if the step writes an object.
+    async fn execute_step(&self, action: &Action, memory: &Memory) -> Result<Deviations, Error> {
+        let taken = match action {
             Action::Adopt {
                 object,
                 uid,
                 resource_version,
             } => self.adopt(object, uid, resource_version).await,
-            Action::Apply(object) => self.apply(object).await,
-            Action::Create(object) => self.create(object, memory.is_foreign(&object.id())).await,
+            Action::Apply(object) => return self.apply(object).await,
+            Action::Create(object) => {
+                return self.create(object, memory.is_foreign(&object.id())).await;
+            }
             Action::DeleteObject {
                 id,
                 uid,
@@ -260,7 +267,8 @@ impl Executor<'_> {
             | Action::TellNodes { .. }
             | Action::TellPasswords { .. }
             | Action::TellRoster { .. } => self.command_server(action).await,
-        }
+        };
+        taken.map(|()| Deviations::default())
     }
 
     /// Steps at data nodes and Dukes.

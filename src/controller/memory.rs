@@ -17,6 +17,7 @@ use crate::{
     api::names::Names,
     kubernetes::{
         backoff::{Refusal, doubled},
+        drift::baseline::Baselines,
         kind::{Kind, ObjectId},
     },
     redis_client::duke::Member,
@@ -246,6 +247,8 @@ pub struct Memory {
     pub warnings: BTreeMap<String, Warning>,
     /// The hash of each object as it was written last.
     pub written: BTreeMap<ObjectId, String>,
+    /// What admission rewrote in the objects.
+    pub(crate) baselines: Baselines,
     /// Objects that somebody else changed.
     pub drifts: BTreeMap<ObjectId, Drift>,
     /// Requests to the API server that were not accepted, by what they are about.

@@ -5,6 +5,8 @@
 
 use serde_json::Value;
 
+pub(crate) mod baseline;
+
 /// Keys below which numbers and texts are Kubernetes quantities (`1000m` = `1`).
 const QUANTITIES: [&str; 4] = ["limits", "requests", "sizeLimit", "storage"];
 

@@ -14,6 +14,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use super::{
+    drift::baseline::Deviations,
     error::{has_two_budgets, is_conflict, is_gone},
     kind::{Kind, Object, ObjectId},
     ownership::{Owner, Ownership},
@@ -27,8 +28,8 @@ const NEVER: &str = "1";
 
 /// The outcome of an attempt to create an object.
 pub(crate) enum Creation {
-    /// It did not exist.
-    Created,
+    /// It did not exist. Admission rewrote these fields.
+    Created(Deviations),
     /// It existed without its labels or its owner, and has them back.
     Adopted,
     /// Another owner's object has the name; the clause says how that is known.
@@ -44,12 +45,14 @@ pub(crate) struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// Applies an owned object, taking over fields that others have changed.
-    pub(crate) async fn apply(&self, object: &Object) -> kube::Result<()> {
+    /// Applies an owned object, taking over fields that others have changed. Returns what admission
+    /// rewrote.
+    pub(crate) async fn apply(&self, object: &Object) -> kube::Result<Deviations> {
         let patch = Patch::Apply(object.to_value().map_err(kube::Error::SerdeError)?);
         let applied = self.patch(&object.id(), &managed().force(), &patch).await?;
+        let rewritten = Deviations::of(object, &applied);
         self.caches.remember(applied, false);
-        Ok(())
+        Ok(rewritten)
     }
 
     /// Creates an object. If a foreign object had the name at the last attempt, looks before writing.
@@ -91,8 +94,9 @@ impl Writer<'_> {
         object.meta_mut().resource_version = Some(NEVER.to_owned());
         let patch = Patch::Apply(object.to_value().map_err(kube::Error::SerdeError)?);
         let created = self.patch(&object.id(), &managed(), &patch).await?;
+        let rewritten = Deviations::of(&object, &created);
         self.caches.remember(created, true);
-        Ok(Creation::Created)
+        Ok(Creation::Created(rewritten))
     }
 
     /// Restores an object's labels and owner. Its content, such as passwords, is kept.

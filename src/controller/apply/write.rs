@@ -13,6 +13,7 @@ use crate::{
     api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label},
     controller::plan::step::Removal,
     kubernetes::{
+        drift::baseline::Deviations,
         error::is_unknown_kind,
         kind::{Kind, Object, ObjectId},
         write::{Creation, Writer},
@@ -42,15 +43,20 @@ impl Executor<'_> {
         taken.map_err(|source| refused("DeletePod", name, source))
     }
 
-    pub(super) async fn apply(&self, object: &Object) -> Result<(), Error> {
+    pub(super) async fn apply(&self, object: &Object) -> Result<Deviations, Error> {
         let applied = self.writer().apply(object).await;
         applied.map_err(|source| refused("Apply", &object.id().to_string(), source))
     }
 
-    pub(super) async fn create(&self, object: &Object, was_foreign: bool) -> Result<(), Error> {
+    pub(super) async fn create(
+        &self,
+        object: &Object,
+        was_foreign: bool,
+    ) -> Result<Deviations, Error> {
         let target = object.id().to_string();
         match self.writer().create(object, was_foreign).await {
-            Ok(Creation::Created | Creation::Adopted) => Ok(()),
+            Ok(Creation::Created(rewritten)) => Ok(rewritten),
+            Ok(Creation::Adopted) => Ok(Deviations::default()),
             Ok(Creation::Foreign(why)) => Err(Error::Foreign { target, why }),
             Err(source) => Err(refused("Create", &target, source)),
         }

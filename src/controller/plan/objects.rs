@@ -16,10 +16,7 @@ use crate::{
         memory::{Drift, Memory},
         observe::Observation,
     },
-    kubernetes::{
-        drift,
-        kind::{Kind, Object, ObjectId},
-    },
+    kubernetes::kind::{Kind, Object, ObjectId},
 };
 
 mod refresh;
@@ -159,10 +156,7 @@ fn difference(
     // This version is put back once: what the API server itself writes differently from what was asked for must not be
     // written again and again.
     memory.verified.insert(id.clone(), version);
-    let (Ok(wanted), Ok(live)) = (wanted.to_value(), live.to_value()) else {
-        return None;
-    };
-    let Some(field) = drift::difference(&wanted, &live) else {
+    let Some(field) = memory.baselines.drift(wanted, live) else {
         memory.is_as_written(&id, now);
         return None;
     };
@@ -181,12 +175,19 @@ pub struct Troubles {
     pub refused: Vec<String>,
     /// Objects that somebody changes whenever they are put back.
     pub contested: Vec<String>,
+    /// What admission rewrote. The operator reports it and leaves it.
+    pub rewritten: Vec<String>,
 }
 
 /// What keeps objects from being as they are wanted.
 #[must_use]
 pub fn troubles(changes: &Changes, memory: &Memory) -> Troubles {
+    let rewritten = changes.wanted.iter().filter_map(|id| {
+        let paths = memory.baselines.rewritten(id)?;
+        Some(format!("admission control rewrote {paths} of {id}"))
+    });
     let mut troubles = Troubles {
+        rewritten: rewritten.collect(),
         contested: contested(&changes.wanted, memory),
         ..Troubles::default()
     };

@@ -318,6 +318,7 @@ fn objects(troubles: &Troubles) -> Verdict {
         foreign,
         refused,
         contested,
+        rewritten,
     } = troubles;
     for (reason, sentences) in [
         (Reason::ForeignObject, foreign),
@@ -328,7 +329,9 @@ fn objects(troubles: &Troubles) -> Verdict {
             return verdict(kind, false, reason, sentences.join("; "));
         }
     }
-    verdict(kind, true, Reason::AsWanted, "all objects are as wanted")
+    let mut clauses = vec!["all objects are as wanted"];
+    clauses.extend(rewritten.iter().map(String::as_str));
+    verdict(kind, true, Reason::AsWanted, clauses.join("; "))
 }
 
 fn master(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {

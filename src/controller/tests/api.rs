@@ -103,8 +103,9 @@ impl Api {
         state
             .insisted
             .insert(path.to_owned(), (field.to_owned(), value));
-        let object = state.objects[path].clone();
-        state.store(path, object);
+        if let Some(object) = state.objects.get(path).cloned() {
+            state.store(path, object);
+        }
     }
 
     /// From now on a field of an object is another one after each write.

@@ -378,3 +378,37 @@ async fn what_the_api_server_refuses_is_asked_for_with_pauses_and_told() {
         "{message}"
     );
 }
+
+/// As on GKE Autopilot. Each status update gives the Deployment a new version to compare.
+#[tokio::test]
+async fn resources_that_admission_raises_are_reported_and_not_repaired() {
+    let api = cluster(&json!({}));
+    let request = "/spec/template/spec/containers/0/resources/requests/memory";
+    api.insist(DEPLOYMENT, request, json!("512Mi"));
+    // The first operator learns of it by creating the object, a restarted one by one more apply.
+    for _ in 0..2 {
+        let (mut context, before) = (operator(&api), api.count(DEPLOYMENT));
+        for replicas in 0..5 {
+            settle(&context, &api).await;
+            api.edit(DEPLOYMENT, |it| it["status"]["replicas"] = json!(replicas));
+            context.caches = caches(&api);
+        }
+        assert_eq!(api.count(DEPLOYMENT) - before, 1);
+        let (reason, message) = condition(&api, "ObjectsApplied");
+        assert_eq!(reason, "AsWanted");
+        assert!(
+            message.contains("requests.memory of Deployment/"),
+            "{message}"
+        );
+
+        let image = "/spec/template/spec/containers/0/image";
+        let wanted = api.objects()[DEPLOYMENT]["spec"].clone();
+        api.edit(DEPLOYMENT, |it| {
+            *it.pointer_mut(image).unwrap() = json!("odd:1")
+        });
+        context.caches = caches(&api);
+        settle(&context, &api).await;
+        assert_eq!(api.objects()[DEPLOYMENT]["spec"], wanted, "real drift");
+        assert_eq!(api.count(DEPLOYMENT) - before, 2);
+    }
+}
