@@ -31,7 +31,7 @@ pub enum ConditionType {
     ConfigApplied,
     /// Every pod is of the present revision and number.
     Updated,
-    /// No node holds more Dukes than the group can lose; `Ready` does not depend on it.
+    /// No node holds all copies of the data or too many Dukes; `Ready` does not depend on it.
     Spread,
     /// All of the above.
     Ready,
@@ -94,6 +94,10 @@ pub enum Reason {
     RollingUpdate,
     /// One node holds a majority of the Dukes while another is free.
     NodeCrowded,
+    /// One node holds every copy of the data.
+    SingleNode,
+    /// One zone holds every copy of the data although the cluster has other zones.
+    SingleZone,
     /// Pods would be made otherwise by this version of the operator, which waits for the next change.
     UpdateAvailable,
     /// The group has no master yet and is being given one.
@@ -166,6 +170,8 @@ impl Reason {
             Self::Scaling => "Scaling",
             Self::RollingUpdate => "RollingUpdate",
             Self::NodeCrowded => "NodeCrowded",
+            Self::SingleNode => "SingleNode",
+            Self::SingleZone => "SingleZone",
             Self::UpdateAvailable => "UpdateAvailable",
             Self::Seeding => "Seeding",
             Self::FailingOver => "FailingOver",

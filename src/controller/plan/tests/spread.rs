@@ -137,3 +137,34 @@ fn the_operator_takes_itself_for_cut_off_when_most_nodes_with_ready_pods_are_sil
         "Kubernetes misses it, too"
     );
 }
+
+#[test]
+fn all_copies_on_one_node_are_reported_and_the_group_stays_ready() {
+    let mut scene = placed(["a"; 3], ["a"; 3]);
+    let (reason, message, phase) = scene.said(ConditionType::Spread);
+    assert_eq!((&*reason, phase), ("SingleNode", crate::api::Phase::Ready));
+    assert!(message.contains("node a"), "{message}");
+    assert_eq!(scene.plan().requeue, super::super::LATER);
+    for mut scene in [
+        placed(["a", "a", "b"], ["a", "b", "c"]),
+        Scene::settled(1, 1),
+    ] {
+        assert_eq!(scene.said(ConditionType::Spread).0, "AsWanted");
+    }
+}
+
+#[test]
+fn all_copies_in_one_zone_are_reported_only_if_there_is_another() {
+    for (data, duke, reason) in [
+        (["x", "x", "x"], "y", "SingleZone"),
+        (["x", "x", "x"], "x", "AsWanted"),
+        (["x", "x", "y"], "y", "AsWanted"),
+    ] {
+        let mut scene = placed(["a", "b", "c"], ["d", "b", "c"]);
+        for (ordinal, zone) in (0..).zip(data) {
+            scene.pod(ordinal).facts.zone = Some(zone.to_owned());
+        }
+        scene.duke(0).facts.zone = Some(duke.to_owned());
+        assert_eq!(scene.said(ConditionType::Spread).0, reason);
+    }
+}
