@@ -52,6 +52,7 @@ pub mod client_access;
 pub mod desired_state;
 pub mod memory;
 pub mod observe;
+mod pacing;
 mod pass;
 pub mod plan;
 pub mod report;
@@ -63,6 +64,9 @@ pub use crate::kubernetes::{backoff, cache, drift, kind as object, ownership, st
 
 /// How many Pipelines have a whole pass at once.
 const CONCURRENCY: usize = 16;
+
+/// How many Pipelines with unresponsive pods have one besides. Those passes mostly wait for timeouts.
+const UNRESPONSIVE_CONCURRENCY: usize = 64;
 
 /// The longest pause after a failed pass: a failed pass may have left a server unasked.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
@@ -165,6 +169,8 @@ struct Context {
     /// Whole passes have their turns in the order in which they came. With the limit of `kube` the same few would have all, if
     /// they are slow and soon due again, as after the loss of a node.
     turns: Semaphore,
+    /// A separate queue for groups with unresponsive pods, so that they do not delay the others.
+    unresponsive_turns: Semaphore,
 }
 
 /// What the controller needs from outside.
@@ -240,6 +246,7 @@ impl Controller {
             defaults,
             caches,
             turns: Semaphore::new(CONCURRENCY),
+            unresponsive_turns: Semaphore::new(UNRESPONSIVE_CONCURRENCY),
         });
         Self {
             context,
@@ -274,6 +281,7 @@ impl Controller {
         let stopped = async {
             stop.cancelled().await;
             context.turns.close();
+            context.unresponsive_turns.close();
         };
         let queue = woken
             .take_until(stopped)

@@ -219,6 +219,8 @@ pub struct Memory {
     pub unfit_since: Option<Instant>,
     /// Whether the operator [reached](Observation::is_in_reach) the group when it last looked.
     pub is_in_reach: Option<bool>,
+    /// Whether a request to one of its pods timed out then.
+    pub(crate) is_unresponsive: bool,
     /// Who has left and is of record still, where writes are confirmed.
     pub departure: Option<Departure>,
     /// What was tried against one node's holding a majority of the Dukes.

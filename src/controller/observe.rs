@@ -68,6 +68,10 @@ pub enum Answer<T> {
 }
 
 impl<T> Answer<T> {
+    fn is_timeout(&self) -> bool {
+        matches!(self, Self::Missing(Error::Silent { .. }))
+    }
+
     /// The answer, if there is one.
     pub fn given(&self) -> Option<&T> {
         match self {
@@ -182,6 +186,12 @@ impl Observation {
     pub fn anyone_answers(&self) -> bool {
         self.data.iter().any(|pod| pod.answer.given().is_some())
             || self.dukes.iter().any(|pod| pod.answer.given().is_some())
+    }
+
+    /// Whether a request to any pod timed out.
+    pub(super) fn has_timeouts(&self) -> bool {
+        self.data.iter().any(|pod| pod.answer.is_timeout())
+            || self.dukes.iter().any(|pod| pod.answer.is_timeout())
     }
 
     /// The processes of data servers that answer, but do not tell who may log in.

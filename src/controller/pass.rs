@@ -3,7 +3,10 @@
 //! A Duke's `+switch-master` interrupts a pass that is still asking: slices, labels and status follow
 //! the switch at once, without waiting for a turn, and the pass begins anew.
 
-use std::{collections::BTreeSet, time::Instant};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
 use kube::{Api, Resource as _, api::ObjectMeta, runtime::controller::Action};
 use tracing::debug;
@@ -15,6 +18,7 @@ use super::{
     group,
     memory::Inquiry,
     observe::{self, warning},
+    pacing,
     plan::{self, Halt, Plan},
     report::{self, EventSink},
 };
@@ -29,13 +33,18 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
     let group = group(&context.groups, key);
     loop {
         let switched = group.switched().take();
+        let turns = if group.memory().is_unresponsive {
+            &context.unresponsive_turns
+        } else {
+            &context.turns
+        };
         let _turn = if switched.is_some() {
             None
         } else {
             tokio::select! {
                 biased;
                 () = group.wake.notified() => continue,
-                turn = context.turns.acquire() => match turn {
+                turn = turns.acquire() => match turn {
                     Ok(turn) => Some(turn),
                     // The operator ends.
                     Err(_) => return Ok(Action::await_change()),
@@ -80,7 +89,7 @@ fn goes_on(pipeline: &ObjectMeta) -> bool {
 }
 
 /// The newest version of a Pipeline; none once its group goes with it.
-fn newest(key: &NamespacedName, context: &Context) -> Result<Option<Pipeline>, Error> {
+fn newest(key: &NamespacedName, context: &Context) -> Result<Option<Box<Pipeline>>, Error> {
     let (namespace, name) = key;
     let Some(found) = context.caches.pipelines.get(namespace, name) else {
         return Ok(None);
@@ -88,7 +97,8 @@ fn newest(key: &NamespacedName, context: &Context) -> Result<Option<Pipeline>, E
     let pipeline = found.0.clone().map_err(|source| Error::Unreadable {
         source: Box::new(source),
     })?;
-    Ok(Some(pipeline).filter(|it| goes_on(&it.metadata)))
+    // Boxed, or the future of every queued pass would reserve the space.
+    Ok(Some(Box::new(pipeline)).filter(|it| goes_on(&it.metadata)))
 }
 
 /// One Pipeline at one moment.
@@ -203,7 +213,17 @@ impl Pass<'_> {
         let requeue = plan.requeue;
         self.carry_out(&plan, questions.credentials.as_ref())
             .await?;
-        Ok(Some(Action::requeue(requeue)))
+        Ok(Some(self.requeue(requeue)))
+    }
+
+    /// Schedules the next poll. A large installation closes an idle group's connections until then,
+    /// because their buffers take more memory than everything else that is kept for the group.
+    fn requeue(&self, planned: Duration) -> Action {
+        let stretched = pacing::stretched(planned, self.context.caches.pipelines.store().len());
+        if stretched.is_some() {
+            self.group.connections.close();
+        }
+        Action::requeue(stretched.unwrap_or(planned))
     }
 
     async fn observe(&self, questions: &observe::Questions) -> observe::Observation {
@@ -214,6 +234,7 @@ impl Pass<'_> {
             let mut memory = self.group.memory();
             memory.reticent = seen.reticent();
             memory.is_in_reach = seen.is_in_reach();
+            memory.is_unresponsive = seen.has_timeouts();
             memory.mark_older_claims(&mut seen, &Names::new(&self.key.1));
         }
         if seen.anyone_answers() {
@@ -283,7 +304,7 @@ impl Pass<'_> {
         let requeue = plan.requeue;
         self.carry_out(&plan, questions.credentials.as_ref())
             .await?;
-        Ok(Action::requeue(requeue))
+        Ok(self.requeue(requeue))
     }
 
     /// Follows the events of all Dukes that have an address.

@@ -64,7 +64,7 @@ const SOON: Duration = Duration::from_millis(400);
 
 /// How soon to look again when all is well, or waits for a person: servers are asked then, never the
 /// API server.
-const LATER: Duration = Duration::from_secs(5);
+pub(super) const LATER: Duration = Duration::from_secs(5);
 
 /// What a plan has to reach: the spec, reduced to what plans look at.
 #[derive(Clone, Debug, Eq, PartialEq)]

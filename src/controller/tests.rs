@@ -65,6 +65,7 @@ fn operator(api: &Api) -> Context {
         listeners: Listeners::new(|_: &NamespacedName, _| {}),
         defaults: Defaults::default(),
         turns: Semaphore::new(1),
+        unresponsive_turns: Semaphore::new(1),
     }
 }
 

@@ -32,6 +32,11 @@ struct Kept {
 }
 
 impl Pool {
+    /// Closes all connections. The next question opens a new one.
+    pub(crate) fn close(&self) {
+        self.kept().clear();
+    }
+
     /// Puts questions to a server; `limit` bounds each of them, as in [`Connection::open`].
     ///
     /// They must be safe to repeat. Whoever stops waiting for the answer leaves the connection to the

@@ -6,9 +6,14 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    io::{self, Read as _},
     sync::Arc,
 };
 
+use flate2::{
+    Compression,
+    bufread::{DeflateDecoder, DeflateEncoder},
+};
 use kube::{Resource, api::ObjectMeta, runtime::watcher::Event};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -17,11 +22,32 @@ use super::{NamespacedName, key};
 /// How many objects of a kind are kept decoded.
 const DECODED_MAX: usize = 128;
 
+/// Objects of at least this many bytes are compressed once a kind has too many to keep decoded.
+const COMPRESS_MIN: usize = 2_048;
+
 /// Names the Pipelines in an object's namespace that the object may belong to.
 pub(in crate::kubernetes) type Owners = fn(&ObjectMeta) -> Vec<&str>;
 
+enum Json {
+    Plain(Box<[u8]>),
+    Compressed(Box<[u8]>),
+}
+
+impl Json {
+    fn unpack<K>(&self, decode: fn(&[u8]) -> serde_json::Result<K>) -> io::Result<K> {
+        match self {
+            Self::Plain(json) => Ok(decode(json)?),
+            Self::Compressed(bytes) => {
+                let mut json = Vec::new();
+                DeflateDecoder::new(&**bytes).read_to_end(&mut json)?;
+                Ok(decode(&json)?)
+            }
+        }
+    }
+}
+
 struct Entry<K> {
-    json: Box<[u8]>,
+    json: Json,
     owners: Box<[String]>,
     decoded: Option<Arc<K>>,
 }
@@ -72,12 +98,23 @@ impl<K: Resource> Index<K> {
         }
     }
 
+    /// Copies the bytes, because shrinking a buffer in place would fragment the heap.
+    fn pack(&self, object: &K) -> io::Result<Json> {
+        let json = (self.encode)(object)?;
+        if json.len() < COMPRESS_MIN || self.entries.len() < DECODED_MAX {
+            return Ok(Json::Plain(json.as_slice().into()));
+        }
+        let mut compressed = Vec::new();
+        DeflateEncoder::new(json.as_slice(), Compression::default())
+            .read_to_end(&mut compressed)?;
+        Ok(Json::Compressed(compressed.as_slice().into()))
+    }
+
     fn insert(&mut self, object: &K) {
         let key = key(object);
         self.unlisted.remove(&key);
-        let json = match (self.encode)(object) {
-            // A copy has no spare capacity, and leaves no hole behind as shrinking would.
-            Ok(json) => json.as_slice().into(),
+        let json = match self.pack(object) {
+            Ok(json) => json,
             Err(error) => return tracing::error!(?key, %error, "failed to cache an object"),
         };
         self.remove(&key);
@@ -120,7 +157,9 @@ impl<K: Resource> Index<K> {
         if entry.decoded.is_some() {
             return entry.decoded.clone();
         }
-        let object = (self.decode)(&entry.json)
+        let object = entry
+            .json
+            .unpack(self.decode)
             .inspect_err(|error| tracing::error!(?key, %error, "failed to read a cached object"))
             .ok()?;
         let object = Arc::clone(entry.decoded.insert(Arc::new(object)));
@@ -160,6 +199,7 @@ mod tests {
         object.metadata.name = Some(name.to_owned());
         object.metadata.namespace = Some("tea".to_owned());
         object.metadata.labels = Some([(label::PIPELINE.to_owned(), pipeline.to_owned())].into());
+        object.data = Some([("file".to_owned(), name.repeat(COMPRESS_MIN))].into());
         object
     }
 
@@ -192,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn the_number_of_decoded_objects_is_bounded() {
+    fn the_number_of_decoded_and_uncompressed_objects_is_bounded() {
         let mut index = Index::new(by_label);
         let all = (0..DECODED_MAX * 2).map(|number| object(&number.to_string(), "green"));
         for object in all.clone() {
@@ -203,5 +243,10 @@ mod tests {
         }
         let decoded = index.entries.values().filter(|it| it.decoded.is_some());
         assert_eq!(decoded.count(), DECODED_MAX);
+        let plain = index
+            .entries
+            .values()
+            .filter(|it| matches!(it.json, Json::Plain(_)));
+        assert_eq!(plain.count(), DECODED_MAX);
     }
 }
