@@ -222,7 +222,7 @@ pub fn plan(
         endpoints: roles::endpoints(&now),
         data: scale::data_now(&now),
         dukes: membership::dukes_now(&now),
-        has_blank_dukes: now.is_fresh() || now.cannot_be_seeded(),
+        has_blank_dukes: membership::may_replace_all(&now),
         durability: now.durability(),
         budget_closed: disruption::may_be_evicted(&now).err(),
         duke_budget_closed: membership::may_be_evicted(&now).err(),

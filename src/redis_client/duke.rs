@@ -17,6 +17,7 @@ pub use self::known_node::KnownNode;
 use super::{Connection, Credentials, Error};
 
 mod known_node;
+mod legacy;
 
 /// The name under which clients know the group's master.
 pub const MASTER_NAME: &str = "mymaster";
@@ -214,7 +215,8 @@ pub async fn tell_roster(
     command.arg("ROSTER").arg(roster.generation);
     command.arg(roster.number);
     add_members(&mut command, roster.quorum, &roster.members);
-    order(address, credentials, &command, limit).await
+    let fallback = |duke: &DukeReport| legacy::members(duke, roster.quorum, &roster.members);
+    order_or(address, credentials, &command, fallback, limit).await
 }
 
 fn add_members(command: &mut redis::Cmd, quorum: u32, members: &[Member]) {
@@ -240,7 +242,8 @@ pub async fn tell_nodes(
     for node in nodes {
         command.arg(node.to_string());
     }
-    order(address, credentials, &command, limit).await
+    let fallback = |_: &DukeReport| vec![legacy::nodes(nodes)];
+    order_or(address, credentials, &command, fallback, limit).await
 }
 
 /// Gives a Duke memory of the group, which has these Dukes from now on.
@@ -261,8 +264,11 @@ pub async fn seed(
         .arg(seed.master.ip().to_string())
         .arg(seed.master.port())
         .arg(seed.epoch);
+    let short = command.clone();
     add_members(&mut command, quorum, members);
-    order(address, credentials, &command, limit).await
+    let fallback =
+        |duke: &DukeReport| [legacy::members(duke, quorum, members), vec![short]].concat();
+    order_or(address, credentials, &command, fallback, limit).await
 }
 
 /// Changes one Sentinel setting of a living Duke.
@@ -322,8 +328,31 @@ async fn order(
     connection.ask::<()>(command).await
 }
 
+/// Sends `command`. If a [legacy] Duke rejects it, sends the commands of `fallback` instead.
+async fn order_or(
+    address: SocketAddr,
+    credentials: &Credentials,
+    command: &redis::Cmd,
+    fallback: impl FnOnce(&DukeReport) -> Vec<redis::Cmd>,
+    limit: Duration,
+) -> Result<(), Error> {
+    let connection = Connection::open(address, credentials, limit).await?;
+    let outcome = connection.ask::<()>(command).await;
+    let refusal = outcome.as_ref().err().and_then(Error::answer);
+    if refusal.is_some_and(|text| text.starts_with("ERR"))
+        && let Ok(duke) = fetch_report(&connection).await
+        && duke.is_legacy()
+    {
+        for command in fallback(&duke) {
+            connection.ask::<()>(&command).await?;
+        }
+        return Ok(());
+    }
+    outcome
+}
+
 /// Reads the flat key–value array of `DUKE STATUS`.
-fn read_status(answer: &Value) -> Result<DukeReport, String> {
+fn read_fields(answer: &Value) -> Result<BTreeMap<String, &Value>, String> {
     let Value::Array(items) = answer else {
         return Err("the status is no array".to_owned());
     };
@@ -334,6 +363,11 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
         };
         fields.insert(text(key)?, value);
     }
+    Ok(fields)
+}
+
+fn read_status(answer: &Value) -> Result<DukeReport, String> {
+    let fields = read_fields(answer)?;
     let word = |key: &str| {
         fields
             .get(key)
@@ -360,7 +394,7 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
     let members = rows(fields.get("members").copied())?;
     let former = read_members(&rows(fields.get("former-members").copied())?)?;
     let former_version = version(&word("former-roster")?)?;
-    Ok(DukeReport {
+    let report = DukeReport {
         id: word("myid")?,
         memory: word("memory")? == "yes",
         generation: number("generation")?,
@@ -390,7 +424,11 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
         passwords: word("passwords")?,
         account: read_account(&word("made-because")?, fields.get("made-within").copied())?,
         given_up_bytes: word("given-up-bytes")?.parse().ok(),
-    })
+    };
+    if fields.contains_key("size") && !fields.contains_key("roster") {
+        return Ok(report.into_legacy());
+    }
+    Ok(report)
 }
 
 /// How the master came about, if there are stages.

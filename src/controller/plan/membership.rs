@@ -221,6 +221,12 @@ pub fn dukes_are_updated(now: &Situation<'_>, deployment: Option<&Deployment>) -
     })
 }
 
+/// Whether an update may replace all Dukes at once. Either they have no election state, or they are of the first release and
+/// cannot pass it on to later Dukes. The operator then bootstraps the new Dukes with the running master.
+pub(super) fn may_replace_all(now: &Situation<'_>) -> bool {
+    now.is_fresh() || now.cannot_be_seeded() || now.answering().any(|(_, duke)| duke.is_legacy())
+}
+
 /// How many Dukes there should be for the moment: on the way down one less at a time, so that the
 /// ones that stay are always a majority of those on the list.
 #[must_use]

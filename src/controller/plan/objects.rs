@@ -19,6 +19,7 @@ use crate::{
     kubernetes::kind::{Kind, Object, ObjectId},
 };
 
+mod legacy;
 mod refresh;
 pub mod renewal;
 pub mod template;
@@ -262,6 +263,7 @@ pub fn surplus(
         .filter(|(id, live)| !wanted.contains(id) && live.meta().deletion_timestamp.is_none())
         // Passwords and keys are never deleted by us.
         .filter(|(id, _)| id.kind != Kind::Secret || may_go(id))
+        .filter(|(id, _)| !legacy::is_master_service(id, &requirements.names))
         .map(|(id, live)| {
             let action = Action::DeleteObject {
                 id: id.clone(),

@@ -18,6 +18,7 @@ use k8s_openapi::api::{
 use kube::ResourceExt as _;
 use serde_json::Value;
 
+use super::legacy;
 use crate::{
     api::label::{MADE_FOR, RESTARTED_AT, TEMPLATE},
     controller::observe::Observation,
@@ -32,7 +33,7 @@ use crate::{
 /// objects have a newer one waiting.
 pub fn keep(objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
     let mut behind = Vec::new();
-    for object in objects {
+    for object in &mut *objects {
         let (Some(drawn), Some(asked)) = (template(object).cloned(), made_for(object)) else {
             continue;
         };
@@ -42,7 +43,9 @@ pub fn keep(objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
             .filter(|live| match made_for(live) {
                 Some(then) => then == asked,
                 None => seen.status.observed_generation == seen.spec_generation,
-            });
+            })
+            // Agents cannot log in to such Dukes, so new data pods need new Dukes. The StatefulSet is rendered first.
+            .filter(|live| !legacy::runs_legacy_dukes(live) || behind.contains(&Kind::StatefulSet));
         let kept = match live.map(in_force) {
             Some(InForce::Rendered(kept)) => {
                 if kept != drawn {
@@ -60,6 +63,7 @@ pub fn keep(objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
         };
         set(object, kept);
     }
+    legacy::restrict_duke_config(objects);
     behind
 }
 
