@@ -75,51 +75,51 @@ pub struct Purpose<'a> {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Fault {
     /// It was valid once.
-    #[error("tls.crt, or the authority that vouches for it, has expired; renew it")]
+    #[error("tls.crt or its CA has expired; renew it")]
     Expired,
     /// It belongs to another key.
-    #[error("tls.key is not the key of tls.crt; write both of one certificate")]
+    #[error("tls.key does not match tls.crt; provide the certificate's own private key")]
     KeyMismatch,
     /// There is no authority in the text.
-    #[error("ca.crt holds no certificate that can be read; write that of the authority into it")]
+    #[error("ca.crt contains no readable certificate; provide the CA certificate in PEM format")]
     NoAuthority,
     /// There is no certificate in the text.
-    #[error("tls.crt holds no certificate that can be read; write it in PEM")]
+    #[error("tls.crt contains no readable certificate; provide it in PEM format")]
     NoCertificate,
     /// There is no key in the text.
-    #[error("tls.key holds no private key that can be read; write it in PEM, not encrypted")]
+    #[error("tls.key contains no readable private key; provide it unencrypted, in PEM format")]
     NoKey,
     /// The authorities lead to nobody who vouches for himself.
     #[error(
-        "ca.crt lacks the self-signed certificate at the upper end of the chain, without which servers believe \
-         nobody; write it into ca.crt, too"
+        "ca.crt lacks the self-signed root CA, which servers need to verify peers; add it to \
+         ca.crt"
     )]
     NoRoot,
     /// It may not be shown by a client.
     #[error(
-        "tls.crt may not be shown to servers, as replicas and Dukes do where spec.tls.clientAuth asks for \
-         certificates; issue it for client authentication, too"
+        "tls.crt is not valid for client authentication, which replicas and Dukes need with \
+         spec.tls.clientAuth; reissue it with that usage"
     )]
     NotForClients,
     /// It is for somebody else.
-    #[error("tls.crt holds no name that is this group's alone; issue it for {0}, too")]
+    #[error("tls.crt contains no DNS name that is unique to this group; reissue it with {0}")]
     OtherName(String),
     /// It vouches for itself, and would be shown to servers.
     #[error(
-        "tls.crt is signed by itself: servers that ask for certificates (spec.tls.clientAuth) could not trust the next \
-         one beside it; have an authority issue it"
+        "tls.crt is self-signed, so it cannot be rotated while spec.tls.clientAuth is set; \
+         use a certificate issued by a CA"
     )]
     SelfSigned,
     /// It will be valid later.
-    #[error("tls.crt is not valid yet; wait, or look at the clock that it was issued by")]
+    #[error("tls.crt is not valid yet; wait, or check the issuer's clock")]
     TooEarly,
     /// Anything else.
     #[error("tls.crt cannot be used ({0}); issue another one")]
     Unusable(String),
     /// No authority in the list vouches for it.
     #[error(
-        "no authority in ca.crt vouches for tls.crt; write that authority into ca.crt, and those between \
-         them into tls.crt"
+        "no CA in ca.crt signed tls.crt; add the root CA to ca.crt and any intermediate CAs \
+         to tls.crt"
     )]
     Untrusted,
 }

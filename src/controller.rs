@@ -75,7 +75,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Some steps could not be taken; each was logged.
-    #[error("{} of {steps} steps failed, first {}", .errors.len(), .errors.first().map_or("none", |error| error.reason()))]
+    #[error("{} of {steps} steps failed (first error: {})", .errors.len(), .errors.first().map_or("none", |error| error.reason()))]
     Incomplete {
         /// How many steps there were.
         steps: usize,
@@ -83,13 +83,13 @@ pub enum Error {
         errors: Vec<apply::Error>,
     },
     /// The status could not be written.
-    #[error("the status was not accepted")]
+    #[error("failed to update the status")]
     Report {
         /// Why not.
         source: apply::Error,
     },
     /// The object cannot be read as a Pipeline at all.
-    #[error("the object is no Pipeline")]
+    #[error("the object is not a valid Pipeline")]
     Unreadable {
         /// What is wrong with it.
         source: Box<kube::core::error_boundary::InvalidObject>,
@@ -301,7 +301,7 @@ impl Controller {
                     Err(controller::Error::ObjectNotFound(gone)) => {
                         context.forget(&(gone.namespace.unwrap_or_default(), gone.name));
                     }
-                    Err(error) => debug!(%error, "ended a pass with an error"),
+                    Err(error) => debug!(%error, "reconcile failed"),
                 }
                 std::future::ready(())
             })
@@ -379,7 +379,7 @@ async fn reconcile(guarded: Arc<Guarded>, context: Arc<Context>) -> Result<Actio
 /// When to try again after a failed pass: soon at first, then ever more seldom.
 fn retry(pipeline: &Guarded, error: &Error, context: &Context) -> Action {
     if let Error::Unreadable { source } = error {
-        warn!(error = %source, "left a Pipeline alone that cannot be read");
+        warn!(error = %source, "skipped a Pipeline that cannot be parsed");
         return Action::await_change();
     }
     let meta = pipeline.meta();

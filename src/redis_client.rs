@@ -71,7 +71,7 @@ impl fmt::Debug for Credentials {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Error {
     /// The server answered with an error; its own words.
-    #[error("{address} answered: {message}")]
+    #[error("{address} replied: {message}")]
     Answered {
         /// The server.
         address: SocketAddr,
@@ -79,7 +79,7 @@ pub enum Error {
         message: String,
     },
     /// The server is not what was decided on any more, so it was left alone.
-    #[error("{address} was left alone: {message}")]
+    #[error("the operator did not change {address}: {message}")]
     Changed {
         /// The server.
         address: SocketAddr,
@@ -87,7 +87,7 @@ pub enum Error {
         message: String,
     },
     /// The answer has a shape that the protocol does not have.
-    #[error("{address} sent an answer that cannot be read: {message}")]
+    #[error("{address} sent a malformed reply: {message}")]
     Garbled {
         /// The server.
         address: SocketAddr,
@@ -95,7 +95,7 @@ pub enum Error {
         message: String,
     },
     /// No connection, or it broke before the answer.
-    #[error("{address} is not reachable: {message}")]
+    #[error("{address} is unreachable: {message}")]
     Unreachable {
         /// The server.
         address: SocketAddr,
@@ -103,7 +103,7 @@ pub enum Error {
         message: String,
     },
     /// Nothing came within the time allowed.
-    #[error("{address} did not answer within {} ms", .limit.as_millis())]
+    #[error("{address} did not respond within {} ms", .limit.as_millis())]
     Silent {
         /// The server.
         address: SocketAddr,

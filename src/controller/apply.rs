@@ -58,10 +58,10 @@ fn is_undermined(action: &Action, error: &Error) -> bool {
 fn log_failure(step: &Step, error: &Error) {
     let name = step.action.name();
     if error.is_stale() {
-        debug!(step = name, why = step.why, %error, "looked at something stale");
+        debug!(step = name, why = step.why, %error, "step was based on stale state");
     } else {
         let cause = std::error::Error::source(&error).map(ToString::to_string);
-        warn!(step = name, why = step.why, %error, cause, "failed to take a step");
+        warn!(step = name, why = step.why, %error, cause, "step failed");
     }
 }
 
@@ -156,7 +156,7 @@ impl Executor<'_> {
                         if let Some(object) = step.action.object() {
                             memory.baselines.note_response(object.id(), rewritten);
                         }
-                        info!(step = name, why = step.why, "took a step");
+                        info!(step = name, why = step.why, "step completed");
                         execution.done.push(step);
                     }
                     Err(error) => {

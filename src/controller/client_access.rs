@@ -91,7 +91,7 @@ pub fn decide(auth: &Auth, facts: &Facts<'_>) -> Decision {
         // Clients must be able to learn a password before nobody gets in without it.
         Auth::Generated if facts.has_served && !facts.is_told => Err((
             Reason::NotYet,
-            "the Secret with the clients' password is being made".to_owned(),
+            "the operator is creating the Secret with the client password".to_owned(),
         )),
         Auth::Generated => Ok(facts.generated.clone()),
         Auth::Secret { name, keys } => {
@@ -124,9 +124,9 @@ fn fallback(facts: &Facts<'_>) -> ClientAccess {
 
 fn consequence(access: &ClientAccess) -> &'static str {
     match access {
-        ClientAccess::Open => "until then clients need no password, as before",
+        ClientAccess::Open => "until then clients still need no password",
         ClientAccess::Hashes(hashes) if hashes.is_empty() => "until then no client can log in",
-        ClientAccess::Hashes(_) => "until then the passwords stay that are in force",
+        ClientAccess::Hashes(_) => "until then the current passwords remain valid",
     }
 }
 
@@ -139,13 +139,16 @@ fn passwords<'s>(
 ) -> Result<Vec<&'s [u8]>, (Reason, String)> {
     let unusable = |why: String| (Reason::PasswordUnusable, why);
     match secret {
-        Reading::Unread => Err((Reason::NotYet, format!("Secret/{name} is being read"))),
+        Reading::Unread => Err((
+            Reason::NotYet,
+            format!("the operator is reading Secret/{name}"),
+        )),
         Reading::Missing => Err(unusable(format!(
-            "Secret/{name}, which {field} names, does not exist; make it, or correct the name"
+            "Secret/{name}, referenced by {field}, does not exist; create it, or correct the name"
         ))),
         Reading::Refused(words) => Err(unusable(format!(
-            "Secret/{name}, which {field} names, cannot be read ({words}); it is tried again, and \
-             the operator must be allowed to list and watch Secrets"
+            "Secret/{name}, referenced by {field}, cannot be read ({words}); check that the \
+             operator may list and watch Secrets"
         ))),
         Reading::Found(secret) => {
             let passwords = keys.iter().map(|key| {
@@ -162,20 +165,19 @@ fn password<'s>(secret: &'s Secret, key: &str, field: &str) -> Result<&'s [u8], 
     let data = secret.data.as_ref();
     let Some(found) = data.and_then(|data| data.get(key)) else {
         return Err(format!(
-            "there is no key {key}; add it, or take it out of {field}.keys"
+            "there is no key {key}; add it, or remove it from {field}.keys"
         ));
     };
     match found.0.as_slice() {
-        [] => Err(format!("key {key} is empty; write a password into it")),
+        [] => Err(format!("key {key} is empty; set a password")),
         // Whoever reads the same Secret would send the line break, too, or not: half of all clients
         // would be refused either way.
         [.., b'\n' | b'\r'] => Err(format!(
-            "key {key} ends in a line break, as echo and editors write it; write the password without \
-             one, as printf does"
+            "key {key} ends in a line break; remove it, for example by using printf instead of echo"
         )),
         long if long.len() > PASSWORD_MAX => Err(format!(
-            "key {key} is longer than {PASSWORD_MAX} bytes, which servers take from nobody; write a \
-             shorter password"
+            "key {key} is longer than the server's limit of {PASSWORD_MAX} bytes; use a shorter \
+             password"
         )),
         password => Ok(password),
     }
@@ -269,8 +271,8 @@ mod tests {
         let long = vec![b'x'; PASSWORD_MAX + 1];
         let refused = Reading::Refused("secrets is forbidden".to_owned());
         for (seen, words) in [
-            (Reading::Missing, "does not exist; make it"),
-            (refused, "(secrets is forbidden); it is tried again"),
+            (Reading::Missing, "does not exist; create it"),
+            (refused, "(secrets is forbidden); check that"),
             (secret(&[]), "there is no key old; add it"),
             (secret(&[("old", b"former")]), "there is no key new; add it"),
             (secret(&[("old", b"former"), ("new", b"")]), "new is empty"),
@@ -285,7 +287,7 @@ mod tests {
             let (reason, message) = decision.missing.unwrap();
             assert_eq!(reason, Reason::PasswordUnusable);
             assert!(
-                message.contains(words) && message.ends_with("stay that are in force"),
+                message.contains(words) && message.ends_with("remain valid"),
                 "{message}"
             );
         }

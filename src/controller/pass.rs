@@ -191,7 +191,8 @@ impl Pass<'_> {
         let questions = desired.questions();
         if let Some(finalizers) = kept_by(&self.pipeline.metadata) {
             let message = format!(
-                "the Pipeline was deleted and is kept by {finalizers}; its group goes on as it is until then"
+                "deletion of the Pipeline is waiting for finalizers ({finalizers}); the group keeps \
+                 running until they are removed"
             );
             let halt = Halt::Deletion(&message);
             let kept = self.keep(halt, &desired.wanted, &questions, &desired);

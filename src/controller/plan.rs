@@ -358,11 +358,11 @@ fn rollout_blocker(
     };
     if matches!(seeding, Seeding::Steps(_)) {
         // Whoever is being made master is not replaced in the same breath.
-        return Some("a master is being chosen".to_owned());
+        return Some("the operator is selecting a master".to_owned());
     }
     if let Some(mount) = objects::foreign_mount(names, Kind::StatefulSet, memory) {
         return Some(format!(
-            "pods would mount {mount}, which is somebody else's"
+            "pods would mount {mount}, which does not belong to this Pipeline"
         ));
     }
     if changes.touches_pods {
@@ -373,10 +373,10 @@ fn rollout_blocker(
     let next = rolled.next(now);
     let serves = next.is_some_and(|pod| pod.facts.ready);
     if serves && !membership::dukes_are_updated(now, deployment) {
-        return Some("the Dukes are updated first".to_owned());
+        return Some("waiting for the rolling update of the Dukes".to_owned());
     }
     let is_written = !changes.differs(&files.to_string());
-    (next.is_some() && !is_written).then(|| "its configuration is written first".to_owned())
+    (next.is_some() && !is_written).then(|| "waiting for the ConfigMap to be updated".to_owned())
 }
 
 /// Leaves out what would make pods with files that are not theirs, or passwords that running

@@ -34,7 +34,7 @@ pub async fn write_status(
     if !after.waiting_for.is_empty() {
         debug!(
             waiting = after.waiting_for.join("; "),
-            "left something for later"
+            "reconcile is waiting"
         );
     }
     let nothing = PipelineStatus::default();
@@ -48,10 +48,7 @@ pub async fn write_status(
             .await?;
         let found = Unkept::of(after, written.status.unwrap_or_default());
         if found.is_some() && unkept.is_none() {
-            warn!(
-                "the API server does not keep the whole status: apply the definition of Pipelines that belongs to this \
-                 version of the operator"
-            );
+            warn!("the API server dropped status fields; apply the CRD of this operator version");
         }
         *unkept = found;
     }

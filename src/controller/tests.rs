@@ -352,7 +352,7 @@ async fn a_pod_is_not_taken_beside_one_that_somebody_else_takes() {
         uid: "one".to_owned(),
         removal: Removal::Eviction,
     };
-    let steps = [Step::new(action, "it is of an old revision")];
+    let steps = [Step::new(action, "it runs an outdated revision")];
     let context = operator(&api);
     let executor = executor(&context);
     let (mut memory, at) = (Memory::default(), Instant::now());

@@ -163,12 +163,12 @@ where
                     Err(error) if is_refusal(&error) => {
                         tracing::error!(
                             kind = %K::kind(&()), %error,
-                            "may not see objects of a kind: apply the ClusterRole that belongs to this version"
+                            "watch is forbidden; apply the ClusterRole of this operator version"
                         );
                         None
                     }
                     Err(error) => {
-                        tracing::warn!(kind = %K::kind(&()), %error, "lost a watch");
+                        tracing::warn!(kind = %K::kind(&()), %error, "watch failed, retrying");
                         None
                     }
                 };

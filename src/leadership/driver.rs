@@ -86,7 +86,7 @@ impl Leader {
         info!(
             identity = self.election.identity(),
             lease = self.name,
-            "stood for the lease"
+            "joined the leader election"
         );
         let mut releases = pin!(self.releases());
         loop {
@@ -94,13 +94,13 @@ impl Leader {
                 Ok(pause) => {
                     looked();
                     if self.election.leads(Instant::now()) {
-                        info!(identity = self.election.identity(), "took the lead");
+                        info!(identity = self.election.identity(), "became the leader");
                         return;
                     }
                     drop(tokio::time::timeout(pause, releases.next()).await);
                 }
                 Err(error) => {
-                    warn!(%error, lease = self.name, "failed to look at the lease");
+                    warn!(%error, lease = self.name, "failed to read the lease");
                     tokio::time::sleep(RETRY).await;
                 }
             }
@@ -150,7 +150,7 @@ impl Leader {
         loop {
             match self.renew().await {
                 Ok(taken) => return taken.is_none(),
-                Err(error) => warn!(%error, lease = self.name, "failed to look at the lease"),
+                Err(error) => warn!(%error, lease = self.name, "failed to read the lease"),
             }
             tokio::time::sleep(RETRY).await;
         }
@@ -166,8 +166,8 @@ impl Leader {
         }
         let version = record.resource_version.clone();
         match self.write(Some(version), record.transitions, "").await {
-            Ok(_) => info!(lease = self.name, "gave the lease back"),
-            Err(error) => warn!(%error, lease = self.name, "failed to give the lease back"),
+            Ok(_) => info!(lease = self.name, "released the lease"),
+            Err(error) => warn!(%error, lease = self.name, "failed to release the lease"),
         }
         self.election.depose();
     }

@@ -238,7 +238,8 @@ impl Report {
         let folder = folder.unwrap_or("report").to_owned();
         let shown = file.display();
         let made = OpenOptions::new().write(true).create_new(true).open(file);
-        let made = made.with_context(|| format!("making {shown}; choose another with --file"))?;
+        let made =
+            made.with_context(|| format!("creating {shown}; choose another path with --file"))?;
         self.pack(made, &folder)
             .with_context(|| format!("writing {shown}"))?;
         let files = self.files.iter().map(|(name, text)| {

@@ -187,7 +187,7 @@ async fn subscribe(
     let mut pause = shortest;
     loop {
         if let Err(error) = listen(address, credentials, wake, || pause = shortest).await {
-            debug!(%address, %error, "lost a subscription to a duke");
+            debug!(%address, %error, "lost the subscription to a Duke");
         }
         tokio::time::sleep(pause).await;
         pause = longest.min(pause.saturating_mul(2));

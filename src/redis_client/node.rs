@@ -379,7 +379,7 @@ impl Expected {
             may_be_linked,
         } = self;
         if report.run_id != *run_id {
-            return Some("its process was started anew".to_owned());
+            return Some("its server has restarted".to_owned());
         }
         if report.loading {
             return Some("it is loading its data".to_owned());
@@ -393,13 +393,15 @@ impl Expected {
                 syncing,
             } => {
                 if (*link_up && !may_be_linked) || *syncing {
-                    return Some(format!("it is in touch with a master at {host}:{port}"));
+                    return Some(format!("it is replicating from {host}:{port}"));
                 }
             }
         }
         if report.history.id != *history || report.offset < *offset {
             let (now, at) = (report.history.short(), report.offset);
-            return Some(format!("its data is another, offset {at} of {now}"));
+            return Some(format!(
+                "its data has changed to offset {at} of replication ID {now}"
+            ));
         }
         None
     }
@@ -434,7 +436,7 @@ pub async fn promote(
         .await?;
     let after = read_report(&connection).await?;
     if after.role != Role::Master {
-        return Err(changed("somebody gave it another role".to_owned()));
+        return Err(changed("another client changed its role".to_owned()));
     }
     Ok(())
 }

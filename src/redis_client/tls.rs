@@ -140,7 +140,7 @@ impl Tls {
     pub(crate) async fn connect(&self, server: SocketAddr) -> io::Result<TlsStream<TcpStream>> {
         let identity = self.identity.as_ref();
         let identity = identity.ok_or_else(|| {
-            io::Error::other("it speaks TLS, and the certificate of its group is not known")
+            io::Error::other("it requires TLS, and the operator has no certificate for the group")
         })?;
         let port = match server.port() {
             REDIS_PORT => REDIS_TLS_PORT,

@@ -9,7 +9,7 @@ use crate::{
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The API server refused, or could not be reached.
-    #[error("{step} {target} was not accepted")]
+    #[error("{step} {target} failed")]
     Api {
         /// The kind of step.
         step: &'static str,
@@ -20,8 +20,8 @@ pub enum Error {
     },
     /// An object of the name that we want belongs to somebody else.
     #[error(
-        "{target} exists already and is somebody else's: {why}. It is left as it is; rename or \
-         delete it, or give the Pipeline another name"
+        "{target} already exists and does not belong to this Pipeline: {why}. The operator \
+         will not modify it; rename or delete it, or use another name in the Pipeline"
     )]
     Foreign {
         /// Its kind and name.
@@ -31,8 +31,8 @@ pub enum Error {
     },
     /// The cluster has no such kind of objects.
     #[error(
-        "{target} cannot be made, since this cluster does not know the kind: install what brings it, or take out of the \
-         spec what asks for it"
+        "the operator cannot create {target} because its CRD is not installed; install the \
+         CRD, or disable the feature in the spec"
     )]
     UnknownKind {
         /// Its kind and name.
@@ -45,7 +45,7 @@ pub enum Error {
         step: &'static str,
     },
     /// A data node or Duke refused, or could not be reached.
-    #[error("{step} was not accepted")]
+    #[error("{step} failed")]
     Server {
         /// The kind of step.
         step: &'static str,

@@ -117,11 +117,11 @@ impl PasswordHistory {
             .collect::<BTreeMap<_, _>>()
             .iter()
             .map(|(name, until)| {
-                format!("{name} was written over, and what it had before is valid until {until}")
+                format!("{name} was overwritten, and the previous password is valid until {until}")
             })
             .collect();
-        let remedy = "give clients the new password until then, or end that at once: write it into another key, and name \
-                      that one instead";
+        let remedy = "update clients before then. To revoke the previous password now, move the new one to \
+             another key and reference that key instead";
         (!told.is_empty()).then(|| format!("{}; {remedy}", told.join("; ")))
     }
 

@@ -28,8 +28,8 @@ pub fn decide(user: &User, named: &Reading, in_file: Option<ApplicationUser>) ->
         Err((reason, why)) => {
             let former = in_file.as_ref().map(|former| former.access.clone());
             let consequence = match former {
-                Some(_) => "its passwords stay that are in force",
-                None => "nobody can log in as this user",
+                Some(_) => "the user's current passwords remain valid",
+                None => "this user cannot log in",
             };
             (
                 former,

@@ -159,7 +159,7 @@ fn warning(facts: &Facts<'_>, spec: &TlsSpec, name: &str, offer: &Offer) -> Opti
         None => "renew it".to_owned(),
     };
     Some(format!(
-        "tls.crt of Secret/{name}, or its authority, expires within a week; {remedy}"
+        "tls.crt of Secret/{name}, or its CA, expires within a week; {remedy}"
     ))
 }
 
@@ -267,7 +267,7 @@ fn by_volume(pods: &[Arc<Pod>]) -> (BTreeSet<String>, BTreeSet<IpAddr>) {
 /// What to do when cert-manager does not do its part.
 fn see_certificate(facts: &Facts<'_>) -> String {
     let (name, namespace) = (facts.names.data(), facts.namespace);
-    format!("kubectl describe certificate {name} -n {namespace} says what cert-manager waits for")
+    format!("check cert-manager's progress with kubectl describe certificate {name} -n {namespace}")
 }
 
 /// Whether cert-manager wrote a Secret for this issuer. One of an earlier issuer, or of a group of before, stays until it has
@@ -298,17 +298,22 @@ fn read(facts: &Facts<'_>, name: &str) -> Result<Offer, (Reason, String)> {
         return Err((Reason::NotYet, why));
     }
     let secret = match facts.named {
-        Reading::Unread => return Err((Reason::NotYet, format!("Secret/{name} is being read"))),
+        Reading::Unread => {
+            return Err((
+                Reason::NotYet,
+                format!("the operator is reading Secret/{name}"),
+            ));
+        }
         Reading::Missing => {
             return Err(unusable(format!(
-                "Secret/{name}, which spec.tls.secretName names, does not exist; make it, or correct \
-                 the name"
+                "Secret/{name}, referenced by spec.tls.secretName, does not exist; create it, or \
+                 correct the name"
             )));
         }
         Reading::Refused(words) => {
             return Err(unusable(format!(
-                "Secret/{name} with the group's certificate cannot be read ({words}); it is tried \
-                 again, and the operator must be allowed to list and watch Secrets"
+                "Secret/{name} with the group's certificate cannot be read ({words}); check that the \
+                 operator may list and watch Secrets"
             )));
         }
         Reading::Found(secret) => secret,
@@ -316,7 +321,7 @@ fn read(facts: &Facts<'_>, name: &str) -> Result<Offer, (Reason, String)> {
     let key = |key: &str| {
         tls::text(secret, key).ok_or_else(|| {
             unusable(format!(
-                "Secret/{name}: there is no text in the key {key}; write it"
+                "Secret/{name}: key {key} is missing or is not text; provide it in PEM format"
             ))
         })
     };

@@ -39,9 +39,9 @@ pub async fn ask(client: &Client, nodes: &[String]) -> BTreeMap<String, Kubelet>
         let answer = tokio::time::timeout(ANSWER_LIMIT, ask_one(client, node)).await;
         let kubelet = match answer {
             Ok(Ok(kubelet)) => kubelet,
-            Ok(Err(kube::Error::Api(status))) if status.code == 403 => {
-                Kubelet::Unknown("the operator may not read Nodes and their Leases".to_owned())
-            }
+            Ok(Err(kube::Error::Api(status))) if status.code == 403 => Kubelet::Unknown(
+                "the operator lacks permission to read Nodes and their Leases".to_owned(),
+            ),
             Ok(Err(error)) => Kubelet::Unknown(format!("the Node cannot be read: {error}")),
             Err(_elapsed) => Kubelet::Unknown(silence(ANSWER_LIMIT)),
         };

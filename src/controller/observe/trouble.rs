@@ -26,7 +26,7 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
         return Some(format!("{reason}: {message}"));
     }
     if has_silent_kubelet(pod) {
-        return Some("the kubelet of its node does not report".to_owned());
+        return Some("the kubelet on its node has stopped reporting".to_owned());
     }
     let init = status.init_container_statuses.iter().flatten();
     let containers = status.container_statuses.iter().flatten();
@@ -94,7 +94,7 @@ fn of_container(container: &ContainerStatus) -> Option<String> {
         Some(reason) => {
             let message = message.unwrap_or_default();
             Some(format!(
-                "container {name} is not started, {reason}: {message}"
+                "container {name} cannot start, {reason}: {message}"
             ))
         }
     }
@@ -108,8 +108,8 @@ fn end(state: &ContainerStateTerminated) -> String {
     };
     let code = state.exit_code;
     match last_words(state.message.as_deref().unwrap_or_default()) {
-        words if words.is_empty() => format!("ended with exit code {code}{reason}"),
-        words => format!("ended with exit code {code}{reason}: {words}"),
+        words if words.is_empty() => format!("terminated with exit code {code}{reason}"),
+        words => format!("terminated with exit code {code}{reason}: {words}"),
     }
 }
 
@@ -179,7 +179,7 @@ mod tests {
             ),
             (
                 container(&waits("CrashLoopBackOff", "back-off 20s"), &crashed),
-                "container pipeline ended with exit code 1: *** FATAL CONFIG FILE ERROR (Redis \
+                "container pipeline terminated with exit code 1: *** FATAL CONFIG FILE ERROR (Redis \
                  7.0.15) *** | Reading the configuration file, at line 17 | >>> 'maxmemory 1Gi' | \
                  argument must be a memory value",
             ),
@@ -188,15 +188,14 @@ mod tests {
                     &json!({ "running": {} }),
                     &json!({ "terminated": { "exitCode": 137, "reason": "OOMKilled" } }),
                 ),
-                "container pipeline ended with exit code 137 (OOMKilled)",
+                "container pipeline terminated with exit code 137 (OOMKilled)",
             ),
             (
                 container(
                     &waits("CreateContainerConfigError", "secret \"a\" not found"),
                     &none,
                 ),
-                "container pipeline is not started, CreateContainerConfigError: secret \"a\" not \
-                 found",
+                "container pipeline cannot start, CreateContainerConfigError: secret \"a\" not found",
             ),
         ] {
             assert_eq!(trouble(&status).as_deref(), Some(told));

@@ -53,15 +53,14 @@ pub fn unfinished_log(now: &Situation<'_>, pod: &DataPod) -> Option<String> {
     let report = pod.answer.given().filter(|_| is_wanted)?;
     let name = &pod.facts.name;
     if !keeps_log(report, "yes") {
-        return Some(format!("{name} has yet to begin its log of all writes"));
+        return Some(format!("{name} has not started writing its AOF yet"));
     }
     let is_first = present(now).is_some_and(|files| !writes_log(&files.proven));
     match report.log {
-        WriteLog::BeingWritten if is_first => {
-            Some(format!("{name} is writing its first log of all writes"))
-        }
+        WriteLog::BeingWritten if is_first => Some(format!("{name} is writing its initial AOF")),
         WriteLog::Failed if is_first => Some(format!(
-            "{name} could not write its first log of all writes, and tries again; see that its volume has room"
+            "{name} failed to write its initial AOF and is retrying; check the free space on its \
+             volume"
         )),
         WriteLog::AtRest | WriteLog::BeingWritten | WriteLog::Failed => None,
     }
@@ -345,8 +344,7 @@ pub fn progress(now: &Situation<'_>, settings: &Settings) -> Option<(Reason, Str
         let pod = now.seen.data.iter().find(|pod| pod.facts.name == tried.pod);
         if ignores_its_file(now, &files) {
             let message = format!(
-                "{} was started anew and did not read {changed}; spec.pipeline.command has to read \
-                 {}",
+                "{} restarted without loading {changed}; spec.pipeline.command must load {}",
                 tried.pod,
                 crate::render::server_config::CONFIG_FILE,
             );
@@ -359,14 +357,14 @@ pub fn progress(now: &Situation<'_>, settings: &Settings) -> Option<(Reason, Str
             Some(trouble) => (
                 Reason::DirectiveRefused,
                 format!(
-                    "{} does not start with {changed}: {trouble}; the other pods keep the former \
-                     lines; correct spec.pipeline.customConfig",
+                    "{} does not start with {changed}: {trouble}; the other pods keep the previous \
+                     configuration; correct spec.pipeline.config or spec.pipeline.customConfig",
                     tried.pod
                 ),
             ),
             None => (
                 Reason::RestartPending,
-                format!("{} is the first to start with {changed}", tried.pod),
+                format!("{} restarts first to test {changed}", tried.pod),
             ),
         });
     }
@@ -380,7 +378,7 @@ pub fn progress(now: &Situation<'_>, settings: &Settings) -> Option<(Reason, Str
         .collect();
     (!pods.is_empty()).then(|| {
         let pods = pods.join(", ");
-        let message = format!("{pods} has to start anew with the present customConfig");
+        let message = format!("{pods} must restart to load the new configuration");
         (Reason::RestartPending, message)
     })
 }
@@ -395,7 +393,7 @@ fn changed_lines(before: &str, after: &str) -> String {
         .map(|line| format!("'{line}'"))
         .collect();
     if lines.is_empty() {
-        "fewer lines of customConfig".to_owned()
+        "the configuration from which directives were removed".to_owned()
     } else {
         lines.join(", ")
     }

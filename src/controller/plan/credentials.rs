@@ -77,10 +77,10 @@ fn judge(
         return no(
             Reason::SecretLost,
             format!(
-                "{secret} is gone, and pods run with passwords that stood in it; put it back from a \
-                 backup. Without one, deleting all pods at once (kubectl delete pod -l \
-                 kubernetes.lol/pipeline={name}) makes new passwords, and what is on no volume is \
-                 lost"
+                "{secret} is missing, and running pods still use its passwords; restore it from a \
+                 backup. Without a backup, delete all pods at once (kubectl delete pod -l \
+                 kubernetes.lol/pipeline={name}) to generate new passwords; data that is not on a \
+                 persistent volume is then lost"
             ),
         );
     }
@@ -89,8 +89,8 @@ fn judge(
         return no(
             Reason::SecretChanged,
             format!(
-                "{keys} of {secret} was changed by somebody while no operator ran, and its users.acl \
-                 still has the former password; put the former one back"
+                "{keys} of {secret} was changed while the operator was not running, and users.acl \
+                 still has the previous password; restore the previous value"
             ),
         );
     }
@@ -100,9 +100,9 @@ fn judge(
         return no(
             Reason::CredentialsRefused,
             format!(
-                "{} refuses the operator ({words}), so it was started with other passwords than \
-                 {secret} has; put back the Secret it was started with, or delete the pod when its \
-                 data is elsewhere",
+                "{} rejected the operator's login ({words}) because its passwords differ from \
+                 {secret}; restore the Secret that it started with, or delete the pod if another pod \
+                 has its data",
                 pods.join(", ")
             ),
         );
@@ -111,8 +111,8 @@ fn judge(
         return no(
             Reason::CredentialsRefused,
             format!(
-                "{pod} refuses the Dukes ({words}): one of them was started with another password of \
-                 user duke than {secret} has; delete that pod when its data is elsewhere"
+                "{pod} rejected the Dukes' login ({words}): it or a Duke has a password for user duke \
+                 that differs from {secret}; delete that pod if another pod has its data"
             ),
         );
     }
@@ -125,8 +125,8 @@ fn judge(
         return no(
             Reason::SecretChanged,
             format!(
-                "{keys} of {secret} was changed by somebody and is put back, because running servers \
-                 know the former password only"
+                "{keys} of {secret} was changed outside the operator, which restored it because \
+                 running servers accept only the previous password"
             ),
         );
     }
@@ -155,7 +155,7 @@ fn after(now: &Situation<'_>) -> (ConditionStatus, Reason, String) {
         None => (
             ConditionStatus::True,
             Reason::AsWanted,
-            "all servers know the passwords".to_owned(),
+            "all servers have the current passwords".to_owned(),
         ),
     }
 }

@@ -21,16 +21,16 @@ use crate::{
 };
 
 /// Why the only pod of a group is not evicted when nothing of its data stays.
-const ONLY_COPY: &str = "the only pod has the only copy of the data and keeps nothing of it when it \
-    goes; set spec.pipeline.replicas to 2, which makes it movable, or delete the pod to give its \
-    data up";
+const ONLY_COPY: &str = "this pod has the only copy of the data and would lose it on eviction; set \
+     spec.pipeline.replicas to 2 to allow eviction, or delete the pod to discard the data";
 /// How many seconds the only server of a group has to save its data: nobody knows how long it takes, and it stops when it is done.
 const TIME_TO_SAVE: u32 = 3_600;
 /// Why the only pod of a group is not evicted when it would be killed before its data is on its volume.
-const SAVES_SLOWLY: &str = "the only pod would be killed before it has saved its data; make room on its volume if the \
-    status asks for it, raise spec.pipeline.terminationGracePeriodSeconds, or set spec.pipeline.replicas to 2";
+const SAVES_SLOWLY: &str = "the only pod would be killed before it has saved its data; free space on its volume \
+     if it is full, raise spec.pipeline.terminationGracePeriodSeconds, or set \
+     spec.pipeline.replicas to 2";
 /// Why no pod of a group is evicted for the moment.
-const INCOMPLETE: &str = "the group is not complete; the Pipeline's status says what is missing";
+const INCOMPLETE: &str = "the group cannot tolerate losing a pod now; see the Pipeline's status";
 
 /// Whether a data pod may be replaced now; if it has a volume of its own, its successor gets it.
 ///
@@ -244,8 +244,8 @@ fn has_nothing(now: &Situation<'_>, pod: &DataPod) -> bool {
 fn the_only_one_may_go(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     if !is_empty(pod) && is_volume_leaving(now, pod) {
         return Err(format!(
-            "the volume of {} was deleted and goes with the pod, which has the only copy of the data; set \
-             spec.pipeline.replicas to 2 for the time of the change",
+            "the volume of {} is marked for deletion and has the only copy of the data; set \
+             spec.pipeline.replicas to 2 during the change",
             pod.facts.name
         ));
     }
@@ -259,21 +259,20 @@ fn the_only_one_may_go(now: &Situation<'_>, pod: &DataPod) -> Result<(), String>
     let last_save = pod.answer.given().map(|report| report.last_save);
     if now.wanted.persists && last_save == Some(LastSave::Fails) {
         return Err(format!(
-            "{} cannot save its data, and would lose what it has not saved; make room on its volume, or set \
-             spec.pipeline.replicas to 2 for the time of the change",
+            "{} cannot save its data and would lose unsaved writes; free space on its volume, or \
+             set spec.pipeline.replicas to 2 during the change",
             pod.facts.name
         ));
     }
     if now.wanted.persists {
         let name = &pod.facts.name;
         return saves(pod).then_some(()).ok_or_else(|| {
-            format!("{name} has the only copy of the data, and has not taken the settings yet by which it saves that")
+            format!("{name} has the only copy of the data and has not applied the persistence settings yet")
         });
     }
     Err(format!(
-        "{} has the only copy of the data and keeps nothing of it when it goes; set \
-         spec.pipeline.replicas to 2 for the time of the change, or delete the pod to give its \
-         data up",
+        "{} has the only copy of the data and would lose it on restart; set \
+         spec.pipeline.replicas to 2 during the change, or delete the pod to discard the data",
         pod.facts.name
     ))
 }
@@ -285,7 +284,7 @@ fn log_in_the_making(now: &Situation<'_>, pod: &DataPod) -> Option<String> {
     let name = &pod.facts.name;
     config_file::unfinished_log(now, pod).or_else(|| {
         let written = pod.answer.given().filter(is_written);
-        written.map(|_| format!("{name} is writing its log of all writes anew"))
+        written.map(|_| format!("{name} is rewriting its AOF"))
     })
 }
 
@@ -312,16 +311,16 @@ fn nobody_else_leaves(now: &Situation<'_>, pod: Option<&DataPod>) -> Result<(), 
 /// Whether a majority of the Dukes has a master that answers, and no other plans.
 fn the_dukes_hold(now: &Situation<'_>) -> Result<(), String> {
     if !now.has_majority() {
-        return Err("too few Dukes remember the group".to_owned());
+        return Err("too few Dukes have election state".to_owned());
     }
     if now.is_failing_over() || now.master_is_down() {
-        return Err("the Dukes are replacing the master".to_owned());
+        return Err("the Dukes are performing a failover".to_owned());
     }
     if now.agreeing() < now.majority() {
-        return Err("too few Dukes name the same master".to_owned());
+        return Err("too few Dukes agree on the master".to_owned());
     }
     if !now.master_answers() {
-        return Err("the master does not answer".to_owned());
+        return Err("the master does not respond".to_owned());
     }
     Ok(())
 }
@@ -372,7 +371,7 @@ fn holds(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
 fn has_all_data(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     let name = &pod.facts.name;
     if !is_admitted(now, pod) {
-        return Err(format!("too few Dukes know {name} yet"));
+        return Err(format!("too few Dukes monitor {name} yet"));
     }
     if !is_master(now, pod) && !now.keeps_up(pod) {
         return Err(is_not_in_sync(pod));

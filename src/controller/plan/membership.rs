@@ -75,7 +75,7 @@ impl Membership {
                 return None;
             }
             let (name, number) = (&pod.facts.name, roster.number);
-            let why = format!("{name} does not hold version {number} of the list of Dukes");
+            let why = format!("{name} lacks version {number} of the Duke membership list");
             let told = Action::TellRoster {
                 duke: pod.address()?,
                 roster: roster.clone(),
@@ -144,7 +144,7 @@ impl Membership {
         let lacking = staying.filter(|(_, report)| known(report) != self.nodes);
         let step = |(pod, _): (&DukePod, &DukeReport)| {
             let (name, count) = (&pod.facts.name, self.nodes.len());
-            let why = format!("{name} does not know the {count} data nodes there are");
+            let why = format!("{name} lacks the current list of {count} data pods");
             let action = Action::TellNodes {
                 duke: pod.address()?,
                 version,
@@ -258,7 +258,8 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
     let is_lost = |pod: &DukePod| pod.facts.is_ready_in_vain() && pod.facts.is_living();
     if now.seen.dukes.iter().any(is_lost) {
         return Err(
-            "a Duke that counts as ready has lost its group; delete the pod that is labelled out-of-sync if that lasts",
+            "a ready Duke is unreachable from the other Dukes; if this persists, delete the pod \
+             labelled out-of-sync",
         );
     }
     Ok(())

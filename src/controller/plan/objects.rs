@@ -25,7 +25,7 @@ pub mod renewal;
 pub mod template;
 
 /// Stands in the reason for writing the StatefulSet or the Deployment when that follows an order to restart their pods.
-pub const RESTART_ORDERED: &str = "has its pods replaced one by one: a restart was ordered";
+pub const RESTART_ORDERED: &str = "is starting a rolling restart, requested";
 /// Why a StatefulSet or a Deployment is written whose number of pods changes.
 pub const IS_SCALED: &str = "is scaled";
 
@@ -106,7 +106,10 @@ fn change(wanted: Object, seen: &Observation, memory: &mut Memory) -> Option<Ste
         uid: lost.meta().uid.clone().unwrap_or_default(),
         resource_version: lost.resource_version().to_owned(),
     };
-    Some(Step::new(adopt, format!("{id} has lost its owner")))
+    Some(Step::new(
+        adopt,
+        format!("{id} has lost its owner reference"),
+    ))
 }
 
 /// Why an object is rendered otherwise than it was written last.
@@ -120,7 +123,7 @@ fn what_changes(wanted: &Object, live: &Object) -> (Cause, String) {
             Cause::Scaling,
             format!("{IS_SCALED} from {from} to {to} pods"),
         ),
-        _ => (Cause::Routine, "is rendered otherwise now".to_owned()),
+        _ => (Cause::Routine, "differs from the desired state".to_owned()),
     }
 }
 
@@ -142,9 +145,9 @@ fn difference(
         if is_urgent || memory.written.get(&id).map(String::as_str) != Some(wanted.hash()) {
             return Some(what_changes(wanted, live));
         }
-        let why = "was written otherwise by somebody since".to_owned();
+        let why = "was overwritten outside the operator".to_owned();
         return memory
-            .may_repair(&id, "all of it".to_owned(), now)
+            .may_repair(&id, "the whole object".to_owned(), now)
             .then_some((Cause::Drift, why));
     }
     memory.written.insert(id.clone(), wanted.hash().to_owned());
@@ -161,7 +164,7 @@ fn difference(
         memory.is_as_written(&id, now);
         return None;
     };
-    let why = format!("was changed by somebody in {field}");
+    let why = format!("was changed outside the operator in {field}");
     memory
         .may_repair(&id, field, now)
         .then_some((Cause::Drift, why))
@@ -216,8 +219,9 @@ fn contested(wanted: &BTreeSet<ObjectId>, memory: &Memory) -> Vec<String> {
         .filter_map(|(id, drift)| {
             let field = drift.field.as_ref()?;
             Some(format!(
-                "{id}: somebody changes {field} whenever it is put back, which is now done ever more seldom; \
-                 look for an admission webhook, a controller, or a second operator that writes it"
+                "{id}: another client changes {field} each time the operator restores it, so the \
+                 operator is backing off; look for an admission webhook, a controller, or a second \
+                 operator that writes it"
             ))
         })
         .collect()
@@ -270,7 +274,7 @@ pub fn surplus(
                 uid: live.meta().uid.clone().unwrap_or_default(),
                 resource_version: live.resource_version().to_owned(),
             };
-            Step::new(action, format!("{id} is no longer wanted"))
+            Step::new(action, format!("{id} is no longer needed"))
         })
         .collect()
 }

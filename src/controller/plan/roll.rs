@@ -90,9 +90,9 @@ pub fn roll(
     for pod in &stale {
         match may_replace(now, pod, (revision, restarts)) {
             Ok(()) if pod.facts.revision == revision => {
-                return delete(now, pod, "it has to start with the present configuration");
+                return delete(now, pod, "it must restart to load the new configuration");
             }
-            Ok(()) => return delete(now, pod, "it is of an old revision"),
+            Ok(()) => return delete(now, pod, "it runs an outdated revision"),
             Err(why) => refusal = refusal.or(Some((*pod, why))),
         }
     }
@@ -104,10 +104,10 @@ pub fn roll(
     };
     match (stale.as_slice(), now.master) {
         ([last], Some(master)) if is_master(last) && now.wanted.data > 1 => {
-            let why = "only the master's pod is of an old revision";
+            let why = "only the master's pod runs an outdated revision";
             hand_over_if_allowed(now, master, memory, why)
         }
-        _ => Roll::Waiting(format!("{} is not replaced yet: {why}", pod.facts.name)),
+        _ => Roll::Waiting(format!("{} cannot be replaced yet: {why}", pod.facts.name)),
     }
 }
 
@@ -160,7 +160,7 @@ fn may_replace(
     };
     match now.seen.data.iter().find(is_on_trial) {
         Some(other) if pod.facts.main != MainContainer::NeverRan => Err(format!(
-            "{} has to show first that the new revision can start",
+            "waiting for {} to start with the new revision",
             other.facts.name
         )),
         Some(_) | None => Ok(()),
@@ -175,10 +175,10 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
     }
     if !master.facts.terminating {
         if is_better_off_elsewhere(now, master) {
-            let why = "the master's pod is not ready, so that its Service does not lead there";
+            let why = "the master's pod is not ready, so the Service does not route to it";
             return Some(hand_over_calmly(now, master, memory, why));
         }
-        let why = "the master's pod is to be scaled away";
+        let why = "scaling down removes the master's pod";
         let is_extra = master.ordinal >= now.wanted.data;
         return is_extra.then(|| hand_over_if_allowed(now, master, memory, why));
     }
@@ -186,7 +186,7 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
     let why = "the master's pod is being deleted";
     if heir(now).is_none() {
         return Some(Roll::Waiting(format!(
-            "{why}, but no replica that stays is in sync"
+            "{why}, but no remaining replica is in sync"
         )));
     }
     Some(hand_over(now, master, memory, why))
@@ -264,7 +264,7 @@ fn unfinished(now: &Situation<'_>) -> Roll {
     };
     let name = &pod.facts.name;
     Roll::Waiting(match scale::waits(now) {
-        Some(why) => format!("{name} is not scaled away yet: {why}"),
-        None => format!("{name} is being scaled away"),
+        Some(why) => format!("scaling down cannot remove {name} yet: {why}"),
+        None => format!("scaling down is removing {name}"),
     })
 }

@@ -53,5 +53,5 @@ pub fn waits(now: &Situation<'_>) -> Option<String> {
         let mut nodes = report.nodes.iter();
         nodes.any(|node| node.address == address)
     })?;
-    Some(format!("{} has it in its list", knows.0.facts.name))
+    Some(format!("{} still monitors it", knows.0.facts.name))
 }

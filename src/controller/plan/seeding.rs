@@ -87,10 +87,12 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
     // Of the Dukes there are to be: those of before may be gone.
     let majority = situation::majority(now.wanted.dukes).min(now.majority());
     if answering < majority {
-        return Seeding::Waiting(format!("{answering} of at least {majority} Dukes answer"));
+        return Seeding::Waiting(format!(
+            "{answering} of the required {majority} Dukes respond"
+        ));
     }
     let Some(membership) = Membership::of(now) else {
-        return Seeding::Waiting("too few Dukes have an address".to_owned());
+        return Seeding::Waiting("too few Dukes have an IP address".to_owned());
     };
     // Where the evidence is enough a human need not choose, and is told so when the group has its master.
     let choice = if has_to_choose {
@@ -111,7 +113,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
         (_, Some(pod)) => {
             let chosen = Chosen {
                 pod,
-                why: "a human has chosen it and accepted that data is lost",
+                why: "a user chose it and accepted the data loss",
                 lost: None,
                 by_order: true,
             };
@@ -289,7 +291,10 @@ fn steps(
         seed
     });
     if let Some(promotion) = chosen.promotion(now, node) {
-        steps.push(Step::new(promotion, format!("{name} is chosen: {why}")));
+        steps.push(Step::new(
+            promotion,
+            format!("the operator selected {name}: {why}"),
+        ));
     }
     memory.seeding = Some((seed.generation, membership.members.clone()));
     let mut told = membership.clone();
@@ -297,7 +302,7 @@ fn steps(
     steps.extend(told.node_list_steps(now));
     for (pod, _) in now.answering().filter(|(pod, _)| !pod.facts.terminating) {
         if let Some(duke) = pod.address() {
-            let why = format!("{} has to know that {name} is master", pod.facts.name);
+            let why = format!("bootstrapping {} with {name} as master", pod.facts.name);
             let action = Action::SeedDuke {
                 duke,
                 seed,
@@ -386,7 +391,7 @@ fn recorded(now: &Situation<'_>, chosen: &Chosen<'_>, seed: &Seed) -> PipelineSt
         kind: ConditionType::MasterAvailable,
         truth: ConditionStatus::False,
         reason: Reason::Seeding,
-        message: format!("{name} is being made master"),
+        message: format!("the operator is promoting {name}"),
     }];
     verdicts.extend(chosen.lost.map(|what| data_loss::lost(what, name)));
     condition::merge(

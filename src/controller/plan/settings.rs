@@ -74,7 +74,7 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
             };
             settings.steps.push(Step::new(
                 action,
-                format!("{} has another {directive} than wanted", pod.facts.name),
+                format!("{} has an outdated value for {directive}", pod.facts.name),
             ));
         }
     }
@@ -96,7 +96,7 @@ fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Ste
     for (pod, report) in staying {
         let Some(duke) = pod.address() else { continue };
         for (option, value) in differing(wanted, report) {
-            let why = format!("{} has another {option} than wanted", pod.facts.name);
+            let why = format!("{} has an outdated value for {option}", pod.facts.name);
             let action = Action::SetDuke {
                 duke,
                 option,

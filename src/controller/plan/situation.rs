@@ -303,7 +303,8 @@ impl<'a> Situation<'a> {
         let master = self.master?.answer.given()?;
         (!reads(server, master)).then(|| {
             format!(
-                "its server, {:?} {}, may not read what the master writes, which is {:?} {}: give it the master's image",
+                "its server, {:?} {}, may not be able to load the RDB format of the master, {:?} {}; \
+                 use the master's image",
                 server.product, server.version, master.product, master.version
             )
         })

@@ -208,7 +208,7 @@ pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
     let mut status = follow(now, memory);
     if let (Some(master), false) = (now.master, now.is_failing_over()) {
         show_master(&mut status, now, Some(master));
-        let message = format!("{} takes writes", master.facts.name);
+        let message = format!("{} accepts writes", master.facts.name);
         let verdict = verdict(
             ConditionType::MasterAvailable,
             true,
@@ -261,7 +261,7 @@ pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineSt
     status.phase = Some(phase);
     let available = if seeding::is_needed(now) {
         let kind = ConditionType::MasterAvailable;
-        let message = "the group has no master, and is given none while its spec is not followed";
+        let message = "the group has no master, and the operator selects none while it is not applying the spec";
         verdict(kind, false, Reason::NoMaster, message)
     } else {
         master_of_dukes(now)
@@ -271,7 +271,7 @@ pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineSt
         kind,
         truth: ConditionStatus::Unknown,
         reason: Reason::NotYet,
-        message: "is not looked at while the spec is not followed".to_owned(),
+        message: "not evaluated while the operator is not applying the spec".to_owned(),
     };
     let tls = ConditionType::TlsReady;
     let mut before = status.conditions.iter();
@@ -309,7 +309,7 @@ fn verdict(
 
 fn accepted() -> Verdict {
     let kind = ConditionType::SpecAccepted;
-    verdict(kind, true, Reason::AsWanted, "the spec is followed")
+    verdict(kind, true, Reason::AsWanted, "the spec is valid")
 }
 
 fn objects(troubles: &Troubles) -> Verdict {
@@ -329,7 +329,7 @@ fn objects(troubles: &Troubles) -> Verdict {
             return verdict(kind, false, reason, sentences.join("; "));
         }
     }
-    let mut clauses = vec!["all objects are as wanted"];
+    let mut clauses = vec!["all objects are up to date"];
     clauses.extend(rewritten.iter().map(String::as_str));
     verdict(kind, true, Reason::AsWanted, clauses.join("; "))
 }
@@ -346,7 +346,12 @@ fn master(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
             return no(Reason::NoMaster, why);
         }
         Seeding::Undecided(why) => return no(Reason::NeedsDecision, why.clone()),
-        Seeding::Steps(_) => return no(Reason::Seeding, "a master is being chosen".to_owned()),
+        Seeding::Steps(_) => {
+            return no(
+                Reason::Seeding,
+                "the operator is selecting a master".to_owned(),
+            );
+        }
         Seeding::NotNeeded => {}
     }
     let found = master_of_dukes(now);
@@ -355,7 +360,10 @@ fn master(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
     let selected = &now.seen.selected;
     let is_selected = now.master.is_some_and(|pod| pod.facts.is_among(selected));
     if is_new && found.truth == ConditionStatus::True && !is_selected {
-        let why = format!("Service/{} is about to lead to it", now.wanted.names.data());
+        let why = format!(
+            "waiting for Service/{} to route to the master",
+            now.wanted.names.data()
+        );
         return no(Reason::NotYet, why);
     }
     found
@@ -379,7 +387,7 @@ fn master_of_dukes(now: &Situation<'_>) -> Verdict {
         let what = if now.is_moving_master() {
             failover::IS_MOVED
         } else {
-            "the Dukes are replacing the master"
+            "the Dukes are performing a failover"
         };
         return no(Reason::FailingOver, with(what));
     }
@@ -403,16 +411,21 @@ fn master_of_dukes(now: &Situation<'_>) -> Verdict {
     if let Some(needed) = needed.filter(|needed| following < *needed) {
         return no(
             Reason::TooFewReplicas,
-            format!("{name} takes no writes until {needed} of its replicas follow it"),
+            format!("{name} rejects writes until {needed} of its replicas are in sync"),
         );
     }
     let kind = ConditionType::MasterAvailable;
-    verdict(kind, true, Reason::AsWanted, format!("{name} takes writes"))
+    verdict(
+        kind,
+        true,
+        Reason::AsWanted,
+        format!("{name} accepts writes"),
+    )
 }
 
 /// Why nobody is sure who is master. Dukes whose node has died count until they are known to be gone.
 fn lack_of_dukes(now: &Situation<'_>) -> String {
-    let what = "too few Dukes can be asked who is master";
+    let what = "too few Dukes are available to identify the master";
     let lost = now
         .silent()
         .filter(|duke| duke.facts.is_overdue(now.seen.time));
@@ -426,8 +439,8 @@ fn lack_of_dukes(now: &Situation<'_>) -> String {
         return what.to_owned();
     }
     format!(
-        "{what}; {} may still vote there: if that node is gone for good, say so by kubectl delete node, and the group is \
-         given new Dukes",
+        "{what}; {} may still be voting. If that node is permanently gone, remove it with \
+         kubectl delete node so that the operator can replace its Dukes",
         lost.join(", ")
     )
 }
@@ -437,22 +450,22 @@ fn agreement(now: &Situation<'_>) -> Verdict {
     let (answering, remembering) = (now.answering().count(), now.remembering().count());
     let (majority, size) = (now.majority(), now.size);
     if answering < majority {
-        let message = format!("fewer than {majority} of {size} Dukes answer");
+        let message = format!("fewer than {majority} of {size} Dukes respond");
         return verdict(kind, false, Reason::NoMajority, message);
     }
     if remembering < majority {
-        let message = format!("fewer than {majority} of {size} Dukes remember the group");
+        let message = format!("fewer than {majority} of {size} Dukes have election state");
         return verdict(kind, false, Reason::NoMemory, message);
     }
     if now.agreeing() < majority {
-        let message = format!("fewer than {majority} of {size} Dukes name the same master");
+        let message = format!("fewer than {majority} of {size} Dukes agree on the master");
         return verdict(kind, false, Reason::Disagreement, message);
     }
     verdict(
         kind,
         true,
         Reason::AsWanted,
-        "a majority of the Dukes names the same master",
+        "a majority of the Dukes agrees on the master",
     )
 }
 
@@ -463,7 +476,12 @@ fn configuration(now: &Situation<'_>, settings: &Settings) -> Verdict {
         return verdict(kind, false, Reason::DirectiveRefused, refused);
     }
     if !settings.steps.is_empty() {
-        return verdict(kind, false, Reason::NotYet, "directives are being sent");
+        return verdict(
+            kind,
+            false,
+            Reason::NotYet,
+            "the operator is applying the configuration",
+        );
     }
     if !settings.unfinished.is_empty() {
         return verdict(kind, false, Reason::NotYet, settings.unfinished.join("; "));
@@ -475,6 +493,6 @@ fn configuration(now: &Situation<'_>, settings: &Settings) -> Verdict {
         kind,
         true,
         Reason::AsWanted,
-        "every server has the wanted configuration",
+        "every server has the desired configuration",
     )
 }

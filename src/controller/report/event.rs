@@ -103,8 +103,9 @@ pub fn of_answer(answer: &OrderAnswer) -> Event {
 #[must_use]
 pub fn of_unreadable(error: &str) -> Event {
     let note = format!(
-        "this version of the operator cannot read the Pipeline ({error}). Its Dukes go on replacing masters, but neither its \
-         Service nor its status follows: run the version that the definition is of, or take out what is new"
+        "this operator version cannot parse the Pipeline ({error}). The Dukes still perform \
+         failovers, but the Service and the status are not updated; run the operator version \
+         that matches the CRD, or remove the unsupported values"
     );
     event(EventType::Warning, "Unreadable", &note)
 }
@@ -139,7 +140,7 @@ pub fn of_change(before: &PipelineStatus, after: &PipelineStatus) -> Vec<Event> 
     if has_living_master(before) && !has_living_master(after) && !has_new_master(before, after) {
         let lost = before.master.as_deref().unwrap_or_else(|| last_pod(before));
         let note = format!(
-            "{lost} is not master any more, and nobody else is yet: {}",
+            "{lost} is no longer master, and no replica has been promoted yet: {}",
             of_master(after)
         );
         events.push(event(EventType::Warning, "MasterLost", &note));
@@ -163,7 +164,7 @@ pub fn of_change(before: &PipelineStatus, after: &PipelineStatus) -> Vec<Event> 
         events.push(event(EventType::Warning, "Degraded", why));
     }
     if was(after, Phase::Ready) && !was(before, Phase::Ready) {
-        let note = "everything is as wanted";
+        let note = "the group is healthy and matches the spec";
         events.push(event(EventType::Normal, "Ready", note));
     }
     events
@@ -393,7 +394,10 @@ mod tests {
         );
         assert_eq!(
             told(&well, &lost),
-            ["MasterLost: p-0 is not master any more, and nobody else is yet: its pod is gone"]
+            [
+                "MasterLost: p-0 is no longer master, and no replica has been promoted yet: its pod \
+                 is gone"
+            ]
         );
         let degraded = PipelineStatus {
             phase: Some(Phase::Degraded),
@@ -401,7 +405,10 @@ mod tests {
             ..well.clone()
         };
         assert_eq!(told(&well, &degraded), ["Degraded: Updated: p-2 is stuck"]);
-        assert_eq!(told(&degraded, &well), ["Ready: everything is as wanted"]);
+        assert_eq!(
+            told(&degraded, &well),
+            ["Ready: the group is healthy and matches the spec"]
+        );
     }
 
     #[test]

@@ -114,7 +114,7 @@ impl NamedSecrets {
             drop(reading.wait_for(is_read).await);
         }));
         if tokio::time::timeout(FIRST_READING, all).await.is_err() {
-            tracing::debug!(?secrets, "have not all been read yet");
+            tracing::debug!(?secrets, "still waiting for referenced Secrets");
         }
     }
 
@@ -185,7 +185,7 @@ fn read(news: watcher::Result<Option<Secret>>, is_unread: bool) -> Option<Readin
         Err(error) => {
             let told = answer(&error).filter(|_| is_unread || is_refusal(&error));
             if told.is_none() {
-                tracing::debug!(%error, "lost the watch of a Secret that a spec names");
+                tracing::debug!(%error, "watch of a referenced Secret failed");
             }
             told.map(|status| Reading::Refused(status.message.clone()))
         }

@@ -84,14 +84,14 @@ fn only_what_was_chosen_is_promoted() {
     assert_eq!(objection("", ""), None);
     assert_eq!(objection("offset:77", "offset:78"), None);
     for (from, to, word) in [
-        ("run_id:r", "run_id:s", "anew"),
-        ("replid:h", "replid:g", "another"),
-        ("offset:77", "offset:76", "another"),
-        ("status:down", "status:up", "in touch"),
+        ("run_id:r", "run_id:s", "restarted"),
+        ("replid:h", "replid:g", "has changed"),
+        ("offset:77", "offset:76", "has changed"),
+        ("status:down", "status:up", "replicating from"),
         (
             "run_id:r",
             "master_sync_in_progress:1\r\nrun_id:r",
-            "in touch",
+            "replicating from",
         ),
         ("run_id:r", "loading:1\r\nrun_id:r", "loading"),
         ("role:slave", "loading:1\r\nrole:master", "loading"),

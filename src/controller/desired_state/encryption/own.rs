@@ -34,7 +34,7 @@ pub(super) fn issue(
     kept: &mut Kept,
 ) -> Result<Offer, (Reason, String)> {
     let failed = |error: rcgen::Error| {
-        let why = format!("no certificate can be issued ({error}); it is tried again");
+        let why = format!("the operator failed to issue a certificate ({error}) and will retry");
         (Reason::Blocked, why)
     };
     let name = facts.names.data();

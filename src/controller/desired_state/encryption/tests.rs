@@ -156,19 +156,19 @@ fn a_secret_of_the_users_is_tried_before_it_is_taken() {
     let mixed = [&without("tls.key")[..], &brought(&["x"])[1..2]].concat();
     let foreign = [&without("ca.crt")[..], &brought(&["x"])[2..]].concat();
     for (named, words) in [
-        (Reading::Missing, "does not exist; make it"),
+        (Reading::Missing, "does not exist; create it"),
         (Reading::Refused("forbidden".to_owned()), "(forbidden)"),
-        (found(&without("tls.crt")), "no text in the key tls.crt"),
-        (found(&mixed), "tls.key is not the key of tls.crt"),
-        (found(&foreign), "no authority in ca.crt vouches"),
+        (found(&without("tls.crt")), "key tls.crt is missing"),
+        (found(&mixed), "tls.key does not match tls.crt"),
+        (found(&foreign), "no CA in ca.crt signed"),
         (
             found(&brought(&["example.com"])),
-            "issue it for pipeline-oolong.tea.svc,",
+            "reissue it with pipeline-oolong.tea.svc",
         ),
         // A group of another namespace may have one of the same authority with these.
         (
             found(&brought(&["pipeline-oolong", "localhost", "127.0.0.1"])),
-            "issue it for pipeline-oolong.tea.svc,",
+            "reissue it with pipeline-oolong.tea.svc",
         ),
     ] {
         let wish = decided(&spec, &named, &mut Known::default(), now());

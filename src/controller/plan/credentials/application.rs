@@ -150,7 +150,10 @@ fn steps(
                 name: name.clone(),
                 user,
             };
-            Step::new(action, format!("{pod} knows user {name} otherwise"))
+            Step::new(
+                action,
+                format!("ACL user {name} on {pod} differs from the spec"),
+            )
         });
     let gone = server
         .held
@@ -158,7 +161,7 @@ fn steps(
         .filter(|name| !wanted.contains_key(*name));
     let deleted = gone.map(|name| {
         let name = name.clone();
-        let why = format!("{pod} knows user {name}, which the spec does not name");
+        let why = format!("{pod} has ACL user {name}, which is not in the spec");
         Step::new(Action::DeleteUser { node, name }, why)
     });
     told.chain(deleted).collect()
@@ -184,8 +187,8 @@ fn refused(
             .filter_map(|server| Some((server, server.refusal(name, user, memory)?)));
         let (server, words) = refusals.next()?;
         let message = format!(
-            "{} refuses the rights of spec.auth.users[{name}] ({words}); correct them. Until then the user \
-             keeps those it had",
+            "{} rejected the ACL rules of spec.auth.users[{name}] ({words}); correct them. Until \
+             then the user keeps its previous rules",
             server.pod.facts.name
         );
         Some((Reason::UserRefused, message))
@@ -212,7 +215,7 @@ fn differing(
         let pods = pods.join(", ");
         (
             Reason::NotYet,
-            format!("{pods} is being told the users of applications"),
+            format!("the operator is updating ACL users on {pods}"),
         )
     })
 }

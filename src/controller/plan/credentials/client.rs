@@ -41,7 +41,7 @@ pub fn steps(now: &Situation<'_>) -> Vec<Step> {
                 node: pod.address()?,
                 access: wanted.access.clone(),
             };
-            let why = format!("{} knows other passwords of clients", pod.facts.name);
+            let why = format!("{} has outdated client passwords", pod.facts.name);
             Some(Step::new(action, why))
         })
         .collect()
@@ -68,7 +68,7 @@ pub fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
     let pods: Vec<&str> = differing.map(|(pod, _)| pod.facts.name.as_str()).collect();
     if !pods.is_empty() {
         let pods = pods.join(", ");
-        let message = format!("{pods} is being told the passwords of clients");
+        let message = format!("the operator is updating client passwords on {pods}");
         return Some((Reason::NotYet, message));
     }
     if wanted.access == ClientAccess::Open {
@@ -79,8 +79,8 @@ pub fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
     cannot_be_told.then(|| {
         // The same words until the last one is restarted, so that they make one event.
         let message = format!(
-            "servers that an earlier version of the operator started take no passwords of clients while \
-             they run; restart the pods one by one: kubectl annotate pipeline {} \
+            "servers started by an earlier operator version cannot change client passwords at run \
+             time; start a rolling restart: kubectl annotate pipeline {} \
              kubectl.kubernetes.io/restartedAt=\"$(date --iso-8601=seconds)\" --overwrite",
             now.wanted.names.pipeline()
         );

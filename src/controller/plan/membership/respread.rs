@@ -56,7 +56,7 @@ pub fn respread(
     let pod = dukes.find(|duke| duke.facts.name == **last)?;
     (crowding.since, crowding.attempts) = (at, crowding.attempts.saturating_add(1));
     let (node, room) = (crowd.node, crowd.room());
-    let why = format!("{last}: node {node} has a majority of the Dukes, while {room}");
+    let why = format!("rescheduling {last}: node {node} has a majority of the Dukes, while {room}");
     Some(Step::new(
         Action::delete_pod(&pod.facts, Removal::Eviction),
         why,

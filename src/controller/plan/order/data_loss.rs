@@ -57,17 +57,19 @@ pub fn read<'a>(now: &Situation<'a>) -> Order<'a> {
     if let Some(master) = serving(now) {
         let master = &master.facts.name;
         return if master == name {
-            answered(true, format!("{name} is master, with the data it has"))
+            answered(true, format!("{name} is master with its current data"))
         } else {
             let note = format!(
-                "{name} is not made master: {master} takes writes. To accept that data was lost, name {master}"
+                "the operator did not promote {name}: {master} is master and accepts writes. To \
+                 acknowledge a data loss, specify {master}"
             );
             answered(false, note)
         };
     }
     let ordinal = now.wanted.names.ordinal(name);
     if ordinal.is_none_or(|ordinal| ordinal >= now.holders_end()) {
-        let note = format!("{name:?} is not made master: it is no data pod of this Pipeline");
+        let note =
+            format!("the operator did not promote {name:?}: it is not a data pod of this Pipeline");
         return answered(false, note);
     }
     let pod = now.seen.data.iter().find(|pod| {
@@ -75,17 +77,17 @@ pub fn read<'a>(now: &Situation<'a>) -> Order<'a> {
         pod.facts.name == name && pod.facts.may_serve(now.seen.time) && answers
     });
     let Some(pod) = pod else {
-        return Order::Waiting(format!("{name} was chosen and does not answer yet"));
+        return Order::Waiting(format!("{name} was selected but does not respond yet"));
     };
     if now.has_majority() && now.master.is_some() && !now.master_is_down() && !now.master_answers()
     {
         return Order::Waiting(format!(
-            "{name} was chosen; the Dukes do not find the master lost yet"
+            "{name} was selected, but the Dukes do not consider the master down yet"
         ));
     }
     if now.has_majority() && now.master_is_down() && now.is_replacing_master() {
         return Order::Waiting(format!(
-            "{name} was chosen; the Dukes are replacing the master"
+            "{name} was selected, but the Dukes are performing a failover"
         ));
     }
     Order::Seed(pod)
@@ -94,7 +96,7 @@ pub fn read<'a>(now: &Situation<'a>) -> Order<'a> {
 /// The answer to an order that is not followed, whatever it says.
 #[must_use]
 pub fn refusal(order: &str, why: &str) -> OrderAnswer {
-    let note = format!("{:?} is not made master: {why}", order.trim());
+    let note = format!("the operator did not promote {:?}: {why}", order.trim());
     answer(order, false, note)
 }
 
@@ -122,8 +124,9 @@ pub fn loss(now: &Situation<'_>, order: &Order<'_>) -> Option<Verdict> {
     let known = conditions.find(|known| known.type_ == kind.as_str() && known.status == "True");
     let Some(known) = known else {
         let name = &began_empty(now)?.facts.name;
-        let what =
-            format!("the server of {name} was started anew without its data, and no other had any");
+        let what = format!(
+            "the server in {name} restarted without its data, and no other server had a copy"
+        );
         return Some(lost(&what, name));
     };
     let (truth, reason, message) = match order {
@@ -154,7 +157,7 @@ pub fn lost(what: &str, master: &str) -> Verdict {
         truth: ConditionStatus::True,
         reason: Reason::SeededWithLess,
         message: format!(
-            "{what}. Once that is accepted, annotate the Pipeline with {annotation}={master}"
+            "{what}. To acknowledge the loss, annotate the Pipeline with {annotation}={master}"
         ),
     }
 }

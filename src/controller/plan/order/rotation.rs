@@ -73,7 +73,10 @@ impl Rotation {
         match self {
             // The last stage only notes that everything is done.
             Self::None | Self::Answered(_) | Self::Next(NextStage::Resting) => None,
-            Self::Next(_) => Some((Reason::NotYet, "all passwords are being changed".to_owned())),
+            Self::Next(_) => Some((
+                Reason::NotYet,
+                "the operator is rotating the internal passwords".to_owned(),
+            )),
             Self::Waiting(reason, why) => Some((*reason, why.clone())),
         }
     }
@@ -89,17 +92,17 @@ pub fn read(now: &Situation<'_>) -> Rotation {
     }
     if let Some((reason, who)) = behind(now) {
         let doing = match change.stage {
-            Stage::Resting => "before new passwords are made, all have to go by the present ones",
-            Stage::Spreading => "new passwords are being made known beside the old ones",
-            Stage::Switched => "all are changing over to the new passwords",
-            Stage::Dropping => "the old passwords are being taken away",
+            Stage::Resting => "rotation starts once all pods use the current passwords",
+            Stage::Spreading => "the operator is adding the new passwords",
+            Stage::Switched => "pods are switching to the new passwords",
+            Stage::Dropping => "the operator is revoking the old passwords",
         };
         return Rotation::Waiting(reason, format!("{doing}: {who}"));
     }
     match (change.stage, order) {
         (Stage::Resting, None) => Rotation::None,
         (Stage::Dropping, Some(order)) if order == change.order => {
-            let note = "all passwords of the group's own users were changed".to_owned();
+            let note = "the operator rotated all internal passwords".to_owned();
             Rotation::Answered(answer(order, true, note))
         }
         (Stage::Resting | Stage::Dropping, Some(order)) => {
@@ -153,10 +156,7 @@ pub fn steps(now: &Situation<'_>) -> Vec<Step> {
             .is_some_and(|it| knows_others(it, passwords));
         let node = pod.address().filter(|_| differs)?;
         let passwords = Box::new(passwords.clone());
-        let why = format!(
-            "{} knows other passwords of the group's own users",
-            pod.facts.name
-        );
+        let why = format!("{} has outdated internal passwords", pod.facts.name);
         Some(Step::new(Action::TellPasswords { node, passwords }, why))
     });
     told.collect()
@@ -180,7 +180,10 @@ pub fn with_former_files<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a st
 fn behind(now: &Situation<'_>) -> Option<(Reason, String)> {
     let passwords = &now.wanted.passwords.in_force;
     if !now.wanted.passwords.changed.is_empty() {
-        return Some((Reason::NotYet, "the Secret is put back first".to_owned()));
+        return Some((
+            Reason::NotYet,
+            "waiting for the Secret to be restored".to_owned(),
+        ));
     }
     let clients = shortcoming(now);
     let clients = clients.filter(|_| passwords.rotation().is_for_clients());
@@ -197,22 +200,19 @@ fn behind(now: &Situation<'_>) -> Option<(Reason, String)> {
     Some(match lack {
         Lack::Answer if facts.terminating => (
             Reason::NotYet,
-            format!("{name} is deleted and not gone yet: if that takes long, see to its node"),
+            format!("{name} is still terminating; if this persists, check its node"),
         ),
-        Lack::Answer => (
-            Reason::NotYet,
-            format!("{name} does not answer, and is waited for"),
-        ),
+        Lack::Answer => (Reason::NotYet, format!("waiting for {name} to respond")),
         Lack::Files => (
             Reason::NotYet,
-            format!("{name} has yet to read its files again"),
+            format!("{name} has not reloaded its mounted Secret yet"),
         ),
-        Lack::Order => (Reason::NotYet, format!("{name} is being told")),
+        Lack::Order => (Reason::NotYet, format!("the operator is updating {name}")),
         Lack::Restart(what) => {
             let pipeline = now.wanted.names.pipeline();
             let message = format!(
-                "{what} {name} takes no other password while it runs; restart the pods one by one: \
-                 kubectl pipeline restart {pipeline}"
+                "{what} {name} cannot change passwords at run time; start a rolling restart: kubectl \
+                 pipeline restart {pipeline}"
             );
             (Reason::RestartNeeded, message)
         }

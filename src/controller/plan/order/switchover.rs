@@ -65,7 +65,7 @@ impl Switchover {
             Roll::Step(step)
                 if asks || (has_asked && matches!(step.action, Action::DeletePod { .. })) =>
             {
-                Roll::Waiting("the master is moved as ordered first".to_owned())
+                Roll::Waiting("waiting for the requested switchover".to_owned())
             }
             roll @ (Roll::Done | Roll::Step(_) | Roll::Waiting(_)) => roll,
         }
@@ -85,7 +85,7 @@ pub fn read(now: &Situation<'_>, memory: &mut Memory) -> Switchover {
     let decided = decide(now, memory, &mut known);
     let why = match &decided {
         Switchover::None | Switchover::Answered(_) => None,
-        Switchover::Step(_) => Some("the Dukes did not follow the order in time"),
+        Switchover::Step(_) => Some("the Dukes did not complete the switchover in time"),
         Switchover::Waiting(why) => {
             Some(why.as_str()).filter(|_| !is_followed(now, memory, &known))
         }
@@ -113,14 +113,14 @@ fn decide(now: &Situation<'_>, memory: &Memory, known: &mut SwitchoverOrder) -> 
     let ordinal = now.wanted.names.ordinal(name);
     if ordinal.is_none_or(|ordinal| ordinal >= now.wanted.data) {
         let example = now.wanted.names.pod(0);
-        let why = format!("it is no data pod of this Pipeline; they are called like {example}");
+        let why = format!("it is not a data pod of this Pipeline; use a name such as {example}");
         return Switchover::Answered(refusal(&known.order, &why));
     }
     let pod = now.seen.data.iter().find(|pod| pod.facts.name == name);
     let (Some(pod), Some(master)) = (pod, now.master) else {
         return Switchover::Waiting(match now.master {
             Some(_) => format!("{name} does not exist"),
-            None => "nobody is master".to_owned(),
+            None => "the group has no master".to_owned(),
         });
     };
     if let Err(why) = may_take_over(now, pod) {
@@ -128,14 +128,17 @@ fn decide(now: &Situation<'_>, memory: &Memory, known: &mut SwitchoverOrder) -> 
         return Switchover::Waiting(why);
     }
     if pod.facts.uid == master.facts.uid {
-        let note = format!("{name} is master, as ordered");
+        let note = format!("{name} is master, as requested");
         return Switchover::Answered(answer(&known.order, true, note));
     }
     if master.facts.terminating {
-        let why = format!("{} is being deleted and makes way first", master.facts.name);
+        let why = format!(
+            "{} is being deleted and must step down first",
+            master.facts.name
+        );
         return Switchover::Waiting(why);
     }
-    let why = format!("{} asks for it", label::SWITCHOVER_TO);
+    let why = format!("requested by {}", label::SWITCHOVER_TO);
     match hand_over(now, master, pod.address(), memory, &why) {
         Ok(step) => Switchover::Step(step),
         Err(why) => Switchover::Waiting(why),
@@ -145,7 +148,7 @@ fn decide(now: &Situation<'_>, memory: &Memory, known: &mut SwitchoverOrder) -> 
 /// The answer to an order that is not followed, whatever it says.
 #[must_use]
 pub fn refusal(order: &str, why: &str) -> OrderAnswer {
-    let note = format!("the master was not moved to {:?}: {why}", order.trim());
+    let note = format!("the switchover to {:?} was refused: {why}", order.trim());
     answer(order, false, note)
 }
 

@@ -35,11 +35,11 @@ pub fn pause(now: &Situation<'_>, master: &DataPod, memory: &Memory) -> Option<S
     let in_vain = last.attempts.saturating_sub(u32::from(may_succeed));
     let name = &master.facts.name;
     Some(if in_vain < ATTEMPTS_TOLD {
-        format!("{name} hands over")
+        format!("a switchover from {name} is in progress")
     } else {
         format!(
-            "the hand-over of {name} was called off again and again, and is tried again within a minute; see whether its \
-             replicas lag, and the Dukes' logs"
+            "the switchover from {name} was aborted repeatedly, and the operator will retry \
+             within a minute; check the replication lag and the Dukes' logs"
         )
     })
 }
@@ -57,7 +57,10 @@ pub fn hand_over(
 ) -> Result<Step, String> {
     let asked = Memory::lasted(memory.failover_asked, now.seen.at);
     if now.is_failing_over() || (memory.failover_asked.is_some() && asked < FAILOVER_PAUSE) {
-        return Err(format!("{} hands over", master.facts.name));
+        return Err(format!(
+            "a switchover from {} is in progress",
+            master.facts.name
+        ));
     }
     let duke = now
         .remembering()
@@ -67,10 +70,10 @@ pub fn hand_over(
         .find_map(|(pod, _)| Some((pod, pod.address()?)));
     let (Some((pod, duke)), Some(from)) = (duke.filter(|_| now.has_majority()), master.address())
     else {
-        return Err("too few Dukes remember the group to hand over".to_owned());
+        return Err("too few Dukes have election state for a switchover".to_owned());
     };
     let why = format!(
-        "{why}; {} moves it from {}",
+        "{why}; {} performs a switchover from {}",
         pod.facts.name, master.facts.name
     );
     Ok(Step::new(Action::FailOver { duke, from, to }, why))

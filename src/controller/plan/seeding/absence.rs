@@ -102,7 +102,9 @@ pub(super) fn doubt(now: &Situation<'_>, memory: &Memory) -> Option<String> {
             Liveness::Dead => {}
             Liveness::MayLive(why) if is_master(&node) => {
                 let pod = &node.pod;
-                return Some(format!("{pod} was master last and may still be: {why}"));
+                return Some(format!(
+                    "{pod} was the last master and may still accept writes: {why}"
+                ));
             }
             Liveness::MayLive(why) => doubts.push(why),
         }
@@ -110,7 +112,8 @@ pub(super) fn doubt(now: &Situation<'_>, memory: &Memory) -> Option<String> {
     let needed = majority(u32::try_from(recorded.len()).unwrap_or(u32::MAX));
     (!doubts.is_empty() && answering < needed).then(|| {
         format!(
-            "{answering} of at least {needed} data nodes answer, and others may live: {}",
+            "{answering} of the required {needed} data pods respond, and others may still be \
+             running: {}",
             doubts.join("; ")
         )
     })
@@ -150,7 +153,7 @@ fn unrecorded(now: &Situation<'_>) -> Option<String> {
     let answering = now.seen.data.iter().filter(|pod| answers(pod)).count();
     let needed = majority(now.wanted.data.into());
     (!now.is_fresh() && answering < needed)
-        .then(|| format!("{answering} of at least {needed} data pods answer"))
+        .then(|| format!("{answering} of the required {needed} data pods respond"))
 }
 
 fn liveness(now: &Situation<'_>, memory: &Memory, node: &DataNode) -> Liveness {
@@ -164,7 +167,7 @@ fn liveness(now: &Situation<'_>, memory: &Memory, node: &DataNode) -> Liveness {
         return Liveness::Dead;
     }
     let (name, place) = (&node.pod, &node.node);
-    Liveness::MayLive(format!("{name} runs on {place} and does not answer"))
+    Liveness::MayLive(format!("{name} runs on {place} and does not respond"))
 }
 
 fn liveness_of_missing(now: &Situation<'_>, memory: &Memory, node: &DataNode) -> Liveness {
@@ -185,7 +188,7 @@ fn liveness_of_missing(now: &Situation<'_>, memory: &Memory, node: &DataNode) ->
             if before.is_some_and(|before| before != renewed) {
                 Liveness::Dead
             } else {
-                may_live("its kubelet has not spoken since")
+                may_live("its kubelet has not reported since")
             }
         }
         Some(Kubelet::NotReady) => may_live(
@@ -193,7 +196,7 @@ fn liveness_of_missing(now: &Situation<'_>, memory: &Memory, node: &DataNode) ->
              with node.kubernetes.io/out-of-service",
         ),
         Some(Kubelet::Unknown(why)) => may_live(why),
-        None => may_live("its kubelet has not been asked yet"),
+        None => may_live("the operator has not checked its kubelet yet"),
     }
 }
 

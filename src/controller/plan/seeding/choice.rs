@@ -89,7 +89,7 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
         // Nothing is lost with whoever the status has for the last master: it may not have heard of this one.
         return Choice::Take {
             pod: log.pod,
-            why: "it has a log of all writes that were confirmed".to_owned(),
+            why: "its AOF contains all confirmed writes".to_owned(),
             lost: None,
         };
     }
@@ -101,7 +101,7 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
     {
         let has_lasted = Memory::lasted(memory.leaderless_since, now.seen.at);
         return match silent_equal(now).filter(|_| has_lasted < PATIENCE) {
-            Some(name) => Choice::Wait(format!("{name} may have more, and does not answer")),
+            Some(name) => Choice::Wait(format!("{name} may have newer data and does not respond")),
             None => take(now, best),
         };
     }
@@ -110,7 +110,7 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
     }
     match best {
         Ok(Some(best)) => take(now, best),
-        Ok(None) => Choice::Wait("no data pod answers yet".to_owned()),
+        Ok(None) => Choice::Wait("no data pod responds yet".to_owned()),
         Err(why) => Choice::Undecided(with_choices(why, &candidates)),
     }
 }
@@ -197,8 +197,8 @@ fn wait_for_more<'a>(
 fn with_choices(why: &str, candidates: &[Candidate<'_>]) -> String {
     let choices: Vec<String> = candidates.iter().map(Candidate::describe).collect();
     format!(
-        "{why}. To go on without it, annotate the Pipeline with kubernetes.lol/accept-data-loss=<pod>: \
-         {}",
+        "{why}. To promote one pod and permanently lose the writes that it lacks, annotate \
+         the Pipeline with kubernetes.lol/accept-data-loss=<pod>: {}",
         choices.join("; ")
     )
 }
@@ -226,7 +226,7 @@ fn living_master(now: &Situation<'_>) -> Option<String> {
         ((is_linked || *syncing) && !report.is_blank() && !is_known).then(|| {
             let name = &pod.facts.name;
             format!(
-                "{name} is in touch with a master at {host}:{port}, which lives and does not answer"
+                "{name} is replicating from a master at {host}:{port} that the operator cannot reach"
             )
         })
     })
@@ -249,7 +249,7 @@ fn best<'c, 'a>(
         )
     });
     if best.is_none() && !candidates.is_empty() {
-        return Err("the data of the servers cannot be compared: they name different histories");
+        return Err("the servers' data cannot be compared because their replication IDs differ");
     }
     Ok(best)
 }
@@ -309,11 +309,11 @@ fn pending_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Pending> {
         let why = if report.loading {
             format!("{name} is still loading its data")
         } else if evidence::is_syncing(report) {
-            format!("{name} is copying a master's data")
+            format!("{name} is performing a full sync")
         } else if is_stopping && claim_may_hold_data(now, pod.ordinal) {
-            format!("{name} is being deleted, and its successor has its volume")
+            format!("{name} is being deleted, and its replacement will reuse its volume")
         } else if matches!(pod.lineage, Answer::Missing(Error::Unreachable { .. })) {
-            format!("the agent of {name} does not say yet how new its data is")
+            format!("the agent of {name} has not reported its replication history yet")
         } else {
             return None;
         };
@@ -334,9 +334,9 @@ fn pending_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Pending> {
     let returns = is_claimed || !pod.facts.terminating;
     (may_hold_data && returns).then(|| {
         let trouble = pod.facts.trouble.as_deref();
-        let trouble = trouble.unwrap_or("it does not answer");
+        let trouble = trouble.unwrap_or("no cause is reported");
         Pending {
-            why: format!("{name} may hold data, and does not answer yet: {trouble}"),
+            why: format!("{name} may hold data and does not respond yet: {trouble}"),
             is_loading: false,
         }
     })
@@ -372,18 +372,18 @@ fn take<'a>(now: &Situation<'a>, best: &Candidate<'a>) -> Choice<'a> {
     });
     let (why, lost) = match best.provenance {
         Provenance::Empty => (
-            "no data pod has any data".to_owned(),
-            Some("every server is empty, and no volume that may hold its data is left".to_owned()),
+            "all data pods are empty".to_owned(),
+            Some("every server is empty, and no volume that may hold data remains".to_owned()),
         ),
-        Provenance::InTouch => ("it has most of the lost master's data".to_owned(), None),
-        Provenance::LastMaster => ("it was master last".to_owned(), None),
-        Provenance::Master => ("it is master already".to_owned(), None),
+        Provenance::InTouch => ("it is the most up-to-date replica of the lost master".to_owned(), None),
+        Provenance::LastMaster => ("it was the last master".to_owned(), None),
+        Provenance::Master => ("it is already master".to_owned(), None),
         Provenance::Kept => (
-            format!("of the data that is left it has the newest ({keys} keys)"),
+            format!("it has the newest remaining data ({keys} keys)"),
             (!is_last && !last_has_data).then(|| {
                 format!(
-                    "{former} is gone with its data; {name} goes on with what its own disk had, {keys} \
-                     keys, and lacks what came after that"
+                    "{former} and its data are gone; {name} recovered {keys} keys from its own disk and \
+                     lacks later writes"
                 )
             }),
         ),

@@ -56,7 +56,8 @@ pub(super) fn doubt(
     let may_lose = had_some || candidates.iter().any(Candidate::has_data);
     (may_lose && left < needed).then(|| {
         format!(
-            "too few data pods are left with all that they have confirmed ({left} of {needed}): a write may be lost"
+            "too few data pods still have all the writes that they confirmed ({left} of \
+             {needed}): a write may be lost"
         )
     })
 }

@@ -216,19 +216,19 @@ impl<'a> Candidate<'a> {
         } = self.report;
         let name = &self.pod.facts.name;
         let part = format!(
-            "{keys} keys, offset {offset} of history {}",
+            "{keys} keys, offset {offset} of replication ID {}",
             history.short()
         );
         match self.provenance {
             Provenance::Empty => format!("{name}: empty"),
             Provenance::Kept if self.origin().is_masters_log() => {
-                format!("{name}: {part}, it was a master by the note beside its data")
+                format!("{name}: {part}, a former master according to its lineage file")
             }
             Provenance::Kept => format!("{name}: {part}"),
-            Provenance::LastMaster => format!("{name}: {part}, it was master last"),
+            Provenance::LastMaster => format!("{name}: {part}, the last master"),
             Provenance::InTouch => format!("{name}: {part}, in sync until the master was lost"),
             // What a living master has changes all the time.
-            Provenance::Master => format!("{name}: a master, history {}", history.short()),
+            Provenance::Master => format!("{name}: a master, replication ID {}", history.short()),
         }
     }
 }

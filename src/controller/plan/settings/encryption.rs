@@ -357,10 +357,10 @@ pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
         }
         if !has_files {
             let files = files.map(|(name, path)| (name.to_owned(), path));
-            tell(files.to_vec(), "another certificate");
+            tell(files.to_vec(), "an outdated certificate");
         }
         if !switches.is_empty() {
-            tell(switches, "other settings of TLS");
+            tell(switches, "outdated TLS settings");
         }
     }
     if !are_ready {
@@ -378,7 +378,7 @@ pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
                 option: Encryption::OPTION.to_owned(),
                 value: value.to_owned(),
             };
-            let why = format!("{} relies on TLS in another way", pod.facts.name);
+            let why = format!("{} has an outdated TLS mode", pod.facts.name);
             steps.push(Step::new(action, why));
         }
     }
@@ -393,13 +393,13 @@ pub fn verdict(now: &Situation<'_>) -> Option<Verdict> {
         judge(now, wish)
     } else if wish.present.is_none() && wish.offer.is_err() {
         let message = format!(
-            "Secret/{} is lost, without which the group cannot go back to connections without TLS; put it \
-             back, or set spec.tls again",
+            "Secret/{} is missing, and the operator needs it to disable TLS; restore it, or set \
+             spec.tls again",
             now.wanted.names.tls_secret()
         );
         (ConditionStatus::False, Reason::CertificateUnusable, message)
     } else {
-        let message = "the group goes back to connections without TLS".to_owned();
+        let message = "the operator is disabling TLS".to_owned();
         (ConditionStatus::False, Reason::NotYet, message)
     };
     Some(Verdict {
@@ -416,22 +416,22 @@ fn judge(now: &Situation<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) 
         Ok(offer) => offer,
         Err((reason, why)) => {
             let meanwhile = match &wish.present {
-                Some(_) => "until then the certificate stays that is in force",
+                Some(_) => "until then the current certificate remains in use",
                 None if now.is_fresh() => "until then no pod can start",
                 None if !wish.speaking.is_empty() => {
-                    "until then no other pod can start, and those that run are not asked"
+                    "until then no new pod can start, and the operator cannot connect to running pods"
                 }
-                None => "until then nothing is encrypted, as before",
+                None => "until then connections remain unencrypted",
             };
             return no(*reason, format!("{why}; {meanwhile}"));
         }
     };
     let Some(present) = &wish.present else {
         let message = match stage(now, wish) {
-            Some(_) => "the certificate is being written".to_owned(),
+            Some(_) => "the operator is writing the certificate".to_owned(),
             None => format!(
-                "Secret/{} is lost, and no server answers to the certificate that there is now; put back \
-                 the Secret, or the authority that it was of",
+                "Secret/{} is missing, and the operator cannot connect to any server with the new \
+                 certificate; restore the Secret or its CA",
                 now.wanted.names.tls_secret()
             ),
         };
@@ -441,7 +441,7 @@ fn judge(now: &Situation<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) 
         return no(Reason::CertificateUnusable, warning.clone());
     }
     if wish.has_expired && offer.certificate == present.certificate {
-        let message = "the certificate in force has expired, and there is no other one".to_owned();
+        let message = "the current certificate has expired; provide a new one".to_owned();
         return no(Reason::CertificateUnusable, message);
     }
     if let Some(message) = under_way(now, wish, present) {
@@ -449,9 +449,9 @@ fn judge(now: &Situation<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) 
     }
     let message = match wish.goal {
         Encryption::Offered | Encryption::Links => {
-            "clients may use TLS, and the group does among its own"
+            "internal connections use TLS, and clients may use TLS or plaintext"
         }
-        Encryption::Required => "everything is encrypted",
+        Encryption::Required => "all connections use TLS",
     };
     (ConditionStatus::True, Reason::AsWanted, message.to_owned())
 }
@@ -459,24 +459,24 @@ fn judge(now: &Situation<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) 
 /// What has yet to happen until the group is encrypted as wanted, as a sentence.
 fn under_way(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> Option<String> {
     if !everybody_speaks(now, wish) {
-        return Some("pods that were made without a certificate are being replaced".to_owned());
+        return Some("the operator is replacing pods that have no certificate".to_owned());
     }
     let behind = behind(now, wish, present).join(", ");
     if !behind.is_empty() {
-        return Some(format!("the certificate has yet to be read by {behind}"));
+        return Some(format!(
+            "waiting for the certificate to be loaded by {behind}"
+        ));
     }
     if rotate(now, wish, present) != (present.certificate.clone(), present.authorities.clone()) {
-        return Some("the certificate, or its authority, is being changed".to_owned());
+        return Some("the operator is rotating the certificate or its CA".to_owned());
     }
     if present.encryption != wish.goal {
-        return Some("connections are being changed over".to_owned());
+        return Some("connections are switching to the new TLS mode".to_owned());
     }
     let who = match unaware(now, wish, present).as_slice() {
         [] if present.client_auth == wish.client_auth => return None,
         [] => "servers and Dukes".to_owned(),
         pods => pods.join(", "),
     };
-    Some(format!(
-        "{who} have yet to learn whether clients show certificates"
-    ))
+    Some(format!("waiting for {who} to apply spec.tls.clientAuth"))
 }

@@ -28,7 +28,7 @@ const ORDER_LIFE: Duration = Duration::from_secs(30);
 const FOLLOWING: SignedDuration = SignedDuration::from_secs(10);
 
 /// What is said while a living master is moved: it is not lost.
-pub const IS_MOVED: &str = "the Dukes are moving the master";
+pub const IS_MOVED: &str = "the Dukes are performing a switchover";
 
 /// Whether the newest change of master was ordered, and is so new at this `time` that replicas may be on their way to it.
 pub(super) fn is_freshly_moved(status: &PipelineStatus, time: Timestamp) -> bool {
@@ -99,7 +99,7 @@ fn ordered(now: &Situation<'_>, memory: &Memory, former: &LastMaster, to: &str) 
         return Some(taken.why.clone());
     }
     let order = now.seen.switchover.as_deref().map(str::trim);
-    (order == Some(to)).then(|| format!("{} asks for it", label::SWITCHOVER_TO))
+    (order == Some(to)).then(|| format!("requested by {}", label::SWITCHOVER_TO))
 }
 
 /// What has become of the former master.
@@ -116,19 +116,19 @@ fn observed(now: &Situation<'_>, memory: &Memory, former: &LastMaster) -> (Failo
         return (FailoverKind::Order, format!("{name} was being stopped"));
     }
     if pod.facts.main != MainContainer::Running {
-        return (
-            FailoverKind::Outage,
-            format!("the server of {name} had ended"),
-        );
+        return (FailoverKind::Outage, format!("the server in {name} exited"));
     }
     let out_of_reach = now.remembering().any(|(_, report)| {
         let mut nodes = report.nodes.iter();
         nodes.any(|node| node.address.to_string() == former.address && !node.up)
     });
     if out_of_reach {
-        return (FailoverKind::Outage, format!("the Dukes had lost {name}"));
+        return (
+            FailoverKind::Outage,
+            format!("the Dukes could not reach {name}"),
+        );
     }
-    let why = format!("{name} was back when the operator learned of it");
+    let why = format!("{name} had recovered before the operator observed the failover");
     (FailoverKind::Unknown, why)
 }
 
@@ -156,9 +156,9 @@ fn vanished(now: &Situation<'_>, memory: &Memory, former: &LastMaster) -> (Failo
     }
     let living = memory.living_master.map(|address| address.to_string());
     if living.as_ref() == Some(&former.address) {
-        let why = format!("{name} was removed without being stopped first");
+        let why = format!("{name} was removed without a graceful shutdown");
         return (FailoverKind::Outage, why);
     }
-    let why = format!("{name} was gone when the operator learned of it");
+    let why = format!("{name} was gone before the operator observed the failover");
     (FailoverKind::Unknown, why)
 }

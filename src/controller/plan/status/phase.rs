@@ -27,7 +27,7 @@ pub(super) fn readiness(verdicts: &[Verdict], lost: Option<&str>) -> Verdict {
         None => of(
             ConditionStatus::True,
             Reason::AsWanted,
-            "everything is as wanted".to_owned(),
+            "the group is healthy and matches the spec".to_owned(),
         ),
         Some(first) => {
             let message = format!("{}: {}", first.kind.as_str(), first.message);

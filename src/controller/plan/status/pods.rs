@@ -61,7 +61,7 @@ fn unfinished(now: &Situation<'_>, decisions: &Decisions<'_>) -> Option<(Reason,
     }
     let told: Vec<u32> = now.remembering().map(|(_, report)| report.size()).collect();
     if told.iter().any(|size| *size != wanted.dukes) {
-        let why = "the number of Dukes is being changed".to_owned();
+        let why = "the Dukes are being scaled".to_owned();
         return Some((Reason::Scaling, why));
     }
     if let Some(why) = full_disk(now) {
@@ -118,7 +118,8 @@ fn full_disk(now: &Situation<'_>) -> Option<String> {
     };
     let name = &now.seen.data.iter().find(fails)?.facts.name;
     Some(format!(
-        "{name} cannot write its data to its disk, and may take no writes: see that there is room in /data"
+        "{name} cannot write its data to disk and may reject writes; check the free space in \
+         /data"
     ))
 }
 
@@ -128,11 +129,12 @@ fn overdue(now: &Situation<'_>, facts: &PodFacts) -> Option<String> {
     let (name, node) = (&facts.name, facts.node.as_ref()?);
     (late > OVERDUE).then(|| {
         if facts.is_over() {
-            return format!("{name} has ended and is not removed; see whether a finalizer keeps it");
+            return format!("{name} has terminated but still exists; check its finalizers");
         }
         format!(
-            "{name} should be gone, and its node {node} does not say so; if that is off for good, have the pod made \
-             elsewhere: kubectl taint node {node} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+            "{name} is stuck terminating on node {node}. If the node is permanently powered off, \
+             reschedule the pod with kubectl taint node {node} \
+             node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
         )
     })
 }
@@ -151,7 +153,7 @@ fn replica_failure(deployment: &Deployment) -> Option<&str> {
 /// All pods are as wanted, even if this version of the operator would make new ones otherwise.
 fn as_wanted(behind: &[Kind]) -> Verdict {
     let kind = ConditionType::Updated;
-    let message = "all pods are ready, of the wanted revision and number";
+    let message = "all pods are ready and up to date";
     if behind.is_empty() {
         return verdict(kind, true, Reason::AsWanted, message);
     }
@@ -164,9 +166,9 @@ fn as_wanted(behind: &[Kind]) -> Verdict {
     };
     let pods: Vec<&str> = behind.iter().map(of).collect();
     let message = format!(
-        "{message}; this version of the operator would make {} otherwise, and does so with the next \
-         change of what the spec says of them, or when the Pipeline's annotation {} is set to the \
-         present time",
+        "{message}; this operator version has a newer pod template for {}. It takes effect \
+         with the next spec change to those pods, or when the Pipeline's annotation {} is set \
+         to the current time",
         pods.join(" and "),
         label::RESTARTED_AT,
     );

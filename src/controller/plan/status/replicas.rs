@@ -16,7 +16,7 @@ pub(super) fn in_sync(now: &Situation<'_>) -> Verdict {
             kind,
             true,
             Reason::AsWanted,
-            format!("{wanted} replicas follow the master"),
+            format!("{wanted} replicas are in sync with the master"),
         );
     }
     let lagging: Vec<String> = now
@@ -28,7 +28,7 @@ pub(super) fn in_sync(now: &Situation<'_>) -> Verdict {
         })
         .collect();
     if lagging.is_empty() {
-        let message = format!("fewer than {wanted} replicas run");
+        let message = format!("fewer than {wanted} replicas are running");
         return verdict(kind, false, Reason::PodsStarting, message);
     }
     let message = format!("not in sync with the master: {}", lagging.join(", "));
@@ -38,15 +38,15 @@ pub(super) fn in_sync(now: &Situation<'_>) -> Verdict {
 /// What keeps a replica from being in sync, a clause.
 fn lag(pod: &DataPod) -> &'static str {
     let Some(report) = pod.answer.given() else {
-        return "does not answer the operator";
+        return "does not respond to the operator";
     };
     match &report.role {
-        _ if report.loading => "loads its data",
-        _ if report.is_blank() => "has not been told yet whom to follow",
-        Role::Master => "takes itself for a master",
-        Role::Replica { syncing: true, .. } => "is copying the data",
-        Role::Replica { link_up: false, .. } => "has no link to its master",
-        _ if report.is_link_silent() => "hears nothing of its master",
-        Role::Replica { .. } => "follows another one",
+        _ if report.loading => "is loading its data",
+        _ if report.is_blank() => "has not been assigned a master yet",
+        Role::Master => "reports the master role",
+        Role::Replica { syncing: true, .. } => "is performing a full sync",
+        Role::Replica { link_up: false, .. } => "is disconnected from its master",
+        _ if report.is_link_silent() => "receives no traffic from its master",
+        Role::Replica { .. } => "replicates from another server",
     }
 }

@@ -89,9 +89,9 @@ pub fn crowded(now: &Situation<'_>) -> Option<String> {
         Some(_) | None => "",
     };
     Some(format!(
-        "{} run on node {node}{and_the_master}, while {room}: if {node} is lost, \
-         the others are too few to replace a master; one of them is made anew once the group has been at \
-         rest for a minute, and if it stays there, its pod's events say why",
+        "{} run on node {node}{and_the_master}, while {room}: if {node} fails, too few Dukes \
+         remain for a failover. The operator reschedules one of them once the group has been \
+         stable for a minute; if it stays on that node, check the pod's events",
         crowd.dukes.join(" and "),
     ))
 }
@@ -131,7 +131,7 @@ impl<'a> Crowd<'a> {
     pub fn room(&self) -> String {
         match self.free {
             Some(free) => format!("node {free} has no Duke"),
-            None => "there was room to spread them before".to_owned(),
+            None => "they were spread over more nodes before".to_owned(),
         }
     }
 }

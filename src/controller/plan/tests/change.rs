@@ -233,7 +233,7 @@ fn a_hand_over_that_comes_to_nothing_is_tried_ever_more_seldom() {
         scene.wait(Duration::from_secs(pause - 1));
         assert_eq!(scene.steps(), [""; 0], "{attempts}");
         let said = scene.plan().status.waiting_for.join("; ");
-        assert_eq!(said.contains("called off"), attempts >= 3, "{said}");
+        assert_eq!(said.contains("aborted"), attempts >= 3, "{said}");
         scene.wait(Duration::from_secs(1));
         assert_eq!(scene.steps(), ["FailOver by 10.0.1.1"], "{attempts}");
     }

@@ -424,8 +424,8 @@ fn nobody_starts_with_a_log_before_it_is_whole() {
     scene.wanted.live = [("appendonly".to_owned(), "yes".to_owned())].into();
     assert_eq!(scene.deleted(), [""; 0], "it has no log yet");
     for (log, told) in [
-        (WriteLog::BeingWritten, "is writing its first log"),
-        (WriteLog::Failed, "could not write its first log"),
+        (WriteLog::BeingWritten, "is writing its initial AOF"),
+        (WriteLog::Failed, "failed to write its initial AOF"),
     ] {
         let mut report = started(master(100), FORMER);
         report

@@ -176,7 +176,7 @@ fn a_lost_secret_is_written_again_as_far_as_servers_rely_on_it() {
         scene
             .said(ConditionType::TlsReady)
             .1
-            .contains("Secret/pipeline-tea-tls is lost")
+            .contains("Secret/pipeline-tea-tls is missing")
     );
     for ordinal in 0..3 {
         scene.crash(ordinal);
@@ -242,7 +242,7 @@ fn a_group_that_serves_is_encrypted_step_by_step() {
     assert_eq!(told(&mut scene), [""; 0]);
     let (reason, message, phase) = scene.said(ConditionType::TlsReady);
     assert_eq!((reason.as_str(), phase), ("AsWanted", Phase::Ready));
-    assert_eq!(message, "everything is encrypted");
+    assert_eq!(message, "all connections use TLS");
 
     // And back, as clients are moved back.
     wish(&mut scene).goal = Encryption::Links;
@@ -349,7 +349,7 @@ fn clients_are_asked_for_certificates_when_replicas_and_dukes_have_one_to_show()
         .insert(asks.clone(), "no".to_owned());
     let (reason, message, _) = scene.said(ConditionType::TlsReady);
     assert_eq!(reason, "NotYet");
-    assert!(message.starts_with("duke-tea-1 have"), "{message}");
+    assert!(message.starts_with("waiting for duke-tea-1 to"), "{message}");
     scene.report(1).settings.insert(asks, "yes".to_owned());
     assert_eq!(scene.said(ConditionType::TlsReady).0, "AsWanted");
 
@@ -393,7 +393,7 @@ fn a_certificate_that_cannot_be_used_changes_nothing_and_says_so() {
     let present = bundle(&old, Encryption::Required);
     let mut scene = group(Some(present.clone()), old, Encryption::Required);
     obey(&mut scene, &present);
-    let why = "Secret/app: tls.key is not the key of tls.crt".to_owned();
+    let why = "Secret/app: tls.key does not match tls.crt".to_owned();
     wish(&mut scene).offer = Err((Reason::CertificateUnusable, why));
     assert_eq!(wanted(&scene), Some(present));
     assert_eq!(told(&mut scene), [""; 0]);
@@ -402,7 +402,7 @@ fn a_certificate_that_cannot_be_used_changes_nothing_and_says_so() {
         (reason.as_str(), phase),
         ("CertificateUnusable", Phase::Degraded)
     );
-    assert!(message.ends_with("stays that is in force"), "{message}");
+    assert!(message.ends_with("remains in use"), "{message}");
 }
 
 /// What a group is kept with while its spec is refused: its budget, and its certificate.

@@ -79,13 +79,13 @@ fn an_operator_that_was_just_started_finds_a_person_s_order_on_the_pipeline() {
 fn a_master_that_was_lost_is_told_from_one_that_was_stopped() {
     let mut scene = changed();
     scene.report(0).nodes[0].up = false;
-    let lost = "the Dukes had lost pipeline-tea-0".to_owned();
+    let lost = "the Dukes could not reach pipeline-tea-0".to_owned();
     assert_eq!(told(&mut scene), (FailoverKind::Outage, lost));
 
     scene.pod(0).facts.main = MainContainer::Stopped;
     let (kind, cause) = told(&mut scene);
     assert_eq!(kind, FailoverKind::Outage);
-    assert!(cause.contains("had ended"), "{cause}");
+    assert!(cause.contains("exited"), "{cause}");
 
     scene.pod(0).facts.terminating = true;
     let stopped = "pipeline-tea-0 was being stopped".to_owned();

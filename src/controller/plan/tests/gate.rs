@@ -59,28 +59,28 @@ const TROUBLES: [Trouble; 15] = [
     ("pipeline-tea-1 is not in sync", |scene| {
         scene.data(1, unheard(0));
     }),
-    ("too few Dukes know pipeline-tea-1", |scene| {
+    ("too few Dukes monitor pipeline-tea-1", |scene| {
         for index in [0, 1] {
             scene.report(index).nodes.remove(1);
         }
     }),
-    ("the master does not answer", |scene| scene.mute_data(0)),
-    ("the master does not answer", |scene| {
+    ("the master does not respond", |scene| scene.mute_data(0)),
+    ("the master does not respond", |scene| {
         scene.data(0, loaded(7));
     }),
-    ("the Dukes are replacing the master", |scene| {
+    ("the Dukes are performing a failover", |scene| {
         scene.report(2).failover_state = "wait_promotion".to_owned();
     }),
-    ("the Dukes are replacing the master", |scene| {
+    ("the Dukes are performing a failover", |scene| {
         for index in [0, 1] {
             scene.report(index).flags = vec!["s_down".to_owned()];
         }
     }),
-    ("too few Dukes remember the group", |scene| {
+    ("too few Dukes have election state", |scene| {
         scene.mute_duke(1);
         scene.report(2).memory = false;
     }),
-    ("too few Dukes name the same master", |scene| {
+    ("too few Dukes agree on the master", |scene| {
         for index in [0, 1] {
             scene.report(index).config_epoch = 4;
             scene.report(index).master = None;
@@ -113,7 +113,7 @@ fn nobody_is_evicted_while_pods_that_are_ready_lack_data() {
         let mut scene = stale(3);
         spoil(&mut scene);
         let kubelet_sees = ["is being deleted", "is not ready", "does not exist"];
-        let admission = "too few Dukes know";
+        let admission = "too few Dukes monitor";
         let is_ours = !kubelet_sees.iter().any(|seen| why.ends_with(seen));
         let is_ours = is_ours && !why.starts_with(admission);
         assert_eq!(is_closed(&scene), is_ours, "{index}: {why}");
@@ -176,7 +176,7 @@ fn the_only_pod_has_the_time_that_its_server_needs_to_save() {
     let unknown = alone(LastSave::Snapshot(None), 7);
     assert_eq!(unknown, (may_go(), Some(3_600), false));
     let (why, _, is_closed) = alone(LastSave::Fails, 7);
-    assert!(why.contains("make room") && is_closed, "{why}");
+    assert!(why.contains("free space") && is_closed, "{why}");
     assert_eq!(alone(LastSave::Logged, 7).0, "");
 }
 
@@ -221,7 +221,7 @@ fn the_only_pod_stays_while_its_server_does_not_save_whatever_the_spec_says() {
         scene.wanted.persists = true;
         report.config.insert(name.to_owned(), value.to_owned());
         scene.data(0, report);
-        assert!(refusal(&scene, 0).contains("has not taken the settings"));
+        assert!(refusal(&scene, 0).contains("has not applied the persistence settings"));
         assert!(is_closed(&scene));
     }
 }
@@ -455,7 +455,7 @@ fn a_volume_that_was_deleted_keeps_nothing() {
     );
     claim.leaving = true;
     scene.seen.claims.insert(0, claim);
-    assert!(refusal(&scene, 0).contains("goes with the pod"));
+    assert!(refusal(&scene, 0).contains("is marked for deletion"));
     assert!(is_closed(&scene));
 }
 

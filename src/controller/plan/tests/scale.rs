@@ -84,7 +84,7 @@ fn the_only_copy_is_not_scaled_away() {
     assert_eq!(lists(&mut scene), [""; 0]);
     let report = scene.plan().status.waiting_for.join("; ");
     assert!(
-        report.contains("pipeline-tea-2 is not scaled away yet: "),
+        report.contains("scaling down cannot remove pipeline-tea-2 yet: "),
         "{report}"
     );
 }

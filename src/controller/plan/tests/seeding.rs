@@ -99,7 +99,10 @@ fn nobody_is_chosen_before_a_majority_of_dukes_could_remember_it() {
     let mut scene = Scene::fresh(3, 3);
     scene.seen.dukes.truncate(1);
     assert_eq!(scene.steps(), [""; 0]);
-    assert_eq!(outcome(&mut scene), "waits: 1 of at least 2 Dukes answer");
+    assert_eq!(
+        outcome(&mut scene),
+        "waits: 1 of the required 2 Dukes respond"
+    );
 }
 
 /// A wrong image or node takes all Dukes. After it was mended the first one that runs is not Ready alone, and would be waited
@@ -123,7 +126,7 @@ fn dukes_that_were_all_lost_are_replaced_at_once() {
         assert!(!cannot(&scene), "they may come back");
     }
     for index in [1, 2] {
-        scene.duke(index).facts.trouble = Some("ended with exit code 1".to_owned());
+        scene.duke(index).facts.trouble = Some("terminated with exit code 1".to_owned());
     }
     assert!(cannot(&scene));
     scene.report(0).memory = true;
@@ -153,7 +156,7 @@ fn a_duke_that_does_not_start_and_never_was_a_member_is_not_voting() {
         scene.mute_duke(2);
         let facts = &mut scene.duke(2).facts;
         (facts.ip, facts.main) = (Some(duke(8).ip()), MainContainer::Stopped);
-        facts.trouble = Some("ended with exit code 1".to_owned());
+        facts.trouble = Some("terminated with exit code 1".to_owned());
         change(&mut scene);
         recorded_seed(&scene.plan()).is_some()
     };
@@ -348,7 +351,7 @@ fn who_was_chosen_is_of_record_before_it_is_master() {
     // It fails before anybody else was told: nobody else may be chosen before it is known dead.
     scene.seen.status = status.clone();
     scene.mute_data(0);
-    assert!(outcome(&mut scene).starts_with("waits: pipeline-tea-0 was master last"));
+    assert!(outcome(&mut scene).starts_with("waits: pipeline-tea-0 was the last master"));
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn a_node_that_a_drain_has_emptied_is_remembered_as_room() {
     scene.duke(2).facts.node = Some("a".to_owned());
     scene.seen.status = scene.plan().status;
     let text = said(&scene).unwrap();
-    assert!(text.contains("there was room to spread them"), "{text}");
+    assert!(text.contains("they were spread over more nodes"), "{text}");
     scene.wait(Duration::from_mins(1));
     assert_eq!(scene.deleted(), ["duke-tea-2"]);
     scene.seen.spec_generation = Some(2);

@@ -270,8 +270,8 @@ fn a_replica_that_is_not_in_sync_is_told_with_what_keeps_it() {
     let (_, message) = condition(&mut scene, ConditionType::ReplicasInSync);
     assert_eq!(
         message,
-        "not in sync with the master: pipeline-tea-1 has not been told yet whom to follow, \
-         pipeline-tea-2 does not answer the operator"
+        "not in sync with the master: pipeline-tea-1 has not been assigned a master yet, \
+         pipeline-tea-2 does not respond to the operator"
     );
 }
 
@@ -286,7 +286,7 @@ fn what_the_dukes_say_of_a_missing_master_is_told() {
     assert_eq!(reason, "FailingOver");
     assert_eq!(
         message,
-        "the Dukes are replacing the master: 10.0.0.2 is half synced"
+        "the Dukes are performing a failover: 10.0.0.2 is half synced"
     );
 }
 
@@ -298,7 +298,7 @@ fn a_server_that_refuses_the_dukes_password_is_named() {
     let (reason, message) = condition(&mut scene, ConditionType::CredentialsApplied);
     assert_eq!(reason, "CredentialsRefused");
     assert!(
-        message.starts_with("pipeline-tea-2 refuses the Dukes"),
+        message.starts_with("pipeline-tea-2 rejected the Dukes' login"),
         "{message}"
     );
 }
@@ -388,7 +388,7 @@ fn behind(scene: &mut Scene, bytes: u64) -> Node {
     let nodes = &scene.seen.status.nodes;
     assert_eq!(nodes[0].role.as_deref(), Some("master"));
     assert_eq!(nodes[0].lag_bytes, None);
-    assert_eq!(nodes[2].role, None, "it does not answer");
+    assert_eq!(nodes[2].role, None, "no cause is reported");
     nodes[1].clone()
 }
 

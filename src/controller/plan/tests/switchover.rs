@@ -85,7 +85,7 @@ fn what_is_being_followed_is_not_refused() {
     assert_eq!(answer(&mut scene), None);
     scene.wait(FAILOVER_PAUSE);
     let note = refusal(&mut scene);
-    assert!(note.contains("did not follow"), "{note}");
+    assert!(note.contains("did not complete"), "{note}");
 }
 
 #[test]

@@ -183,7 +183,7 @@ fn the_status_tells_of_a_newer_template_and_stays_ready() {
     assert_eq!(updated.status, "True");
     assert_eq!(updated.reason, Reason::UpdateAvailable.as_str());
     assert!(
-        updated.message.contains("make the Dukes otherwise"),
+        updated.message.contains("newer pod template for the Dukes"),
         "{}",
         updated.message
     );

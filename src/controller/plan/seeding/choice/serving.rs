@@ -58,7 +58,8 @@ pub(super) fn choose<'a>(
             .map(|one| **one),
     };
     let Some(chosen) = chosen else {
-        let why = "several servers are master, and nothing tells whose data is the newest";
+        let why = "several servers are master (split-brain), and the operator cannot determine which \
+             has the newest data";
         return Choice::Undecided(with_choices(why, candidates));
     };
     let newer = other_streams(candidates, chosen)
@@ -78,7 +79,7 @@ pub(super) fn choose<'a>(
     }
     Choice::Take {
         pod: chosen.pod,
-        why: "it is master already".to_owned(),
+        why: "it is already master".to_owned(),
         lost: None,
     }
 }
@@ -139,10 +140,13 @@ fn deposed<'a>(
     let last = last.filter(|_| status.had_data == Some(true));
     Choice::Take {
         pod: chosen.pod,
-        why: "it is master still, and nothing newer is left".to_owned(),
+        why: "it is still master, and no newer data remains".to_owned(),
         lost: last.map(|last| {
             let last = &last.pod;
-            format!("what {last} took as master is gone; {name} was master before it, and goes on without that")
+            format!(
+                "the writes that {last} accepted as master are gone; the previous master {name} \
+                 continues without them"
+            )
         }),
     }
 }

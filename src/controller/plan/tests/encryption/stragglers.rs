@@ -41,7 +41,7 @@ fn a_pod_that_has_its_files_and_waits_for_its_image_is_waited_for() {
     scene.pod(2).facts.phase = Phase::Pending;
     assert_eq!(shown(&scene), "one.crt");
     let (_, message, _) = scene.said(ConditionType::TlsReady);
-    assert!(message.ends_with("read by pipeline-tea-2"), "{message}");
+    assert!(message.ends_with("loaded by pipeline-tea-2"), "{message}");
     scene.pod(2).facts.node = None;
     assert_eq!(shown(&scene), "two.crt");
 }

@@ -70,7 +70,7 @@ fn a_replica_that_does_not_hear_the_master_has_no_readers_if_another_one_does() 
     scene.data(2, unheard(0));
     assert_eq!(labels(&mut scene), [OUT]);
     let (_, why, _) = scene.said(ConditionType::ReplicasInSync);
-    assert!(why.contains("hears nothing of its master"), "{why}");
+    assert!(why.contains("receives no traffic from its master"), "{why}");
     let mut later = unheard(0);
     later.unheard_seconds -= 1;
     scene.data(1, later);

@@ -44,11 +44,12 @@ fn ready(renewed: &str) -> Kubelet {
 
 #[test]
 fn a_forced_deletion_on_a_silent_node_proves_nothing() {
-    let refused = Kubelet::Unknown("the operator may not read Nodes and their Leases".to_owned());
+    let refused =
+        Kubelet::Unknown("the operator lacks permission to read Nodes and their Leases".to_owned());
     for (known, word) in [
         (Kubelet::NotReady, "that node is not Ready"),
-        (refused, "may not read Nodes"),
-        (ready("09:00:00"), "has not spoken since"),
+        (refused, "lacks permission"),
+        (ready("09:00:00"), "has not reported since"),
     ] {
         let mut scene = forced();
         assert_eq!(nodes_to_ask(&scene.wanted, &scene.seen), ["node-1"]);
@@ -56,13 +57,15 @@ fn a_forced_deletion_on_a_silent_node_proves_nothing() {
         for _ in 0..3 {
             let said = outcome(&mut scene);
             assert!(
-                said.starts_with("waits: pipeline-tea-0 was master last and may still be"),
+                said.starts_with(
+                    "waits: pipeline-tea-0 was the last master and may still accept writes"
+                ),
                 "{said}"
             );
             assert!(said.contains(word), "{said}");
         }
         scene.wait(PATIENCE * 100);
-        assert!(outcome(&mut scene).starts_with("asks: pipeline-tea-0 was master last"));
+        assert!(outcome(&mut scene).starts_with("asks: pipeline-tea-0 was the last master"));
     }
 }
 
@@ -125,7 +128,7 @@ fn a_server_that_its_kubelet_says_is_down_is_dead_and_a_mute_one_is_not() {
     scene.data(1, orphan(0, 80));
     scene.data(2, orphan(0, 95));
     scene.mute_data(0);
-    assert!(outcome(&mut scene).contains("pipeline-tea-0 runs on node-1 and does not answer"));
+    assert!(outcome(&mut scene).contains("pipeline-tea-0 runs on node-1 and does not respond"));
     scene.pod(0).facts.main = MainContainer::Stopped;
     assert_eq!(outcome(&mut scene), "pipeline-tea-2");
 }
@@ -146,12 +149,12 @@ fn with_fewer_than_a_majority_all_others_must_be_known_dead() {
     let mut scene = cut_off();
     let said = outcome(&mut scene);
     assert!(
-        said.starts_with("waits: 2 of at least 3 data nodes answer"),
+        said.starts_with("waits: 2 of the required 3 data pods respond"),
         "{said}"
     );
     kubelet(&mut scene, Kubelet::NotReady);
     scene.seen.kubelets = [("node-9".to_owned(), Kubelet::NotReady)].into();
-    assert!(outcome(&mut scene).starts_with("waits: 2 of at least 3"));
+    assert!(outcome(&mut scene).starts_with("waits: 2 of the required 3"));
     scene.seen.kubelets = [("node-9".to_owned(), Kubelet::Gone)].into();
     assert_eq!(outcome(&mut scene), "pipeline-tea-0");
 }
@@ -212,7 +215,7 @@ fn a_link_to_a_master_whose_kubelet_saw_it_end_is_no_sign_of_life() {
             scene.seen.ended.extend(has_ended.then(|| recorded(0).uid));
             let said = outcome(&mut scene);
             assert!(
-                said.starts_with("waits: pipeline-tea-1 is in touch"),
+                said.starts_with("waits: pipeline-tea-1 is replicating"),
                 "{said}"
             );
         }

@@ -74,6 +74,7 @@ fn deleting_a_node_is_suggested_only_when_its_dukes_are_stuck_terminating() {
     let mut scene = Scene::settled(3, 3);
     for index in 0..2 {
         scene.mute_duke(index);
+        scene.duke(index).facts.ready = false;
         scene.duke(index).facts.terminating = true;
         scene.duke(index).facts.gone_by = Some(scene.seen.time + Duration::from_secs(30));
     }

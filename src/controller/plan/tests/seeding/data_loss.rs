@@ -120,9 +120,9 @@ fn a_human_is_asked_when_the_dukes_find_nobody_fit_for_long() {
 #[test]
 fn an_order_is_checked_and_answered() {
     for (pod, word) in [
-        ("pipeline-tea-7", "is no data pod of this Pipeline"),
-        ("nonsense", "is no data pod of this Pipeline"),
-        ("", "is no data pod of this Pipeline"),
+        ("pipeline-tea-7", "is not a data pod of this Pipeline"),
+        ("nonsense", "is not a data pod of this Pipeline"),
+        ("", "is not a data pod of this Pipeline"),
     ] {
         let mut scene = undecided();
         order(&mut scene, pod);
@@ -138,7 +138,7 @@ fn an_order_is_checked_and_answered() {
     assert_eq!(scene.plan().answers, []);
     let said = outcome(&mut scene);
     assert!(
-        said.contains("pipeline-tea-2 was chosen and does not answer yet"),
+        said.contains("pipeline-tea-2 was selected but does not respond yet"),
         "{said}"
     );
 }
@@ -150,7 +150,7 @@ fn an_order_never_deposes_a_master_that_takes_writes() {
     let plan = scene.plan();
     let (granted, note) = answer(&plan);
     assert!(
-        !granted && note.contains("pipeline-tea-0 takes writes"),
+        !granted && note.contains("pipeline-tea-0 is master"),
         "{note}"
     );
     assert_eq!(scene.steps(), [""; 0]);
@@ -163,7 +163,7 @@ fn an_order_does_not_overrule_evidence_that_is_enough() {
     let mut scene = Scene::settled(3, 3);
     scene.dukes_forget();
     order(&mut scene, "pipeline-tea-1");
-    assert_eq!(outcome(&mut scene), "pipeline-tea-0", "it takes writes");
+    assert_eq!(outcome(&mut scene), "pipeline-tea-0", "it accepts writes");
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn snapshots_are_less_than_what_a_master_had_that_is_gone_with_its_data() {
     scene.data(2, restarted("lineage", 45, 5));
     let message = lost(&scene.plan()).unwrap().1;
     assert!(
-        message.contains("pipeline-tea-2 goes on with what its own disk had, 5 keys"),
+        message.contains("pipeline-tea-2 recovered 5 keys from its own disk"),
         "{message}"
     );
     // With the last master among those that were compared nothing is missing.

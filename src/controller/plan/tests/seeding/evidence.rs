@@ -203,12 +203,18 @@ fn what_cannot_be_compared_is_put_before_a_human() {
         (
             "the last master's append-only file beside a snapshot of the group's history",
             [appended(0, 50), restarted("lineage", 90, 9), blank()],
-            &["it was master last", "offset 90 of history lineage"],
+            &[
+                ", the last master",
+                "offset 90 of replication ID lineage",
+            ],
         ),
         (
             "the last master's snapshot without a name beside the first copy that it gave",
             [appended(0, 50), restarted("lineage", 0, 60), blank()],
-            &["it was master last", "offset 0 of history lineage"],
+            &[
+                ", the last master",
+                "offset 0 of replication ID lineage",
+            ],
         ),
         (
             "a stray master with less than a snapshot",
@@ -282,11 +288,11 @@ fn a_replica_in_touch_with_a_master_is_never_promoted_beside_it() {
         scene.mute_data(0);
         let said = outcome(&mut scene);
         assert!(
-            said.contains("pipeline-tea-1 is in touch with a master at 10.0.0.1:6379"),
+            said.contains("pipeline-tea-1 is replicating from a master at 10.0.0.1:6379"),
             "{said}"
         );
         scene.wait(PATIENCE);
-        assert!(outcome(&mut scene).starts_with("asks: pipeline-tea-1 is in touch"));
+        assert!(outcome(&mut scene).starts_with("asks: pipeline-tea-1 is replicating"));
     }
 }
 
@@ -331,7 +337,7 @@ fn another_replica_that_was_in_sync_is_given_time_and_then_left_behind() {
     scene.mute_data(2);
     assert_eq!(
         outcome(&mut scene),
-        "waits: pipeline-tea-2 may have more, and does not answer"
+        "waits: pipeline-tea-2 may have newer data and does not respond"
     );
     scene.wait(PATIENCE.saturating_sub(Duration::from_millis(1)));
     assert!(outcome(&mut scene).starts_with("waits: "));

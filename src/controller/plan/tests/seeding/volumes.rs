@@ -31,16 +31,16 @@ fn every_volume_that_can_still_come_is_waited_for_and_then_a_human_is_asked() {
     scene.pod(0).answer = Answer::NotAsked;
     scene.seen.ended = [recorded(0).uid].into();
     let why =
-        "pipeline-tea-0 may hold data, and does not answer yet: unbound PersistentVolumeClaim";
+        "pipeline-tea-0 may hold data and does not respond yet: unbound PersistentVolumeClaim";
     assert_eq!(outcome(&mut scene), format!("waits: {why}"));
     scene.wait(PATIENCE * 10);
     let said = outcome(&mut scene);
     assert!(
-        said.starts_with(&format!("asks: {why}. To go on without it")),
+        said.starts_with(&format!("asks: {why}. To promote one pod")),
         "{said}"
     );
     assert!(
-        said.contains("pipeline-tea-1: 5 keys, offset 50 of history lineage"),
+        said.contains("pipeline-tea-1: 5 keys, offset 50 of replication ID lineage"),
         "{said}"
     );
     scene.pod(0).facts.phase = Phase::Running;
@@ -88,7 +88,7 @@ fn the_volume_of_a_pod_that_is_being_deleted_comes_back_with_its_successor() {
     claim(&mut scene, 0, "volume", false);
     scene.seen.status.data_nodes[0].claim = Some("volume".to_owned());
     scene.pod(0).facts.terminating = true;
-    let waits = "waits: pipeline-tea-0 is being deleted, and its successor has its volume";
+    let waits = "waits: pipeline-tea-0 is being deleted, and its replacement will reuse its volume";
     assert_eq!(outcome(&mut scene), waits);
     // Its kubelet is dead: there will be no successor.
     let long_ago = scene.seen.time - jiff::SignedDuration::from_secs(60);
@@ -161,7 +161,7 @@ fn of_two_restored_volumes_with_unrelated_histories_none_is_chosen() {
         claim(&mut scene, ordinal, "restored", true);
         scene.data(ordinal, appended(ordinal, 9));
     }
-    assert!(outcome(&mut scene).starts_with("asks: the data of the servers cannot be compared"));
+    assert!(outcome(&mut scene).starts_with("asks: the servers' data cannot be compared"));
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn an_agent_that_may_know_of_newer_data_is_waited_for() {
 /// As after a backup of the cluster was restored, or when everything was lost while the operator was away.
 #[test]
 fn notes_that_speak_against_the_status_leave_the_choice_to_a_person() {
-    let asks = "asks: the data of the servers cannot be compared";
+    let asks = "asks: the servers' data cannot be compared";
     for (last, other, expected) in [
         ("master log a", "master log b a", asks),
         ("master log a", "replica log b a", asks),
@@ -266,7 +266,7 @@ fn notes_that_speak_against_the_status_leave_the_choice_to_a_person() {
 fn notes_beside_the_data_say_whose_is_the_newest() {
     let snapshot = |stream| snapshot(stream, 700);
     let log = |ordinal| appended(ordinal, 9);
-    let asks = "asks: the data of the servers cannot be compared";
+    let asks = "asks: the servers' data cannot be compared";
     for (one, other, expected) in [
         // Logs: the master's, or that of a later stream.
         (
@@ -317,7 +317,7 @@ fn notes_beside_the_data_say_whose_is_the_newest() {
 /// As all pods stop, the master of `a` hands over to one that stops just then, with `b`, and gets its role back, with `c`.
 #[test]
 fn a_stream_without_writes_of_its_own_is_no_other_history() {
-    let asks = "asks: the data of the servers cannot be compared";
+    let asks = "asks: the servers' data cannot be compared";
     for (b, c, a, expected) in [
         (700, 700, 700, "pipeline-tea-0"),
         (737, 700, 700, "pipeline-tea-0"),

@@ -129,7 +129,10 @@ fn a_change_goes_on_when_everybody_goes_by_the_secret_and_ends_with_an_answer() 
         let Rotation::Waiting(Reason::NotYet, why) = read(&scene) else {
             panic!("nobody has read the Secret at {stage:?}");
         };
-        assert!(why.contains("pipeline-tea-0 is being told"), "{why}");
+        assert!(
+            why.contains("the operator is updating pipeline-tea-0"),
+            "{why}"
+        );
         scene.steps();
         scene.seen.time += SignedDuration::from_secs(1);
         let steps = scene.steps();
@@ -212,25 +215,33 @@ fn hold_up(scene: &mut Scene, way: &str, before: &Passwords) {
 fn whoever_has_not_changed_over_keeps_the_old_passwords_in_force() {
     let (not_yet, restart) = (Reason::NotYet, Reason::RestartNeeded);
     for (way, reason, words) in [
-        ("server silent", not_yet, "pipeline-tea-1 does not answer"),
+        (
+            "server silent",
+            not_yet,
+            "waiting for pipeline-tea-1 to respond",
+        ),
         (
             "server told nothing",
             not_yet,
-            "pipeline-tea-1 is being told",
+            "the operator is updating pipeline-tea-1",
         ),
         (
             "files old",
             not_yet,
-            "pipeline-tea-1 has yet to read its files",
+            "pipeline-tea-1 has not reloaded its mounted Secret",
         ),
-        ("agent silent", not_yet, "pipeline-tea-1 does not answer"),
+        (
+            "agent silent",
+            not_yet,
+            "waiting for pipeline-tea-1 to respond",
+        ),
         ("agent old", restart, "the agent of pipeline-tea-1"),
         ("exporter old", restart, "the exporter of pipeline-tea-1"),
-        ("Duke silent", not_yet, "duke-tea-2 does not answer"),
+        ("Duke silent", not_yet, "waiting for duke-tea-2 to respond"),
         (
             "Duke's files old",
             not_yet,
-            "duke-tea-2 has yet to read its files",
+            "duke-tea-2 has not reloaded its mounted Secret",
         ),
         ("Duke old", restart, "the Duke duke-tea-2"),
     ] {
