@@ -15,6 +15,7 @@ pub mod image;
 pub mod label;
 pub mod names;
 pub mod prometheus;
+pub(crate) mod quantity;
 pub mod resolved;
 pub mod rights;
 pub mod rule;
@@ -34,6 +35,7 @@ pub use spec::{
     DataSpec, DukeSpec, Durability, ExporterSpec, Pipeline, PipelineSpec, PullPolicy,
     auth::{AuthSpec, Discovery},
     binding::BindingSpec,
+    memory::MemorySpec,
     module::{Module, ModulesSpec},
     monitoring::MonitoringSpec,
     network::{ClientPods, NetworkPolicySpec, NetworkingSpec},
@@ -44,8 +46,8 @@ pub use spec::{
     user::{PasswordSecret, UserChannels, UserCommands, UserKeys, UserSpec},
 };
 pub use status::{
-    BindingReference, DataNode, Failover, FailoverKind, LastMaster, Node, Phase, PipelineStatus,
-    Timings,
+    BindingReference, DataNode, Failover, FailoverKind, LastFailover, LastMaster, MemoryStatus,
+    Node, Phase, PipelineStatus, SyncProgress, Timings,
 };
 
 /// The API group.

@@ -137,6 +137,12 @@ impl Error {
         }
     }
 
+    /// Whether the server refused the connection because it has reached `maxclients`.
+    pub(crate) fn is_max_clients(&self) -> bool {
+        self.answer()
+            .is_some_and(|words| words.starts_with("ERR max number of clients"))
+    }
+
     /// Sorts a client library's error into one of ours.
     fn from_redis(address: SocketAddr, limit: Duration, error: &RedisError) -> Self {
         let message = error.to_string();

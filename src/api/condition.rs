@@ -38,11 +38,17 @@ pub enum ConditionType {
     /// The group goes on with less than it had, and nobody has accepted that yet. It is no part of
     /// the above: it appears when data was lost, and says what and when.
     DataLost,
+    /// No server is out of memory, connections or disk space.
+    ResourcesAvailable,
+    /// No server was OOM-killed recently or is at risk of it; `Ready` does not depend on it.
+    MemorySafe,
+    /// All servers run one pinned, supported release; `Ready` does not depend on it.
+    ImageSupported,
 }
 
 impl ConditionType {
     /// All of them, in the order in which they build upon each other.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 14] = [
         Self::SpecAccepted,
         Self::ObjectsApplied,
         Self::CredentialsApplied,
@@ -52,9 +58,18 @@ impl ConditionType {
         Self::ReplicasInSync,
         Self::ConfigApplied,
         Self::Updated,
+        Self::ResourcesAvailable,
         Self::Spread,
+        Self::MemorySafe,
+        Self::ImageSupported,
         Self::Ready,
     ];
+
+    /// Whether the condition only warns, so that `Ready` does not depend on it.
+    #[must_use]
+    pub fn is_advisory(self) -> bool {
+        matches!(self, Self::Spread | Self::MemorySafe | Self::ImageSupported)
+    }
 
     /// The word in the status.
     #[must_use]
@@ -73,6 +88,9 @@ impl ConditionType {
             Self::Spread => "Spread",
             Self::Ready => "Ready",
             Self::DataLost => "DataLost",
+            Self::ResourcesAvailable => "ResourcesAvailable",
+            Self::MemorySafe => "MemorySafe",
+            Self::ImageSupported => "ImageSupported",
         }
     }
 }
@@ -156,6 +174,34 @@ pub enum Reason {
     NotYet,
     /// Nothing could be observed.
     Unobserved,
+    /// The master has reached `maxmemory` and cannot evict.
+    MemoryFull,
+    /// A server has reached `maxclients`.
+    ConnectionsExhausted,
+    /// A server cannot write its AOF or RDB file.
+    DiskFull,
+    /// A server was OOM-killed within the last hour.
+    OomKilled,
+    /// The servers have a memory limit and no `maxmemory`.
+    NoMaxMemory,
+    /// The memory limit leaves too little room for forks and buffers.
+    NoHeadroom,
+    /// The data exceeds the memory request of pods without a limit.
+    AboveRequest,
+    /// Full syncs of a replica keep failing.
+    SyncFailing,
+    /// A replica failed to apply commands from its master.
+    Diverged,
+    /// A replica set a damaged file aside and resynced.
+    DataSetAside,
+    /// The spec's image cannot read the data.
+    IncompatibleImage,
+    /// The data does not fit into the spec's memory limit.
+    MemoryLimitTooLow,
+    /// One image tag runs different server versions.
+    MixedVersions,
+    /// The server is out of support, or its tag is not pinned.
+    UnsupportedImage,
 }
 
 impl Reason {
@@ -201,6 +247,20 @@ impl Reason {
             Self::CertificateUnusable => "CertificateUnusable",
             Self::NotYet => "NotYet",
             Self::Unobserved => "Unobserved",
+            Self::MemoryFull => "MemoryFull",
+            Self::ConnectionsExhausted => "ConnectionsExhausted",
+            Self::DiskFull => "DiskFull",
+            Self::OomKilled => "OOMKilled",
+            Self::NoMaxMemory => "NoMaxMemory",
+            Self::NoHeadroom => "NoHeadroom",
+            Self::AboveRequest => "AboveRequest",
+            Self::SyncFailing => "SyncFailing",
+            Self::Diverged => "Diverged",
+            Self::DataSetAside => "DataSetAside",
+            Self::IncompatibleImage => "IncompatibleImage",
+            Self::MemoryLimitTooLow => "MemoryLimitTooLow",
+            Self::MixedVersions => "MixedVersions",
+            Self::UnsupportedImage => "UnsupportedImage",
         }
     }
 }

@@ -141,6 +141,8 @@ pub struct Data {
     pub container: Container,
     /// The custom directives, in the order in which they were written.
     pub custom: Vec<Directive>,
+    /// How `maxmemory` is derived, if the spec says so.
+    pub memory: Option<super::MemorySpec>,
     /// The exporter's container, when there is one.
     pub exporter: Option<Exporter>,
     /// Whether its servers and Dukes speak TLS.

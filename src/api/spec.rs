@@ -31,6 +31,7 @@ use super::{names::Names, rule, status::PipelineStatus};
 
 pub mod auth;
 pub mod binding;
+pub mod memory;
 pub mod module;
 pub mod monitoring;
 pub mod network;
@@ -249,6 +250,11 @@ pub struct DataSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
 
+    /// How `maxmemory` is derived from the memory limit. A group that ran under a limit before this field existed gets a
+    /// derived `maxmemory` only when the field is set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory: Option<memory::MemorySpec>,
+
     /// Lines of redis.conf, one directive each. Applied with `CONFIG SET` where possible, otherwise
     /// by a rolling update.
     #[schemars(length(max = 128), inner(length(max = 1024)))]
@@ -338,6 +344,7 @@ impl Default for DataSpec {
             image: None,
             image_pull_policy: None,
             resources: None,
+            memory: None,
             custom_config: Vec::new(),
             command: Vec::new(),
             installer_resources: None,

@@ -10,7 +10,14 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
+pub use self::{
+    deprecated::LastFailover,
+    workload::{MemoryStatus, SyncProgress},
+};
 use super::Durability;
+
+mod deprecated;
+mod workload;
 
 /// How many changes of master a status keeps.
 const FAILOVERS_MAX: usize = 10;
@@ -152,6 +159,26 @@ pub struct PipelineStatus {
     /// spreads them again after drains.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub was_spread: Option<bool>,
+
+    /// The memory and buffer sizes that the operator derived.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory: Option<MemoryStatus>,
+
+    /// Deprecated: use `seedGeneration`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub generation: Option<i64>,
+
+    /// Deprecated: use `failovers`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_failover: Option<LastFailover>,
+
+    /// Deprecated: use `replicas`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub total_replicas: Option<i32>,
+
+    /// Deprecated: use `dukes`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub total_dukes: Option<i32>,
 }
 
 /// Earlier versions of the operator wrote the text of a column where there is a number now.
@@ -202,6 +229,10 @@ pub struct Node {
     /// differ.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lag_bytes: Option<i64>,
+
+    /// The progress of a running full sync, or of loading data from disk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sync: Option<SyncProgress>,
 
     /// Server version.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -431,7 +462,7 @@ mod tests {
     fn a_status_of_an_older_operator_is_readable() {
         let text = r#"{"lastFailover": {"from": "a", "to": "b", "epoch": 3, "time": "2026-12-01T08:00:00Z"}}"#;
         let status: PipelineStatus = serde_json::from_str(text).unwrap();
-        assert_eq!(status, PipelineStatus::default());
+        assert_eq!(status.last_failover.unwrap().to, "b");
     }
 
     #[test]

@@ -19,7 +19,7 @@ use tracing::{debug, debug_span, field::Empty, info, warn};
 
 use super::{
     memory::Memory,
-    observe::ANSWER_LIMIT,
+    observe::{ANSWER_LIMIT, prepare_switchover},
     plan::step::{Action, Step},
 };
 use crate::{
@@ -279,6 +279,7 @@ impl Executor<'_> {
         let ordered = match action {
             Action::DeleteUser { node, name } => node::delete_user(*node, user, name, limit).await,
             Action::FailOver { duke, from, to } => {
+                prepare_switchover(*from, user).await;
                 duke::hand_over(*duke, user, (*from, *to), limit).await
             }
             Action::Promote { node, expected } => node::promote(*node, user, expected, limit).await,

@@ -16,7 +16,7 @@ use self::{encryption::Wish, passwords::KnownPasswords};
 use super::{
     client_access::{Login, overwritten::PasswordHistory},
     observe::{self, PodFacts, Questions},
-    plan::{Requirements, config_file::ConfigFile, credentials::PasswordStatus},
+    plan::{Requirements, config_file::ConfigFile, credentials::PasswordStatus, sizing},
     resolve::{Defaults, resolve},
 };
 use crate::{
@@ -186,6 +186,7 @@ impl DesiredState {
                 .keys()
                 .cloned()
                 .chain([server_config::NAME_DIRECTIVE, node::HEARTBEAT_PERIOD].map(str::to_owned))
+                .chain(sizing::DERIVED.map(str::to_owned))
                 .chain(directive::OF_LAST_SNAPSHOT.map(str::to_owned))
                 .chain(self.wanted.encryption.iter().flat_map(Wish::directives))
                 .chain(
@@ -287,6 +288,7 @@ fn wanted(
         durability: resolved.durability,
         has_default_durability: pipeline.spec.durability.is_none(),
         persists: resolved.data.persists(),
+        sizing: Some(sizing::Request::of(&resolved.data)),
         passwords: PasswordStatus::default(),
         clients: None,
         users: BTreeMap::new(),
@@ -345,6 +347,7 @@ fn without_spec(namespace: &str, caches: &Caches, names: Names) -> Requirements 
         durability: Durability::Async,
         has_default_durability: false,
         persists: false,
+        sizing: None,
         passwords: PasswordStatus::default(),
         clients: None,
         users: BTreeMap::new(),

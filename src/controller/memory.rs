@@ -12,7 +12,7 @@ use std::{
 use jiff::Timestamp;
 
 pub use self::unkept::Unkept;
-use super::observe::{Kubelet, Observation, warning::Warning};
+use super::observe::{Kubelet, Observation, incident::Incidents, warning::Warning};
 use crate::{
     api::names::Names,
     kubernetes::{
@@ -23,6 +23,7 @@ use crate::{
     redis_client::duke::Member,
 };
 
+mod replication;
 mod unkept;
 
 /// How long a data node is left alone that was told something about TLS: it may not have the files yet.
@@ -266,6 +267,10 @@ pub struct Memory {
     /// What was known of the kubelets of vanished data nodes when these were first missed, by the
     /// pod's uid: whatever is new was said after the pod was gone.
     pub missed: BTreeMap<String, Missed>,
+    /// What the agents reported last.
+    pub(crate) incidents: Incidents,
+    /// The master's write rate and failing full syncs.
+    pub(crate) replication: replication::Replication,
 }
 
 impl Memory {

@@ -37,12 +37,14 @@ use crate::{
 };
 
 pub use crate::kubernetes::pod::has_ended;
+pub(crate) use agent::prepare_switchover;
 pub use agent::{Lineage, LineageEnd, PodPasswords};
 pub use claim::ClaimFacts;
 pub use kubelet::{Kubelet, ask as ask_kubelets};
 pub use pod::{Hindrance, MainContainer, Phase, PodFacts};
 pub use switch::observe_urgently;
 
+pub(crate) mod incident;
 pub mod warning;
 
 mod agent;
@@ -370,7 +372,7 @@ fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
         })
         .filter(|pod| !pod.facts.is_over())
         .collect();
-    let status = pipeline.status.clone().unwrap_or_default();
+    let status = pipeline.status.clone().unwrap_or_default().migrated();
     let order = |annotation: &str| pipeline.annotations().get(annotation).cloned();
     let recorded = status.data_nodes.iter().map(|node| node.uid.as_str());
     let recorded: Vec<&str> = recorded.collect();

@@ -205,6 +205,13 @@ impl Pass<'_> {
         };
         let seen = self.collect_warnings(&desired.wanted, seen).await;
         let seen = self.ask_kubelets(&desired.wanted, seen).await;
+        let mut incidents = self.group.memory().incidents.clone();
+        tokio::select! {
+            biased;
+            () = self.group.wake.notified() => return Ok(None),
+            () = incidents.refresh(&seen, questions.credentials.as_ref()) => {}
+        }
+        self.group.memory().incidents = incidents;
         debug!(seen = seen.summary(), "observed");
         self.listen(&seen, questions.credentials.as_ref());
         let plan = {
@@ -442,7 +449,7 @@ impl Pass<'_> {
     }
 
     async fn publish_changes(&self, plan: &Plan) {
-        let before = self.pipeline.status.clone().unwrap_or_default();
+        let before = self.pipeline.status.clone().unwrap_or_default().migrated();
         report::publish_changes(&self.event_sink(), &before, &plan.status).await;
     }
 }

@@ -24,6 +24,7 @@ use self::{
     roll::Roll,
     seeding::Seeding,
     situation::Situation,
+    sizing::Sizing,
     status::{Decisions, figures::Figures, phase},
     step::{Action, Step},
     tls::Wish,
@@ -52,6 +53,7 @@ pub mod scale;
 pub mod seeding;
 pub mod settings;
 pub mod situation;
+pub(crate) mod sizing;
 pub mod status;
 pub mod step;
 pub(super) mod tls;
@@ -90,6 +92,8 @@ pub struct Requirements {
     pub has_default_durability: bool,
     /// Whether a data pod that is stopped in order finds its data again when it is back.
     pub persists: bool,
+    /// What the spec asks of the servers' memory; none if the spec cannot be followed.
+    pub(crate) sizing: Option<sizing::Request>,
     /// What is known of the system users' passwords.
     pub passwords: PasswordStatus,
     /// Who may log in as an ordinary client; none if the spec cannot be followed.
@@ -207,6 +211,8 @@ pub fn plan(
     renderer: &impl Render,
     memory: &mut Memory,
 ) -> Plan {
+    let sizing = Sizing::of(&Situation::of(wanted, seen), memory);
+    let wanted = &sizing.applied_to(wanted);
     let now = Situation::of(wanted, seen);
     let order = data_loss::read(&now);
     let deployment = deployment(seen, &wanted.names);
@@ -217,7 +223,7 @@ pub fn plan(
     let switchover = switchover::read(&now, memory);
     let rotation = rotation::read(&now);
     let rolled = roll::roll(&now, seen.stateful_set(&wanted.names), &restarts, memory);
-    let rolled = switchover.before(rolled, memory);
+    let rolled = switchover.before(sizing.restrain(rolled, &now), memory);
     let mut objects = renderer.render(&RenderInput {
         endpoints: roles::endpoints(&now),
         data: scale::data_now(&now),
@@ -233,7 +239,7 @@ pub fn plan(
     });
     let behind = objects::template::keep(&mut objects, seen);
     let mut changes = objects::changes(objects, seen, memory);
-    let troubles = hold_back_dependents(&now, &mut changes, memory);
+    let troubles = hold_back_dependents(&now, &sizing, &mut changes, memory);
     let surplus = objects::surplus(&changes.wanted, wanted, seen);
     let seeding = seeding::seed(&now, memory, &order);
     let roll = match rollout_blocker(&now, &seeding, &changes, &rolled, deployment, memory) {
@@ -252,6 +258,7 @@ pub fn plan(
         troubles: &troubles,
         deployment: unchanged(deployment, &changes),
         behind: &behind,
+        sizing: &sizing,
         binding: tells_applications(&now, &changes, memory),
     };
     let mut status = status::status(&now, &decisions, memory);
@@ -262,7 +269,7 @@ pub fn plan(
     let mut steps: Vec<Step> = writes.into_iter().flatten().collect();
     let mut report = Vec::new();
     instruct_dukes(&now, seeding, &mut steps, &mut report);
-    steps.extend(settings.steps);
+    steps.extend(settings.steps.into_iter().chain(sizing.steps(&now, memory)));
     steps.extend(credentials::steps(&now, users));
     steps.extend(settings::encryption::steps(&now, memory));
     go_on_with(roll, &mut steps, &mut report);
@@ -383,6 +390,7 @@ fn rollout_blocker(
 /// servers do not know; says what is wrong with the objects.
 fn hold_back_dependents(
     now: &Situation<'_>,
+    sizing: &Sizing,
     changes: &mut Changes,
     memory: &mut Memory,
 ) -> objects::Troubles {
@@ -396,6 +404,9 @@ fn hold_back_dependents(
         kind: Kind::Deployment,
         name: names.duke(),
     };
+    if sizing.blocker.is_some() && now.seen.stateful_set(names).is_some() {
+        changes.hold_back(&stateful_set);
+    }
     for id in [&stateful_set, &deployment] {
         if objects::foreign_mount(names, id.kind, memory).is_some() {
             changes.hold_back(id);

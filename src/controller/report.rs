@@ -30,7 +30,7 @@ pub async fn write_status(
     plan: &Plan,
     unkept: &mut Option<Box<Unkept>>,
 ) -> Result<(), Error> {
-    let after = &plan.status;
+    let after = &plan.status.with_deprecated_fields();
     if !after.waiting_for.is_empty() {
         debug!(
             waiting = after.waiting_for.join("; "),

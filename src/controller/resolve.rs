@@ -115,6 +115,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
     for user in &mut resolved.users {
         user.rights = rights::without_backup(&user.rights, &resolved.data.container.image);
     }
+    durability::report_scripts_in_time(&mut resolved.data, &resolved.duke);
     if resolved.duke.exporter.is_some() && resolved.discovery == Discovery::Password {
         let why = "cannot authenticate with spec.auth.discovery: Password; disable it and scrape \
             the Dukes' own metrics";
@@ -233,6 +234,12 @@ fn check_tls(spec: &TlsSpec, names: &Names, problems: &mut Problems) {
     }
 }
 
+fn check_memory(memory: crate::api::MemorySpec, problems: &mut Problems) {
+    if let Some(percent) = memory.max_memory_percent {
+        problems.count("spec.pipeline.memory.maxMemoryPercent", percent, 0, 90);
+    }
+}
+
 fn resolve_data(
     spec: &DataSpec,
     common: &Placement,
@@ -244,6 +251,7 @@ fn resolve_data(
         image,
         image_pull_policy,
         resources,
+        memory,
         custom_config: _,
         command,
         installer_resources,
@@ -282,6 +290,7 @@ fn resolve_data(
         },
         custom: config::resolve(spec, problems),
         exporter: exporter::resolve("spec.pipeline", exporter.as_ref(), defaults, problems),
+        memory: memory.inspect(|memory| check_memory(*memory, problems)),
         speaks_tls: false,
         agent_image: defaults.duke_image.clone(),
         installer_resources: installer_resources.clone(),

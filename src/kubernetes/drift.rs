@@ -5,6 +5,8 @@
 
 use serde_json::Value;
 
+use crate::api::quantity::milli;
+
 pub(crate) mod baseline;
 
 /// Keys below which numbers and texts are Kubernetes quantities (`1000m` = `1`).
@@ -119,37 +121,6 @@ fn same_quantity(wanted: &Value, live: &Value) -> bool {
     let (wanted, live) = (text(wanted), text(live));
     wanted == live
         || matches!((milli(&wanted), milli(&live)), (Some(one), Some(other)) if one == other)
-}
-
-/// A quantity in thousandths; `None` for what is none or does not fit.
-fn milli(text: &str) -> Option<i128> {
-    let split = text
-        .find(|c: char| !c.is_ascii_digit() && c != '.')
-        .unwrap_or(text.len());
-    let (number, suffix) = text.split_at(split);
-    let (numerator, denominator): (i128, i128) = match suffix {
-        "n" => (1, 1_000_000),
-        "u" => (1, 1_000),
-        "m" => (1, 1),
-        "" => (1_000, 1),
-        "k" => (1_000_000, 1),
-        "M" => (1_000_000_000, 1),
-        "G" => (1_000_000_000_000, 1),
-        "T" => (1_000_000_000_000_000, 1),
-        "P" => (1_000_000_000_000_000_000, 1),
-        "Ki" => (1_000 << 10, 1),
-        "Mi" => (1_000 << 20, 1),
-        "Gi" => (1_000 << 30, 1),
-        "Ti" => (1_000 << 40, 1),
-        "Pi" => (1_000 << 50, 1),
-        _ => return None,
-    };
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let scale = 10_i128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
-    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
-    digits
-        .checked_mul(numerator)?
-        .checked_div(denominator.checked_mul(scale)?)
 }
 
 #[cfg(test)]

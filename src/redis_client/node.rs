@@ -18,8 +18,10 @@ use super::{Connection, Credentials, Error, history::History, info::Info};
 use crate::{api::access::Logins, render::hash};
 
 pub use client_access::{delete_user, set_client_access, set_own_users, set_user};
+pub(crate) use usage::Usage;
 
 mod client_access;
+mod usage;
 
 /// The directive with the password that a node shows to its master. Its value is told by its hash.
 pub const MASTER_PASSWORD: &str = "masterauth";
@@ -105,6 +107,8 @@ pub struct NodeReport {
     pub config: BTreeMap<String, String>,
     /// Who may log in, if it was asked and tells.
     pub logins: Option<Logins>,
+    /// Its use of memory and connections.
+    pub(crate) usage: Usage,
 }
 
 /// A server's log of every write (`appendonly`). When it is switched on, the server first writes down all that it has.
@@ -285,6 +289,7 @@ impl NodeReport {
             followers: followers(info),
             config,
             logins: None,
+            usage: Usage::of(info),
         }
     }
 }

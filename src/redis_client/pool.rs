@@ -13,7 +13,7 @@ use std::{
 
 use tokio::time::Instant;
 
-use super::{Connection, Credentials, Error};
+use super::{Connection, Credentials, Error, info::Info, node::Usage};
 
 /// How long a connection is used. Only a new one shows whether the server still takes our password and certificate.
 const AGE_MAX: Duration = Duration::from_mins(1);
@@ -51,7 +51,8 @@ impl Pool {
         limit: Duration,
         questions: impl Fn(Connection) -> F,
     ) -> Result<T, Error> {
-        if let Some(kept) = self.find(address, credentials) {
+        let found = self.find(address, credentials);
+        if let Some((kept, _)) = found.clone().filter(|(_, age)| *age < AGE_MAX) {
             match questions(Connection { limit, ..kept }).await {
                 // To wait once more would hold up what is known of all the others.
                 Err(error @ Error::Silent { .. }) => {
@@ -62,7 +63,13 @@ impl Pool {
                 answer => return answer,
             };
         }
-        let connection = Connection::open(address, credentials, limit).await?;
+        let expired = found.filter(|(_, age)| *age >= AGE_MAX);
+        let expired = expired.map(|(kept, _)| Connection { limit, ..kept });
+        let connection = match (Connection::open(address, credentials, limit).await, expired) {
+            // Only the old connection can still raise `maxclients`.
+            (Err(error), Some(expired)) if is_full(&error, &expired).await => expired,
+            (opened, _) => opened?,
+        };
         let kept = Kept {
             connection: connection.clone(),
             credentials: credentials.clone(),
@@ -72,19 +79,33 @@ impl Pool {
         questions(connection).await
     }
 
-    /// The connection that was opened with these credentials; closes all that are too old.
-    fn find(&self, address: SocketAddr, credentials: &Credentials) -> Option<Connection> {
+    /// The connection that was opened with these credentials, and its age; closes those that are no longer used.
+    fn find(
+        &self,
+        address: SocketAddr,
+        credentials: &Credentials,
+    ) -> Option<(Connection, Duration)> {
         let mut all = self.kept();
         all.retain(|at, kept| {
             let is_outdated = *at == address && kept.credentials != *credentials;
-            kept.opened.elapsed() < AGE_MAX && !is_outdated
+            kept.opened.elapsed() < AGE_MAX * 2 && !is_outdated
         });
-        Some(all.get(&address)?.connection.clone())
+        let kept = all.get(&address)?;
+        Some((kept.connection.clone(), kept.opened.elapsed()))
     }
 
     fn kept(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Kept>> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Whether a new connection failed because the server has reached `maxclients`. With TLS it closes without saying so.
+async fn is_full(error: &Error, old: &Connection) -> bool {
+    if !matches!(error, Error::Unreachable { .. }) {
+        return error.is_max_clients();
+    }
+    let info = old.ask::<String>(&redis::cmd("INFO")).await;
+    info.is_ok_and(|text| Usage::of(&Info::parse(&text)).uses_connections(90))
 }
 
 /// Whether a new connection may do better. Servers cut their clients off whenever their role changes.
@@ -201,6 +222,23 @@ mod tests {
         tokio::time::advance(AGE_MAX).await;
         tokio::time::resume();
         stage.connects_anew("x").await;
+    }
+
+    #[tokio::test]
+    async fn an_old_connection_is_kept_while_the_server_is_at_maxclients() {
+        let stage = Stage::new().await;
+        let mut first = stage.connects_anew("x").await;
+        tokio::time::pause();
+        tokio::time::advance(AGE_MAX).await;
+        tokio::time::resume();
+        let server = async {
+            let (mut refused, _) = stage.listener.accept().await.unwrap();
+            hear(&mut refused, "AUTH").await;
+            let full = b"-ERR max number of clients reached\r\n";
+            refused.write_all(full).await.unwrap();
+            answer(&mut first, "INFO").await;
+        };
+        tokio::join!(server, async { stage.ask("x", LIMIT).await.unwrap() });
     }
 
     #[tokio::test]

@@ -43,6 +43,10 @@ pub const CUMULATIVE: [&str; 2] = ["client-output-buffer-limit", "save"];
 /// Replicas are fed without a detour over the disk and at once, and a cut link shows within
 /// seconds on either side.
 pub const OURS: &[(&str, &str)] = &[
+    // A master that runs a long script answers BUSY before the Dukes would replace it.
+    ("busy-reply-threshold", "2000"),
+    // A crashed server would test all its memory, with its sockets open, before it exits.
+    ("crash-memcheck-enabled", "no"),
     // A master that drops its backlog gives up the name of its history, by which replicas that were away are compared with it.
     ("repl-backlog-ttl", "0"),
     ("repl-diskless-sync", "yes"),
@@ -65,7 +69,6 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("appendonly", "no"),
     ("auto-aof-rewrite-min-size", "64mb"),
     ("auto-aof-rewrite-percentage", "100"),
-    ("busy-reply-threshold", "5000"),
     (
         "client-output-buffer-limit",
         "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60",

@@ -110,7 +110,7 @@ pub(super) async fn lineage(pod: &PodFacts, credentials: Option<&Credentials>) -
 }
 
 /// Asks the agent of a pod, by TLS if its server is asked so. One of an earlier version answers that it does not know.
-async fn ask<T>(
+pub(super) async fn ask<T>(
     pod: &PodFacts,
     credentials: Option<&Credentials>,
     page: &str,
@@ -120,13 +120,7 @@ async fn ask<T>(
         return Answer::NotAsked;
     };
     let address = SocketAddr::new(ip, AGENT_PORT);
-    let page = &format!("{page}?{}", ticket::query(ip, &credentials.of_agents));
-    let tls = credentials.tls_of(address);
-    let told = match tls.filter(|_| pod.is_probed_by_tls) {
-        Some(tls) => duke_http::get_by(tls.connect(address), address, page, ANSWER_LIMIT).await,
-        None => duke_http::get(address, page, ANSWER_LIMIT).await,
-    };
-    let message = match told {
+    let message = match get(address, page, credentials, pod.is_probed_by_tls).await {
         Ok((StatusCode::OK, page)) => match read(&page) {
             Some(read) => return Answer::Given(read),
             None => page,
@@ -140,4 +134,28 @@ async fn ask<T>(
     };
     let message = message.trim_end().to_owned();
     Answer::Missing(Error::Unreachable { address, message })
+}
+
+/// Has the master's agent hold reconnecting clients during the switchover that follows, so that none of them gets `READONLY`.
+/// The switchover is safe without it, and agents of earlier releases do not know the request.
+pub(crate) async fn prepare_switchover(master: SocketAddr, credentials: &Credentials) {
+    let agent = SocketAddr::new(master.ip(), AGENT_PORT);
+    let answer = get(agent, "/prepare-switchover", credentials, true).await;
+    tracing::debug!(?answer, "asked the master's agent to prepare a switchover");
+}
+
+async fn get(
+    agent: SocketAddr,
+    page: &str,
+    credentials: &Credentials,
+    may_use_tls: bool,
+) -> std::io::Result<(StatusCode, String)> {
+    let page = &format!(
+        "{page}?{}",
+        ticket::query(agent.ip(), &credentials.of_agents)
+    );
+    match credentials.tls_of(agent).filter(|_| may_use_tls) {
+        Some(tls) => duke_http::get_by(tls.connect(agent), agent, page, ANSWER_LIMIT).await,
+        None => duke_http::get(agent, page, ANSWER_LIMIT).await,
+    }
 }

@@ -11,7 +11,7 @@ use kube::ResourceExt as _;
 
 use super::trouble;
 use crate::{
-    api::{AGENT_PORT, DUKE_READY_PORT, label, names::DATA_VOLUME},
+    api::{AGENT_PORT, DUKE_READY_PORT, label, names::DATA_VOLUME, quantity},
     kubernetes::pod::{is_terminated, main_status},
     render::{pod::HTTPS, server_config::DATA_FOLDER},
 };
@@ -98,6 +98,10 @@ pub struct PodFacts {
     pub files_requested: Option<Timestamp>,
     /// Whether its kubelet probes it by TLS. The agents of pods that earlier versions made speak none at their port.
     pub is_probed_by_tls: bool,
+    /// The memory limit of its main container, in bytes.
+    pub memory_limit: Option<u64>,
+    /// When its main container ended, if its latest end was an OOM kill.
+    pub oom_killed_at: Option<Timestamp>,
 }
 
 /// Whoever is stopped by a kubelet that lives is gone so long after its time.
@@ -150,6 +154,9 @@ impl PodFacts {
             claim_awaited_since: trouble::claim_awaited_since(pod),
             files_requested: requested.and_then(|time| time.parse().ok()),
             is_probed_by_tls: is_probed_by_tls(pod),
+            memory_limit: main_spec(pod)
+                .and_then(|main| quantity::memory(main.resources.as_ref()?.limits.as_ref())),
+            oom_killed_at: main_status(pod).and_then(oom_killed_at),
         })
     }
 
@@ -204,6 +211,13 @@ impl PodFacts {
     pub fn is_living(&self) -> bool {
         self.is_running() && !self.terminating
     }
+}
+
+fn oom_killed_at(status: &ContainerStatus) -> Option<Timestamp> {
+    let states = status.state.iter().chain(&status.last_state);
+    let mut ends = states.filter_map(|state| state.terminated.as_ref());
+    let killed = ends.find(|end| end.reason.as_deref() == Some("OOMKilled"))?;
+    Some(killed.finished_at.as_ref()?.0)
 }
 
 fn is_probed_by_tls(pod: &Pod) -> bool {
@@ -382,6 +396,16 @@ mod tests {
             let mut status = container("pipeline", 0, &state, &json!({}));
             status["phase"] = json!("Pending");
             assert_eq!(facts(&status, &json!([])).phase, phase);
+        }
+    }
+
+    #[test]
+    fn an_oom_kill_is_read_from_the_last_state() {
+        let time = "2026-11-28T09:00:00Z";
+        for (reason, expected) in [("OOMKilled", time.parse().ok()), ("Error", None)] {
+            let end = json!({ "exitCode": 137, "reason": reason, "finishedAt": time });
+            let status = container("pipeline", 1, &json!({}), &json!({ "terminated": end }));
+            assert_eq!(facts(&status, &json!([])).oom_killed_at, expected);
         }
     }
 

@@ -12,6 +12,8 @@ const WORDS_MAX: usize = 300;
 const LINES_MAX: usize = 4;
 /// How the agent's own lines begin, which stand among its server's and have a time each.
 const AGENT_LINE: &str = "{\"timestamp\":";
+/// How the agent begins its explanation of files that the server cannot load.
+const DIAGNOSES: [&str; 3] = ["DamagedData: ", "MissingModule: ", "UnreadableFormat: "];
 
 /// Why a pod is not ready, if the scheduler or the kubelet says so.
 #[must_use]
@@ -115,6 +117,10 @@ fn end(state: &ContainerStateTerminated) -> String {
 
 /// The last lines of a log, without the times in them, and without what the agent said to its server's end.
 fn last_words(log: &str) -> String {
+    let is_diagnosis = |line: &&str| DIAGNOSES.iter().any(|it| line.starts_with(it));
+    if let Some(diagnosis) = log.lines().rfind(is_diagnosis) {
+        return diagnosis.to_owned();
+    }
     let lines: Vec<&str> = log
         .lines()
         .map(|line| without_time(line.trim()))
@@ -238,6 +244,10 @@ mod tests {
         let line = "1:M 28 Nov 2026 10:00:00.123 # Can't open the append-only file";
         assert_eq!(last_words(line), "Can't open the append-only file");
         assert_eq!(last_words("Error: no such file"), "Error: no such file");
+        assert_eq!(
+            last_words("bad\nDamagedData: remedy\nbye"),
+            "DamagedData: remedy"
+        );
     }
 
     #[test]

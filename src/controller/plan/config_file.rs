@@ -45,6 +45,12 @@ pub fn present(now: &Situation<'_>) -> Option<Files> {
     Files::read(names, now.seen.live.get(&id)?.downcast()?)
 }
 
+/// The same, or the files that a deleted Pipeline of this name has left.
+pub(super) fn present_or_orphaned(now: &Situation<'_>) -> Option<Files> {
+    let mut orphans = now.seen.lost.values();
+    present(now).or_else(|| orphans.find_map(|it| Files::read(&now.wanted.names, it.downcast()?)))
+}
+
 /// Why a server's first log of writes is not whole, if that is so. Whoever starts with the directive reads that log and
 /// nothing else, so that until then nobody is started with it.
 #[must_use]

@@ -25,6 +25,7 @@ use super::{
     seeding::{self, Seeding, record},
     settings::{Settings, encryption},
     situation::Situation,
+    sizing::Sizing,
 };
 use crate::{
     api::{
@@ -39,11 +40,14 @@ use crate::{
 
 pub mod failover;
 pub mod figures;
+mod image;
 mod nodes;
 pub mod phase;
 mod pods;
 mod replicas;
+mod resources;
 pub mod spread;
+mod sync;
 
 /// What was decided, as far as the status speaks of it.
 #[derive(Debug)]
@@ -72,6 +76,8 @@ pub struct Decisions<'a> {
     pub binding: bool,
     /// The kinds of objects whose pods this version of the operator would make otherwise.
     pub behind: &'a [Kind],
+    /// About memory and replication buffers.
+    pub(crate) sizing: &'a Sizing,
 }
 
 /// The whole status.
@@ -85,6 +91,7 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     nodes::count(&mut status, now);
     status.was_spread = spread::has_room(now).then_some(true);
     status.observed_generation = seen.spec_generation;
+    status.memory = decisions.sizing.status();
     status.target_master = decisions.switchover.target(now);
     status.pending_restart = roll::pending(now, decisions.restarts);
     status.binding = decisions.binding.then(|| BindingReference {
@@ -104,9 +111,10 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
         credentials::verdict(now, decisions.users, decisions.rotation),
         master(now, decisions),
         agreement(now),
-        replicas::in_sync(now),
+        sync::explain(replicas::in_sync(now), now, memory),
         configuration(now, decisions.settings),
         pods::updated(now, decisions),
+        resources::available(now, decisions.sizing),
     ];
     let verdicts: Vec<Verdict> = verdicts.into_iter().chain(encryption).collect();
     let (generation, time) = (seen.spec_generation, seen.time);
@@ -123,12 +131,10 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
         is_moved,
     ));
     status.phase_reason = (ready.truth != ConditionStatus::True).then(|| ready.message.clone());
-    condition::merge(
-        &mut status.conditions,
-        &[ready, spread::verdict(now)],
-        generation,
-        time,
-    );
+    let mut others = vec![ready, spread::verdict(now)];
+    others.extend(resources::memory_safe(now, decisions.sizing, memory));
+    others.extend(image::supported(now));
+    condition::merge(&mut status.conditions, &others, generation, time);
     status
 }
 
@@ -227,12 +233,15 @@ pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
 }
 
 /// What depends on a spec that is followed.
-const UNSEEN_WITHOUT_SPEC: [ConditionType; 5] = [
+const UNSEEN_WITHOUT_SPEC: [ConditionType; 8] = [
     ConditionType::ObjectsApplied,
     ConditionType::CredentialsApplied,
     ConditionType::ConfigApplied,
     ConditionType::Updated,
     ConditionType::Spread,
+    ConditionType::ResourcesAvailable,
+    ConditionType::MemorySafe,
+    ConditionType::ImageSupported,
 ];
 
 /// The status of a Pipeline whose spec is not followed.

@@ -20,6 +20,7 @@ mod status;
 mod switchover;
 mod template;
 mod users;
+mod workload;
 
 #[test]
 fn a_group_at_rest_needs_nothing() {

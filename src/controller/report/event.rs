@@ -14,7 +14,7 @@ use crate::{
     },
     controller::plan::{
         order::OrderAnswer,
-        status::phase::FOR_A_PERSON,
+        status::phase::{FOR_A_PERSON, OF_WORKLOAD},
         step::{Action, Cause, Step},
     },
     render::hash,
@@ -34,6 +34,17 @@ pub const OF_STEPS: [&str; 9] = [
     "ReplacedPod",
     "Restarting",
     "Scaling",
+];
+
+/// Reasons that raise a warning although the group may be ready.
+const WARNINGS: [Reason; 7] = [
+    Reason::AboveRequest,
+    Reason::DataSetAside,
+    Reason::MixedVersions,
+    Reason::NoHeadroom,
+    Reason::NoMaxMemory,
+    Reason::OomKilled,
+    Reason::UnsupportedImage,
 ];
 
 /// The longest note that the API server takes.
@@ -207,7 +218,8 @@ fn of_condition(
         && known.type_ == ConditionType::MasterAvailable.as_str()
         && !is_any(&[Reason::FailingOver, Reason::Seeding]);
     let is_news = known.status == "False" && (is_any(&FOR_A_PERSON) || lacks_master);
-    is_news.then(|| event(EventType::Warning, &known.reason, &known.message))
+    (is_news || is_any(&OF_WORKLOAD) || is_any(&WARNINGS))
+        .then(|| event(EventType::Warning, &known.reason, &known.message))
 }
 
 /// Whether a condition says that passwords or certificates, which were being changed, are in force everywhere now.

@@ -4,7 +4,7 @@ use super::Problems;
 use crate::api::{
     Durability,
     directive::{self, Directive},
-    resolved::{Data, Storage, default_durability},
+    resolved::{Data, Duke, Storage, default_durability},
     rule,
 };
 
@@ -31,6 +31,21 @@ pub(super) fn resolve(
         log_writes(data, problems);
     }
     durability
+}
+
+/// Lowers `busy-reply-threshold` for Dukes with a short `down-after-milliseconds`. A master that runs a long script must answer
+/// `BUSY` before they replace it, or the script's acknowledged writes are lost.
+pub(super) fn report_scripts_in_time(data: &mut Data, duke: &Duke) {
+    let names = ["busy-reply-threshold", "lua-time-limit"];
+    let is_custom = data
+        .custom
+        .iter()
+        .any(|it| names.contains(&it.name.as_str()));
+    let down_after = duke.settings.get("down-after-milliseconds");
+    if let Some(down_after) = down_after.filter(|it| **it < 1_000 && !is_custom) {
+        let line = format!("busy-reply-threshold {}", down_after * 2);
+        data.custom.extend(directive::parse(&line).ok().flatten());
+    }
 }
 
 /// Has servers write down what they are told, unless the user says how.

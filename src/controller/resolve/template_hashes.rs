@@ -92,6 +92,7 @@ fn of_data(spec: &DataSpec) -> (DataSpec, BTreeSet<String>) {
     spec.custom_config.clear();
     spec.config.clear();
     spec.disruption_budget.enabled = true;
+    spec.memory = None;
     // An exporter that is switched off is none.
     spec.exporter = spec.exporter.filter(|exporter| exporter.enabled);
     // Kept or not after deletion is a field of the StatefulSet, not of its pods.
@@ -140,6 +141,7 @@ mod tests {
             json!({ "duke": { "customConfig": ["down-after-milliseconds 2000"] } }),
             json!({ "auth": { "secret": { "name": "app" } } }),
             json!({ "durability": "Bounded" }),
+            json!({ "pipeline": { "memory": { "maxMemoryPercent": 40 } } }),
         ] {
             assert_eq!(asked(spec.clone()), plain, "{spec}");
         }

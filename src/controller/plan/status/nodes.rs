@@ -83,6 +83,7 @@ fn node(now: &Situation<'_>, pod: &DataPod, former: Option<i64>) -> Node {
         lag_bytes: report
             .zip(master)
             .and_then(|(own, master)| lag(own, master, former)),
+        sync: super::sync::progress(now, pod),
         version: report.map(|report| report.version.clone()),
         revision: pod.facts.revision.clone(),
         node: pod.facts.node.clone(),

@@ -44,13 +44,21 @@ fn rank(verdict: &Verdict) -> u8 {
         ConditionType::CredentialsApplied => 2,
         ConditionType::TlsReady if is_for_a_person(verdict.reason) => 2,
         ConditionType::MasterAvailable | ConditionType::SwitchingOver => 3,
-        ConditionType::ConfigApplied if is_for_a_person(verdict.reason) => 4,
+        ConditionType::ConfigApplied | ConditionType::ReplicasInSync
+            if is_for_a_person(verdict.reason) =>
+        {
+            4
+        }
         ConditionType::Updated if is_for_a_person(verdict.reason) => 5,
-        ConditionType::DukesAgree => 6,
+        ConditionType::DukesAgree | ConditionType::ResourcesAvailable => 6,
         ConditionType::ReplicasInSync => 7,
         ConditionType::ConfigApplied | ConditionType::TlsReady => 8,
         ConditionType::Updated => 9,
-        ConditionType::Spread | ConditionType::Ready | ConditionType::DataLost => 10,
+        ConditionType::Spread
+        | ConditionType::Ready
+        | ConditionType::DataLost
+        | ConditionType::MemorySafe
+        | ConditionType::ImageSupported => 10,
     }
 }
 
@@ -72,8 +80,19 @@ pub const FOR_A_PERSON: [Reason; 14] = [
     Reason::UserRefused,
 ];
 
+/// Trouble that comes from the workload or from the data. It needs a person too.
+pub(crate) const OF_WORKLOAD: [Reason; 7] = [
+    Reason::ConnectionsExhausted,
+    Reason::DiskFull,
+    Reason::Diverged,
+    Reason::IncompatibleImage,
+    Reason::MemoryFull,
+    Reason::MemoryLimitTooLow,
+    Reason::SyncFailing,
+];
+
 fn is_for_a_person(reason: Reason) -> bool {
-    FOR_A_PERSON.contains(&reason)
+    FOR_A_PERSON.contains(&reason) || OF_WORKLOAD.contains(&reason)
 }
 
 /// Of these, what may also end without a person, and without a change that wakes us.
@@ -83,11 +102,14 @@ const HEALS: [Reason; 3] = [Reason::Blocked, Reason::NeedsDecision, Reason::Pods
 #[must_use]
 pub fn is_at_rest(status: &PipelineStatus) -> bool {
     let waits = FOR_A_PERSON.iter().filter(|reason| !HEALS.contains(reason));
-    let waits: Vec<&str> = waits.map(|reason| reason.as_str()).collect();
-    // `Ready` only sums up the others, and does not depend on `Spread`.
+    let waits: Vec<&str> = waits
+        .chain(&OF_WORKLOAD)
+        .map(|reason| reason.as_str())
+        .collect();
+    // `Ready` only sums up the others.
     let of_its_own = ConditionType::ALL
         .iter()
-        .filter(|kind| !matches!(kind, ConditionType::Ready | ConditionType::Spread));
+        .filter(|kind| **kind != ConditionType::Ready && !kind.is_advisory());
     let kinds: Vec<&str> = of_its_own.map(|kind| kind.as_str()).collect();
     let mut missing = status
         .conditions
@@ -128,15 +150,17 @@ pub(super) fn phase(
         ConditionType::Updated
         | ConditionType::ConfigApplied
         | ConditionType::CredentialsApplied
-        | ConditionType::TlsReady => !is_for_a_person(verdict.reason),
-        // Whoever is replaced is out of sync for a while.
-        ConditionType::ReplicasInSync => true,
+        | ConditionType::TlsReady
+        | ConditionType::ReplicasInSync => !is_for_a_person(verdict.reason),
         ConditionType::SpecAccepted
         | ConditionType::ObjectsApplied
         | ConditionType::MasterAvailable
         | ConditionType::SwitchingOver
         | ConditionType::DukesAgree
         | ConditionType::Spread
+        | ConditionType::ResourcesAvailable
+        | ConditionType::MemorySafe
+        | ConditionType::ImageSupported
         | ConditionType::DataLost
         | ConditionType::Ready => false,
     };

@@ -27,6 +27,9 @@ const PROVISIONING: SignedDuration = SignedDuration::from_secs(30);
 
 /// The verdict.
 pub(super) fn updated(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
+    if let Some((reason, why)) = &decisions.sizing.blocker {
+        return verdict(ConditionType::Updated, false, *reason, why);
+    }
     let trouble = trouble(now, decisions.deployment);
     match unfinished(now, decisions) {
         None => as_wanted(decisions.behind),
@@ -105,7 +108,7 @@ fn is_volume_under_way(now: &Situation<'_>, facts: &PodFacts) -> bool {
 }
 
 /// A server that cannot write its data down, a sentence.
-fn full_disk(now: &Situation<'_>) -> Option<String> {
+pub(super) fn full_disk(now: &Situation<'_>) -> Option<String> {
     let takes_snapshots = now
         .wanted
         .live

@@ -349,7 +349,10 @@ fn clients_are_asked_for_certificates_when_replicas_and_dukes_have_one_to_show()
         .insert(asks.clone(), "no".to_owned());
     let (reason, message, _) = scene.said(ConditionType::TlsReady);
     assert_eq!(reason, "NotYet");
-    assert!(message.starts_with("waiting for duke-tea-1 to"), "{message}");
+    assert!(
+        message.starts_with("waiting for duke-tea-1 to"),
+        "{message}"
+    );
     scene.report(1).settings.insert(asks, "yes".to_owned());
     assert_eq!(scene.said(ConditionType::TlsReady).0, "AsWanted");
 

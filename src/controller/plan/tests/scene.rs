@@ -159,6 +159,7 @@ impl Scene {
             durability: Durability::Async,
             has_default_durability: false,
             persists: false,
+            sizing: None,
             passwords: PasswordStatus::default(),
             clients: None,
             users: BTreeMap::new(),

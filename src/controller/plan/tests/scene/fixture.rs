@@ -13,7 +13,7 @@ use crate::{
         Error,
         duke::{DukeReport, KnownNode, Member, Version},
         history::History,
-        node::{LastSave, NodeReport, Product, Role, Unwritten, WriteLog},
+        node::{LastSave, NodeReport, Product, Role, Unwritten, Usage, WriteLog},
     },
 };
 
@@ -119,6 +119,8 @@ fn facts(name: String, ip: IpAddr) -> PodFacts {
         claim_awaited_since: None,
         files_requested: None,
         is_probed_by_tls: false,
+        memory_limit: None,
+        oom_killed_at: None,
         grace_period: Duration::from_secs(30),
     }
 }
@@ -233,6 +235,7 @@ fn replica(host: &str, port: u16, link_up: bool, offset: u64, keys: u64) -> Node
         followers: Vec::new(),
         config: BTreeMap::new(),
         logins: None,
+        usage: Usage::default(),
     }
 }
 

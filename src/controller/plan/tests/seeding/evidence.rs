@@ -203,18 +203,12 @@ fn what_cannot_be_compared_is_put_before_a_human() {
         (
             "the last master's append-only file beside a snapshot of the group's history",
             [appended(0, 50), restarted("lineage", 90, 9), blank()],
-            &[
-                ", the last master",
-                "offset 90 of replication ID lineage",
-            ],
+            &[", the last master", "offset 90 of replication ID lineage"],
         ),
         (
             "the last master's snapshot without a name beside the first copy that it gave",
             [appended(0, 50), restarted("lineage", 0, 60), blank()],
-            &[
-                ", the last master",
-                "offset 0 of replication ID lineage",
-            ],
+            &[", the last master", "offset 0 of replication ID lineage"],
         ),
         (
             "a stray master with less than a snapshot",

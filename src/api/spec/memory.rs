@@ -1,0 +1,15 @@
+//! How the container's memory limit is divided.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Memory sizing of the data servers.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct MemorySpec {
+    /// `maxmemory`, in percent of the container's memory limit. The rest is left for forks and replication buffers. 0 sets no
+    /// `maxmemory`. A `maxmemory` directive takes precedence. Defaults to 50.
+    #[schemars(range(min = 0, max = 90))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_memory_percent: Option<i32>,
+}

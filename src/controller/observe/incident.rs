@@ -1,0 +1,115 @@
+//! The incidents that agents report: failed full syncs, memory kills, files set aside.
+//!
+//! An agent is asked often while its group has trouble, and rarely at rest.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use futures::future::join_all;
+use serde::Deserialize;
+
+use super::{DataPod, Observation, agent};
+use crate::{api::Phase, redis_client::Credentials};
+
+/// How long an answer is reused while the group is not ready.
+const IN_TROUBLE: Duration = Duration::from_secs(2);
+/// How long an answer is reused while the group is ready.
+const AT_REST: Duration = Duration::from_mins(2);
+/// How long an agent may delay a pass. Incidents only explain, so a late answer is dropped.
+const TIMEOUT: Duration = Duration::from_millis(250);
+
+/// What happened to a server.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
+pub(crate) enum Incident {
+    /// This master dropped a replica whose output buffer was full.
+    OutputBufferOverrun,
+    /// This replica could not read the master's RDB format.
+    UnreadableFormat,
+    /// The data directory had no space left.
+    DiskFull,
+    /// The master refused this replica's connection.
+    MasterAtMaxClients,
+    /// The kernel killed the server or its fork.
+    OutOfMemory,
+    /// The agent stopped a fork just below the memory limit.
+    ForkStopped,
+    /// The agent moved a damaged AOF or RDB file aside.
+    DataSetAside,
+    /// A kind that the operator does not act on.
+    #[serde(other)]
+    Other,
+}
+
+/// The agent's `/status` page.
+#[derive(Clone, Debug, Default, Deserialize)]
+pub(crate) struct Page {
+    incidents: Vec<Entry>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Entry {
+    kind: Incident,
+    age_seconds: u64,
+}
+
+#[derive(Clone, Debug)]
+struct Known {
+    asked: Instant,
+    run_id: Option<String>,
+    answer: Option<(Instant, Page)>,
+}
+
+/// The latest answers of a group's agents, by pod uid.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Incidents(BTreeMap<String, Known>);
+
+impl Incidents {
+    /// Asks the agents whose answers are out of date, and forgets pods that are gone.
+    pub(crate) async fn refresh(&mut self, seen: &Observation, credentials: Option<&Credentials>) {
+        self.0
+            .retain(|uid, _| seen.data.iter().any(|pod| pod.facts.uid == *uid));
+        let due = seen.data.iter().filter(|pod| self.is_due(pod, seen));
+        let pages = join_all(due.map(|pod| async move {
+            let read = |page: &str| serde_json::from_str::<Page>(page).ok();
+            let asked = agent::ask(&pod.facts, credentials, "/status", read);
+            let answer = tokio::time::timeout(TIMEOUT, asked).await.ok();
+            (pod, answer.and_then(|answer| answer.given().cloned()))
+        }));
+        for (pod, page) in pages.await {
+            self.record(pod, page, seen.at);
+        }
+    }
+
+    fn is_due(&self, pod: &DataPod, seen: &Observation) -> bool {
+        let is_ready = seen.status.phase == Some(Phase::Ready);
+        let pause = if is_ready { AT_REST } else { IN_TROUBLE };
+        pod.answer.given().is_some_and(|report| {
+            self.0.get(&pod.facts.uid).is_none_or(|known| {
+                known.run_id.as_ref() != Some(&report.run_id)
+                    || seen.at.saturating_duration_since(known.asked) >= pause
+            })
+        })
+    }
+
+    /// Notes that an agent was asked. Without a new answer the former one stays.
+    pub(crate) fn record(&mut self, pod: &DataPod, page: Option<Page>, at: Instant) {
+        let former = self.0.remove(&pod.facts.uid).and_then(|known| known.answer);
+        let known = Known {
+            asked: at,
+            run_id: pod.answer.given().map(|report| report.run_id.clone()),
+            answer: page.map(|page| (at, page)).or(former),
+        };
+        self.0.insert(pod.facts.uid.clone(), known);
+    }
+
+    /// How long before `now` the latest incident of a kind happened in a pod.
+    pub(crate) fn age(&self, pod: &DataPod, kind: Incident, now: Instant) -> Option<Duration> {
+        let (at, page) = self.0.get(&pod.facts.uid)?.answer.as_ref()?;
+        let entry = page.incidents.iter().find(|entry| entry.kind == kind)?;
+        let since = now.saturating_duration_since(*at);
+        Some(Duration::from_secs(entry.age_seconds).saturating_add(since))
+    }
+}

@@ -1,0 +1,271 @@
+//! Derives `maxmemory` and the replication buffers, and blocks changes after which pods could not hold the data. Pure.
+//!
+//! `maxmemory` goes into the configuration file like a directive of the spec, so that it holds while no operator runs. The
+//! buffers follow the workload and are only set on running servers.
+
+use std::{collections::BTreeSet, time::Duration};
+
+pub(crate) use self::request::{DERIVED, Request};
+use self::{
+    budget::{Budget, MIB},
+    request::{BACKLOG, BUFFERS, MAX_MEMORY, SYNC_DELAY, is_replica_class},
+};
+use crate::{
+    api::{MemoryStatus, condition::Reason, directive::is_same},
+    controller::{
+        memory::{Memory, Setting},
+        observe::{DataPod, incident::Incident},
+        plan::{
+            Requirements, config_file,
+            roll::Roll,
+            situation::{Situation, positive},
+            step::{Action, Step},
+        },
+    },
+    redis_client::node::{NodeReport, Role},
+};
+
+mod budget;
+mod format;
+mod request;
+
+/// Marks the configuration of a group whose memory the operator sizes. A group that ran under a limit without this line may
+/// hold more than the derived `maxmemory`, and is left alone until its spec has the `memory` section.
+const MANAGED: &str = "# The operator sizes this group's memory.\n";
+/// How long after an overrun the replicas' buffer gets all that the budget allows.
+const OVERRUN: Duration = Duration::from_mins(2);
+
+/// The decisions about memory. Sizes are in bytes, and absent where the operator does not set them.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Sizing {
+    is_managed: bool,
+    max_memory: Option<u64>,
+    backlog: Option<u64>,
+    replica_buffer: Option<u64>,
+    /// Why the StatefulSet must not be updated, with the remedy.
+    pub(crate) blocker: Option<(Reason, String)>,
+}
+
+impl Sizing {
+    /// Decides, and notes the master's write rate and full syncs in `memory`.
+    pub(crate) fn of(now: &Situation<'_>, memory: &mut Memory) -> Self {
+        let Some(request) = &now.wanted.sizing else {
+            return Self::default();
+        };
+        if let Some(master) = master(now) {
+            let lagging = now.others().filter(|pod| !now.says_in_sync(pod));
+            let lagging = lagging.map(|pod| pod.facts.uid.clone()).collect();
+            let (generation, at) = (now.seen.spec_generation, now.seen.at);
+            memory.replication.update(master, lagging, generation, at);
+        }
+        let is_managed = is_managed(now, request);
+        let too_small = too_small(now, request, is_managed);
+        let usage = fullest(now).map(|(_, report)| &report.usage);
+        // A cache shrinks to a lower limit by eviction. Any other server would refuse writes.
+        let may_shrink = usage.is_none_or(|it| too_small.is_none() || it.evicts_any_key());
+        let limit = pod_limits(now)
+            .chain(request.limit.filter(|_| may_shrink))
+            .min();
+        let max_memory = max_memory(now, request, limit).filter(|_| is_managed);
+        let budget = Budget {
+            limit: limit.map(|limit| request.usable(limit)),
+            max_memory: max_memory.or_else(|| Some(usage?.max_memory).filter(|it| *it > 0)),
+            dataset: usage.map_or(0, |usage| usage.dataset),
+            write_rate: memory.replication.write_rate(),
+        };
+        let before = now.seen.status.memory.unwrap_or_default();
+        let backlog = budget.backlog(positive(before.backlog_bytes));
+        let buffer = positive(before.replica_buffer_bytes);
+        let buffer = budget.replica_buffer(buffer, has_overrun(now, memory));
+        Self {
+            is_managed,
+            max_memory,
+            backlog: (is_managed && request.leaves(BACKLOG)).then_some(backlog),
+            replica_buffer: request.leaves(BUFFERS).then_some(buffer),
+            blocker: incompatible_image(now, request).or(too_small),
+        }
+    }
+
+    /// The requirements with the derived `maxmemory`, and without the defaults that [`Self::steps`] replaces.
+    pub(crate) fn applied_to(&self, wanted: &Requirements) -> Requirements {
+        let mut wanted = wanted.clone();
+        if self.is_managed {
+            wanted.file.text.push_str(MANAGED);
+        }
+        if let Some(size) = self.max_memory.map(|size| size.to_string()) {
+            wanted.file.text.extend([MAX_MEMORY, " ", &size, "\n"]);
+            let names = wanted.file.live.split_whitespace().chain([MAX_MEMORY]);
+            wanted.file.live = Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" ");
+            wanted.live.insert(MAX_MEMORY.to_owned(), size);
+        }
+        if let (Some(limits), Some(_)) = (wanted.live.get_mut(BUFFERS), self.replica_buffer) {
+            let words: Vec<&str> = limits.split_whitespace().collect();
+            let others = words.chunks(4).filter(|class| !is_replica_class(class[0]));
+            *limits = others.collect::<Vec<_>>().concat().join(" ");
+        }
+        wanted
+    }
+
+    /// Sets the buffers on running servers, and the back-off of full syncs on the master.
+    pub(crate) fn steps(&self, now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
+        let request = now.wanted.sizing.as_ref();
+        let may_delay = request.is_some_and(|it| it.leaves(SYNC_DELAY))
+            && !now.wanted.live.contains_key(SYNC_DELAY);
+        let backoff = memory.replication.backoff();
+        let of_pod = |pod: &DataPod| {
+            let is_master = now.master.is_some_and(|it| it.ordinal == pod.ordinal);
+            let delay = backoff.filter(|_| is_master).unwrap_or_default();
+            let buffer = self.replica_buffer;
+            [
+                (BACKLOG, self.backlog.map(|size| size.to_string())),
+                (BUFFERS, buffer.map(|size| format!("replica {size} 0 0"))),
+                (SYNC_DELAY, may_delay.then(|| delay.as_secs().to_string())),
+            ]
+            .map(|(directive, value)| set(pod, directive, value?, memory))
+        };
+        now.seen.data.iter().flat_map(of_pod).flatten().collect()
+    }
+
+    /// Keeps a rolling update from replacing a pod while the change is blocked.
+    pub(crate) fn restrain(&self, roll: Roll, now: &Situation<'_>) -> Roll {
+        match &self.blocker {
+            Some((_, why)) if roll.next(now).is_some() => Roll::Waiting(why.clone()),
+            Some(_) | None => roll,
+        }
+    }
+
+    /// The sizes for the status.
+    pub(crate) fn status(&self) -> Option<MemoryStatus> {
+        let signed = |size: Option<u64>| size?.try_into().ok();
+        let status = MemoryStatus {
+            max_memory_bytes: signed(self.max_memory),
+            backlog_bytes: signed(self.backlog),
+            replica_buffer_bytes: signed(self.replica_buffer),
+        };
+        (status != MemoryStatus::default()).then_some(status)
+    }
+
+    /// Whether the operator sets `maxmemory`.
+    pub(crate) fn derives_max_memory(&self) -> bool {
+        self.max_memory.is_some()
+    }
+}
+
+/// A size for messages, in Kubernetes' spelling.
+pub(crate) fn mebibytes(size: u64) -> String {
+    format!("{}Mi", size.div_ceil(MIB))
+}
+
+/// The step that gives a server a value, unless it has the value or has refused it.
+fn set(pod: &DataPod, directive: &str, value: String, memory: &Memory) -> Option<Step> {
+    let report = pod.answer.given().filter(|_| pod.facts.is_living())?;
+    let setting = Setting {
+        run_id: report.run_id.clone(),
+        directive: directive.to_owned(),
+    };
+    let tried = memory.attempts.get(&setting);
+    let is_refused = tried.is_some_and(|tried| tried.refusal.is_some());
+    if report.loading || is_refused || is_same(directive, &value, report.config.get(directive)?) {
+        return None;
+    }
+    let why = format!("{} needs {directive} {value}", pod.facts.name);
+    let action = Action::SetNode {
+        node: pod.address()?,
+        run_id: setting.run_id,
+        directive: setting.directive,
+        value,
+    };
+    Some(Step::new(action, why))
+}
+
+fn master<'a>(now: &Situation<'a>) -> Option<&'a NodeReport> {
+    let report = now.master?.answer.given();
+    report.filter(|report| report.role == Role::Master)
+}
+
+/// The server whose data a new pod would get: the master, or else the one with most keys.
+fn fullest<'a>(now: &Situation<'a>) -> Option<(&'a DataPod, &'a NodeReport)> {
+    now.master.zip(master(now)).or_else(|| {
+        let pods = now.seen.data.iter();
+        let answers = pods.filter_map(|pod| Some((pod, pod.answer.given()?)));
+        let holders = answers.filter(|(_, report)| report.keys > 0);
+        holders.max_by_key(|(_, report)| report.keys)
+    })
+}
+
+fn pod_limits<'a>(now: &Situation<'a>) -> impl Iterator<Item = u64> + use<'a> {
+    // A pod that never started holds no data, and is replaced if its limit is outdated.
+    let running = now.seen.data.iter().filter(|pod| pod.facts.is_running());
+    running.filter_map(|pod| pod.facts.memory_limit)
+}
+
+/// Whether `maxmemory` and the backlog can be derived without refusing writes that the group has accepted so far.
+fn is_managed(now: &Situation<'_>, request: &Request) -> bool {
+    let seen = now.seen;
+    let is_marked = match config_file::present_or_orphaned(now) {
+        Some(files) => files.proven.contains(MANAGED),
+        None => seen.data.is_empty() && seen.status.last_master.is_none(),
+    };
+    let before = seen.status.memory.unwrap_or_default();
+    let was_managed = before.backlog_bytes.or(before.max_memory_bytes).is_some();
+    let is_unlimited = master(now).is_some_and(|master| master.usage.max_memory == 0)
+        && pod_limits(now).next().is_none();
+    is_marked || was_managed || is_unlimited || request.percent.is_some()
+}
+
+/// `maxmemory` for the smallest limit. It falls before pods get a lower limit, and rises when all run with a higher one.
+fn max_memory(now: &Situation<'_>, request: &Request, limit: Option<u64>) -> Option<u64> {
+    let derived = request.max_memory(limit?)?;
+    let before = now.seen.status.memory.and_then(|it| it.max_memory_bytes);
+    // A changed file would restart the last pod of a rolling update once more.
+    let is_starting = |pod: &DataPod| {
+        pod.facts.role.is_none() && pod.facts.trouble.is_none() && pod.answer.given().is_none()
+    };
+    let pods = &now.seen.data;
+    let waits = pods.len() < usize::from(now.wanted.data)
+        || pods
+            .iter()
+            .any(|pod| is_starting(pod) || pod.facts.is_over());
+    let held = before.filter(|_| waits).map(i64::unsigned_abs);
+    Some(held.map_or(derived, |held| held.min(derived)))
+}
+
+fn has_overrun(now: &Situation<'_>, memory: &Memory) -> bool {
+    let overrun = Incident::OutputBufferOverrun;
+    let age = |pod| memory.incidents.age(pod, overrun, now.seen.at);
+    memory.replication.failures() > 0 || now.master.and_then(age).is_some_and(|it| it < OVERRUN)
+}
+
+/// Blocks a lower memory limit that the data does not fit into.
+fn too_small(now: &Situation<'_>, request: &Request, is_managed: bool) -> Option<(Reason, String)> {
+    let ((pod, report), limit) = (fullest(now)?, request.limit?);
+    let derived = request.max_memory(limit).filter(|_| is_managed);
+    // A server that evicts hovers around its `maxmemory`.
+    let room = derived.map_or(request.usable(limit) / 10 * 9, |size| size + size / 50);
+    let is_lower = pod.facts.memory_limit.is_none_or(|present| limit < present);
+    (is_lower && report.usage.dataset > room).then(|| {
+        let message = format!(
+            "the data does not fit into the {} that a memory limit of {} leaves for it, so the operator does not update the \
+             data pods; raise spec.pipeline.resources.limits.memory or delete keys",
+            mebibytes(derived.unwrap_or(room)),
+            mebibytes(limit),
+        );
+        (Reason::MemoryLimitTooLow, message)
+    })
+}
+
+/// Blocks an image whose server cannot read the data.
+fn incompatible_image(now: &Situation<'_>, request: &Request) -> Option<(Reason, String)> {
+    let (pod, report) = fullest(now)?;
+    let (present, image) = (pod.facts.image.as_ref()?, &request.image);
+    // Admission may have moved the pod's image to a mirror.
+    let is_changed = present.rsplit('/').next() != image.rsplit('/').next();
+    (is_changed && format::cannot_read(image, report)).then(|| {
+        let message = format!(
+            "{image} cannot read the RDB format of {:?} {}, so the operator does not update the data pods; set \
+             spec.pipeline.image back to {present}, or copy the keys into a new Pipeline",
+            report.product, report.version,
+        );
+        (Reason::IncompatibleImage, message)
+    })
+}

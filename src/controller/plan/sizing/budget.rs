@@ -1,0 +1,119 @@
+//! Divides a server's memory between data, backlog and replica buffers. Sizes are in bytes.
+
+/// One mebibyte.
+pub(crate) const MIB: u64 = 1 << 20;
+/// How many seconds of writes the backlog should hold: enough for a pod to restart.
+const BACKLOG_SECONDS: u64 = 60;
+/// The smallest backlog, where the budget allows it.
+const BACKLOG_MIN: u64 = 16 * MIB;
+/// How many seconds of writes a replica's buffer should hold: enough for a full sync of several gigabytes.
+const BUFFER_SECONDS: u64 = 120;
+/// The servers' own hard limit for a replica's buffer.
+const BUFFER_DEFAULT: u64 = 256 * MIB;
+/// How far a replica's buffer may grow without a memory limit, however small the data is.
+const BUFFER_UNLIMITED: u64 = 1024 * MIB;
+
+/// What the sizes depend on.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Budget {
+    /// The memory available to the server, if the container has a limit.
+    pub(super) limit: Option<u64>,
+    /// `maxmemory`, derived or from the spec.
+    pub(super) max_memory: Option<u64>,
+    /// The memory that the data takes.
+    pub(super) dataset: u64,
+    /// Bytes written per second.
+    pub(super) write_rate: u64,
+}
+
+impl Budget {
+    /// `repl-backlog-size`. It stays at its peak, because a quiet minute says nothing about the next one.
+    ///
+    /// The backlog is always allocated and counts against `maxmemory`, so it gets an eighth of that at most.
+    pub(super) fn backlog(&self, before: u64) -> u64 {
+        let most = match self.max_memory.or_else(|| Some(self.limit? / 2)) {
+            Some(memory) => (memory / 8).max(MIB),
+            None => round_up(self.dataset / 8).max(BACKLOG_MIN).max(before),
+        };
+        let needed = round_up(self.write_rate.saturating_mul(BACKLOG_SECONDS));
+        needed.max(BACKLOG_MIN).max(before).min(most)
+    }
+
+    /// The hard limit of the replicas' output buffer, which all replicas share and which is allocated only while one lags.
+    pub(super) fn replica_buffer(&self, before: u64, has_overrun: bool) -> u64 {
+        let (least, most) = match self.limit {
+            Some(limit) => (limit / 4, self.spare(limit)),
+            None => (
+                BUFFER_DEFAULT,
+                round_up(self.dataset).max(BUFFER_UNLIMITED).max(before),
+            ),
+        };
+        if has_overrun {
+            return most;
+        }
+        let needed = round_up(self.write_rate.saturating_mul(BUFFER_SECONDS));
+        let wanted = needed.max(least).min(most);
+        // Data that hovers around a step must not change the status again and again.
+        if wanted > before + before / 2 {
+            wanted
+        } else {
+            before.min(most)
+        }
+    }
+
+    /// What is left of the limit when a fork has copied half of the data, in sixteenths of the limit.
+    fn spare(&self, limit: u64) -> u64 {
+        let step = (limit / 16).max(1);
+        let left = limit.saturating_sub(self.dataset + self.dataset / 2);
+        (left / step * step).clamp((limit / 8).min(BUFFER_DEFAULT), limit / 2)
+    }
+}
+
+fn round_up(size: u64) -> u64 {
+    size.checked_next_power_of_two().unwrap_or(size)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn budget(limit: Option<u64>, dataset: u64, write_rate: u64) -> Budget {
+        Budget {
+            limit: limit.map(|limit| limit * MIB),
+            max_memory: limit.map(|limit| limit * MIB / 2),
+            dataset: dataset * MIB,
+            write_rate: write_rate * MIB,
+        }
+    }
+
+    #[test]
+    fn sizes_follow_the_write_rate_within_the_budget() {
+        // Limit, data and rate; then backlog, buffer, and buffer after an overrun. All in MiB.
+        for (limit, dataset, rate, expected) in [
+            (Some(96), 1, 0, [6, 24, 48]),
+            (Some(4096), 200, 0, [16, 1024, 2048]),
+            (Some(4096), 200, 1, [64, 1024, 2048]),
+            (Some(4096), 1500, 10, [256, 1792, 1792]),
+            (Some(4096), 2048, 10, [256, 1024, 1024]),
+            (Some(4096), 3800, 10, [256, 256, 256]),
+            (None, 1, 0, [16, 256, 1024]),
+            (None, 1500, 10, [256, 2048, 2048]),
+        ] {
+            let budget = budget(limit, dataset, rate);
+            let sizes = [
+                budget.backlog(0),
+                budget.replica_buffer(0, false),
+                budget.replica_buffer(0, true),
+            ];
+            assert_eq!(sizes.map(|size| size / MIB), expected, "{budget:?}");
+        }
+    }
+
+    #[test]
+    fn sizes_outlast_a_quiet_period_but_not_a_smaller_limit() {
+        let (backlog, buffer) = (256 * MIB, 2048 * MIB);
+        let sizes = |it: Budget| (it.backlog(backlog), it.replica_buffer(buffer, false));
+        assert_eq!(sizes(budget(Some(4096), 200, 0)), (backlog, buffer));
+        assert_eq!(sizes(budget(Some(1024), 200, 0)), (64 * MIB, 512 * MIB));
+    }
+}

@@ -1,0 +1,92 @@
+//! What the spec asks of the servers' memory.
+
+use crate::api::{
+    quantity,
+    resolved::{Data, Storage},
+};
+
+/// The directive that limits the data.
+pub(super) const MAX_MEMORY: &str = "maxmemory";
+/// The directive that sizes the replication backlog.
+pub(super) const BACKLOG: &str = "repl-backlog-size";
+/// The directive that limits output buffers, by class of client.
+pub(super) const BUFFERS: &str = "client-output-buffer-limit";
+/// The directive that delays a full sync.
+pub(super) const SYNC_DELAY: &str = "repl-diskless-sync-delay";
+/// The directives that the operator derives unless the spec sets them.
+pub(crate) const DERIVED: [&str; 4] = [MAX_MEMORY, BACKLOG, BUFFERS, SYNC_DELAY];
+/// The default of `spec.pipeline.memory.maxMemoryPercent`.
+const DEFAULT_PERCENT: u64 = 50;
+
+/// The parts of the spec that decide whether and how the data fits into new pods. Sizes are in bytes.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Request {
+    /// The server's image.
+    pub(crate) image: String,
+    /// The container's memory limit.
+    pub(crate) limit: Option<u64>,
+    /// The container's memory request.
+    pub(crate) reserved: Option<u64>,
+    /// How much a memory-backed data directory may hold, which counts against the limit.
+    pub(crate) files: u64,
+    /// `maxMemoryPercent`, if the spec has the `memory` section.
+    pub(crate) percent: Option<u64>,
+    /// Those of [`DERIVED`] that the spec sets.
+    pub(crate) custom: Vec<&'static str>,
+}
+
+impl Request {
+    /// Reads a resolved spec.
+    pub(crate) fn of(data: &Data) -> Self {
+        let resources = &data.container.resources;
+        let files = match &data.storage {
+            Storage::EmptyDir(directory) if directory.medium.as_deref() == Some("Memory") => {
+                let size = directory.size_limit.as_ref();
+                size.and_then(quantity::bytes).unwrap_or(u64::MAX)
+            }
+            Storage::EmptyDir(_) | Storage::Claim(_) => 0,
+        };
+        Self {
+            image: data.container.image.clone(),
+            limit: quantity::memory(resources.limits.as_ref()),
+            reserved: quantity::memory(resources.requests.as_ref()),
+            files,
+            percent: data.memory.map(|memory| {
+                let percent = memory.max_memory_percent;
+                percent.map_or(DEFAULT_PERCENT, |it| it.unsigned_abs().into())
+            }),
+            custom: DERIVED.into_iter().filter(|it| sets(data, it)).collect(),
+        }
+    }
+
+    /// Whether the spec leaves a directive to the operator.
+    pub(super) fn leaves(&self, directive: &str) -> bool {
+        !self.custom.contains(&directive)
+    }
+
+    /// What the server itself may use of a container's limit.
+    pub(super) fn usable(&self, limit: u64) -> u64 {
+        limit - self.files.min(limit / 2)
+    }
+
+    /// `maxmemory` for a container's limit, unless the spec sets it or turns it off.
+    pub(super) fn max_memory(&self, limit: u64) -> Option<u64> {
+        let percent = self.percent.unwrap_or(DEFAULT_PERCENT);
+        let derived = self.usable(limit).saturating_mul(percent) / 100;
+        (derived > 0 && self.leaves(MAX_MEMORY)).then_some(derived)
+    }
+}
+
+/// Whether the spec sets a directive, in the configuration or on the command line.
+fn sets(data: &Data, name: &str) -> bool {
+    let command = data.container.command.iter();
+    let mut words = command.flat_map(|part| part.split_whitespace());
+    let mut lines = data.custom.iter().filter(|line| line.name == name);
+    words.any(|word| word.strip_prefix("--") == Some(name))
+        || lines.any(|line| name != BUFFERS || line.value.split_whitespace().any(is_replica_class))
+}
+
+/// Whether a word names the replicas' class of output buffers.
+pub(super) fn is_replica_class(word: &str) -> bool {
+    word.eq_ignore_ascii_case("replica") || word.eq_ignore_ascii_case("slave")
+}

@@ -1,0 +1,43 @@
+//! The condition `ImageSupported`: whether all servers run one release that still gets fixes. Pure.
+
+use super::resources::of_finding;
+use crate::{
+    api::{
+        condition::{ConditionType, Reason, Verdict},
+        image::support_warning,
+    },
+    controller::plan::situation::Situation,
+};
+
+/// The verdict. Without a master's report the former one stands.
+pub(super) fn supported(now: &Situation<'_>) -> Option<Verdict> {
+    let master = now.master?;
+    let (image, version) = (
+        master.facts.image.as_ref()?,
+        &master.answer.given()?.version,
+    );
+    let mixed = now.others().find_map(|pod| {
+        let other = &pod.answer.given()?.version;
+        let differs = other.split('.').take(2).ne(version.split('.').take(2));
+        (differs && pod.facts.image.as_ref() == Some(image)).then(|| {
+            let message = format!(
+                "{image} is version {version} on the master and {other} on {}, which can break replication; pin \
+                 spec.pipeline.image to the newer version",
+                pod.facts.name
+            );
+            (Reason::MixedVersions, message)
+        })
+    });
+    let unsupported = || {
+        Some((
+            Reason::UnsupportedImage,
+            support_warning(image, Some(version))?,
+        ))
+    };
+    let fine = "the operator knows of no problem with the server image";
+    Some(of_finding(
+        ConditionType::ImageSupported,
+        mixed.or_else(unsupported),
+        fine,
+    ))
+}

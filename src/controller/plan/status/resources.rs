@@ -1,0 +1,155 @@
+//! The conditions `ResourcesAvailable` and `MemorySafe`: what is exhausted now, and what may get a server killed. Pure.
+
+use std::time::Duration;
+
+use super::{pods, verdict};
+use crate::{
+    api::condition::{ConditionType, Reason, Verdict},
+    controller::{
+        memory::Memory,
+        observe::{Answer, DataPod, incident::Incident},
+        plan::{
+            situation::Situation,
+            sizing::{Sizing, mebibytes},
+        },
+    },
+};
+
+/// How long an incident stays in the status.
+pub(super) const SHOWN: Duration = Duration::from_hours(1);
+/// The largest share of the limit, in percent, that a `maxmemory` directive may take without a warning.
+const HEADROOM_PERCENT: u64 = 75;
+/// The field that most remedies name.
+const LIMIT: &str = "spec.pipeline.resources.limits.memory";
+
+type Finding = Option<(Reason, String)>;
+
+/// Whether the servers have memory, connections and disk space left.
+pub(super) fn available(now: &Situation<'_>, sizing: &Sizing) -> Verdict {
+    let finding = connections(now)
+        .or_else(|| Some((Reason::DiskFull, pods::full_disk(now)?)))
+        .or_else(|| memory_full(now, sizing));
+    let fine = "no server is out of memory, connections or disk space";
+    of_finding(ConditionType::ResourcesAvailable, finding, fine)
+}
+
+/// Whether the servers are safe from memory kills. Without a master's report the former verdict stands.
+pub(super) fn memory_safe(
+    now: &Situation<'_>,
+    sizing: &Sizing,
+    memory: &Memory,
+) -> Option<Verdict> {
+    let mut pods = now.seen.data.iter();
+    let finding = pods.find_map(|pod| killed(now, pod, memory));
+    let is_known = finding.is_some() || now.master_answers();
+    let finding = finding.or_else(|| unprotected(now, sizing));
+    let fine = "the data fits into the memory of the pods";
+    is_known.then(|| of_finding(ConditionType::MemorySafe, finding, fine))
+}
+
+/// A condition that holds unless something was found.
+pub(super) fn of_finding(kind: ConditionType, finding: Finding, fine: &str) -> Verdict {
+    match finding {
+        Some((reason, message)) => verdict(kind, false, reason, message),
+        None => verdict(kind, true, Reason::AsWanted, fine),
+    }
+}
+
+/// The percentage from which a resource counts as used up. It is lower once reported, so that the condition does not flap.
+fn threshold(now: &Situation<'_>, reason: Reason) -> u64 {
+    let mut conditions = now.seen.status.conditions.iter();
+    let is_reported = conditions.any(|known| known.reason == reason.as_str());
+    if is_reported { 90 } else { 98 }
+}
+
+fn connections(now: &Situation<'_>) -> Finding {
+    let reason = Reason::ConnectionsExhausted;
+    let pod = now.seen.data.iter().find(|pod| match &pod.answer {
+        Answer::Given(report) => report.usage.uses_connections(threshold(now, reason)),
+        Answer::Missing(error) => error.is_max_clients(),
+        Answer::NotAsked => false,
+    })?;
+    let message = format!(
+        "{} has reached maxclients and refuses new connections; close idle connections or raise maxclients in \
+         spec.pipeline.customConfig",
+        pod.facts.name
+    );
+    Some((reason, message))
+}
+
+fn memory_full(now: &Situation<'_>, sizing: &Sizing) -> Finding {
+    let (reason, master) = (Reason::MemoryFull, now.master?);
+    let usage = &master.answer.given()?.usage;
+    let cannot_evict = usage.policy == "noeviction"
+        || (!usage.evicts_any_key() && usage.exceeded_milliseconds > 1_000);
+    let is_full = usage.counted >= usage.max_memory / 100 * threshold(now, reason);
+    (usage.max_memory > 0 && is_full && cannot_evict).then(|| {
+        let setting = if sizing.derives_max_memory() { LIMIT } else { "maxmemory" };
+        let message = format!(
+            "{} has reached maxmemory ({}), where it refuses writes with OOM errors; raise {setting}, delete keys, or set a \
+             maxmemory-policy that evicts",
+            master.facts.name,
+            mebibytes(usage.max_memory),
+        );
+        (reason, message)
+    })
+}
+
+/// With cgroup v2 the kernel kills the whole container, and the kubelet reports it. With v1 the agent survives and does.
+fn killed(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Finding {
+    let age = |kind| memory.incidents.age(pod, kind, now.seen.at);
+    let is_recent = |age: Option<Duration>| age.is_some_and(|age| age < SHOWN);
+    let (reason, what) = if is_recent(oom_age(now, pod, memory)) {
+        (Reason::OomKilled, "ran out of memory and was OOM-killed")
+    } else if is_recent(age(Incident::ForkStopped)) {
+        let what = "had to abort a snapshot, AOF rewrite or full sync at its memory limit";
+        (Reason::NoHeadroom, what)
+    } else {
+        return None;
+    };
+    let name = &pod.facts.name;
+    let message = format!("{name} {what} within the last hour; raise {LIMIT} or lower maxmemory");
+    Some((reason, message))
+}
+
+/// How long ago the latest memory kill in a pod was.
+pub(super) fn oom_age(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Option<Duration> {
+    let by_kubelet = pod.facts.oom_killed_at;
+    let by_kubelet = by_kubelet.map(|at| now.seen.time.duration_since(at).unsigned_abs());
+    let by_agent = memory
+        .incidents
+        .age(pod, Incident::OutOfMemory, now.seen.at);
+    by_kubelet.into_iter().chain(by_agent).min()
+}
+
+fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {
+    let master = now.master.filter(|_| !sizing.derives_max_memory())?;
+    let usage = &master.answer.given()?.usage;
+    let Some(limit) = master.facts.memory_limit else {
+        let (reason, reserved) = (Reason::AboveRequest, now.wanted.sizing.as_ref()?.reserved?);
+        let message = format!(
+            "the data has outgrown the memory request of {}, so nodes that run short of memory may evict all copies at once; \
+             set a memory request and limit of twice the data size in spec.pipeline.resources",
+            mebibytes(reserved)
+        );
+        let is_above = usage.dataset >= reserved / 100 * threshold(now, reason);
+        return is_above.then_some((reason, message));
+    };
+    if usage.max_memory == 0 {
+        let message = format!(
+            "the servers have a memory limit of {} and no maxmemory, so growing data gets all of them OOM-killed at once; set \
+             spec.pipeline.memory.maxMemoryPercent to 50, after raising the limit to twice the data size",
+            mebibytes(limit)
+        );
+        return Some((Reason::NoMaxMemory, message));
+    }
+    (usage.max_memory > limit.saturating_mul(HEADROOM_PERCENT) / 100).then(|| {
+        let message = format!(
+            "maxmemory ({}) leaves too little of the memory limit ({}) for forks and replication buffers; raise {LIMIT} or \
+             lower maxmemory",
+            mebibytes(usage.max_memory),
+            mebibytes(limit),
+        );
+        (Reason::NoHeadroom, message)
+    })
+}

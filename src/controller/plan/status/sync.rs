@@ -1,0 +1,137 @@
+//! Full syncs in the status: their progress, and why they keep failing. Pure.
+
+use std::time::Duration;
+
+use super::{resources, verdict};
+use crate::{
+    api::{
+        SyncProgress,
+        condition::{ConditionStatus, ConditionType, Reason, Verdict},
+    },
+    controller::{
+        memory::Memory,
+        observe::{DataPod, incident::Incident},
+        plan::situation::Situation,
+    },
+    redis_client::node::Role,
+};
+
+/// An older incident does not explain a failing sync.
+const RELEVANT: Duration = Duration::from_mins(15);
+
+/// How far a pod is with a full sync or with loading its files.
+pub(super) fn progress(now: &Situation<'_>, pod: &DataPod) -> Option<SyncProgress> {
+    let report = pod.answer.given()?;
+    let (stage, percent) = if report.loading {
+        ("Loading", report.usage.loading_percent)
+    } else if matches!(report.role, Role::Replica { syncing: true, .. }) {
+        // A diskless transfer has no known size, but the master counts the keys that it has sent.
+        let master = now.master.and_then(|master| master.answer.given());
+        ("Transferring", master.and_then(|it| it.usage.fork_percent))
+    } else {
+        return None;
+    };
+    Some(SyncProgress {
+        stage: stage.to_owned(),
+        percent: percent.map(|percent| percent.clamp(0, 100) / 10 * 10),
+    })
+}
+
+/// Replaces the plain verdict on `ReplicasInSync` where the servers' history says more.
+pub(super) fn explain(plain: Verdict, now: &Situation<'_>, memory: &Memory) -> Verdict {
+    let of =
+        |holds, reason, message| verdict(ConditionType::ReplicasInSync, holds, reason, message);
+    if let Some(message) = failing(now, memory) {
+        return of(false, Reason::SyncFailing, message);
+    }
+    if let Some(message) = diverged(now) {
+        return of(false, Reason::Diverged, message);
+    }
+    match set_aside(now, memory).filter(|_| plain.truth == ConditionStatus::True) {
+        Some(message) => of(true, Reason::DataSetAside, message),
+        None => plain,
+    }
+}
+
+fn failing(now: &Situation<'_>, memory: &Memory) -> Option<String> {
+    memory.replication.backoff()?;
+    let pod = now.others().find(|pod| !now.says_in_sync(pod))?;
+    let cause = cause(now, now.master?, pod, memory);
+    Some(format!(
+        "full syncs of {} keep failing: {cause}",
+        pod.facts.name
+    ))
+}
+
+/// The cause that the latest incident suggests, with its remedy.
+fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memory) -> String {
+    let age = |pod, kind| memory.incidents.age(pod, kind, now.seen.at);
+    let sizes = now.seen.status.memory.unwrap_or_default();
+    let overrun = if sizes.replica_buffer_bytes.is_some() {
+        "the writes during a sync overflow the replica's output buffer; raise spec.pipeline.resources.limits.memory or reduce \
+         the write rate"
+    } else {
+        "the writes during a sync overflow the replica's output buffer; raise the replica class of client-output-buffer-limit, \
+         or remove it so that the operator sizes the buffer"
+    };
+    let no_memory = "a server runs out of memory during the sync; raise spec.pipeline.resources.limits.memory, or lower \
+         maxmemory or the write rate";
+    let suspects = [
+        (
+            age(replica, Incident::UnreadableFormat),
+            "its server cannot read the master's RDB format; set spec.pipeline.image to the master's version",
+        ),
+        (
+            age(replica, Incident::DiskFull),
+            "its data directory has no space for the RDB file; enlarge the volume or free space in /data",
+        ),
+        (resources::oom_age(now, replica, memory), no_memory),
+        (resources::oom_age(now, master, memory), no_memory),
+        (age(master, Incident::ForkStopped), no_memory),
+        (age(master, Incident::OutputBufferOverrun), overrun),
+        (
+            age(replica, Incident::MasterAtMaxClients),
+            "the master has reached maxclients; close idle connections or raise maxclients",
+        ),
+    ];
+    let suspects = suspects.into_iter();
+    let recent =
+        suspects.filter_map(|(age, cause)| Some((age.filter(|it| *it < RELEVANT)?, cause)));
+    let latest = recent.min_by_key(|(age, _)| *age);
+    let known = latest.map(|(_, cause)| cause.to_owned());
+    known.or_else(|| now.why_unreadable(replica)).unwrap_or_else(|| {
+        format!(
+            "check its log and that of {} for an output buffer overrun, a full disk or a timeout",
+            master.facts.name
+        )
+    })
+}
+
+/// A replica skips commands that its version does not know, and stays connected.
+fn diverged(now: &Situation<'_>) -> Option<String> {
+    let master = now.master?.answer.given()?;
+    now.others().find_map(|pod| {
+        let report = pod.answer.given()?;
+        (report.usage.replication_errors > 0 && report.version != master.version).then(|| {
+            format!(
+                "{} (version {}) failed to apply commands from the master (version {}) and lacks those writes; pin \
+                 spec.pipeline.image to the master's version, then delete the pod and its volume claim",
+                pod.facts.name, report.version, master.version
+            )
+        })
+    })
+}
+
+fn set_aside(now: &Situation<'_>, memory: &Memory) -> Option<String> {
+    let age = |pod| {
+        memory
+            .incidents
+            .age(pod, Incident::DataSetAside, now.seen.at)
+    };
+    let mut pods = now.seen.data.iter();
+    let pod = pods.find(|pod| age(pod).is_some_and(|age| age < resources::SHOWN))?;
+    Some(format!(
+        "{} set a damaged AOF or RDB file aside and resynced from the master; check its volume and node for faults",
+        pod.facts.name
+    ))
+}
