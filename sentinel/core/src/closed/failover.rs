@@ -110,7 +110,7 @@ impl Closed {
             Step::Follow { node, master } => {
                 let master = self.reach(master);
                 let (ip, port) = (master.ip().to_string(), master.port().to_string());
-                self.give_role(node, [&ip, &port], Besides::default(), Purpose::Part);
+                self.give_role(node, [&ip, &port], Besides::CUT, Purpose::Part);
             }
             Step::Publish(event, node) => self.report_progress(event, node),
             Step::Withdraw(node) => self.withdraw(node),
@@ -150,7 +150,9 @@ impl Closed {
         } else {
             Purpose::Nothing
         };
-        if besides.cut && self.nodes.get(&address).is_some_and(Node::is_master) {
+        // A switchover has paused writes already, if the server allows that.
+        let pauses = besides.cut && role != transaction::NOWHERE;
+        if pauses && self.nodes.get(&address).is_some_and(Node::is_master) {
             self.ask_node(address, part, &transaction::PRELUDE);
         }
         for words in transaction::commands("REPLICAOF", role, besides) {

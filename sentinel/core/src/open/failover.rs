@@ -268,7 +268,7 @@ impl Open {
         };
         let by_name = self.settings.sentinel.announce_hostnames;
         let (host, port) = (to.shown(by_name), to.port.to_string());
-        let role = ([host.as_str(), port.as_str()], Besides::default());
+        let role = ([host.as_str(), port.as_str()], Besides::CUT);
         self.order(SendOrder::Behind, master, node, &Purpose::Order, role);
     }
 

@@ -193,7 +193,8 @@ impl Closed {
         let besides = Besides {
             // Whoever reads from a replica that only changes its port may go on.
             cut: moves,
-            unpause: cut.is_some_and(|cut| cut.old.held),
+            // A Service still routes clients here. The agent ends the pause once it relays them to the new master.
+            unpause: cut.is_some_and(|cut| cut.old.held) && !self.has_agent(address),
             ..Besides::default()
         };
         self.give_role(address, [&ip, &port], besides, Purpose::Pointing);

@@ -1,7 +1,7 @@
-//! When the clients of a master that was moved are cut off: once whoever they may ask names the new one.
+//! When a former master disconnects the clients that came back to it: once every Duke names the new master.
 //!
-//! The old master follows nowhere by then, so that nothing is lost by waiting. Clients that are cut off sooner ask
-//! another Duke, hear the old address, and some of their libraries stay there.
+//! Clients are first disconnected by the demotion. Those that ask a Duke at once get the old address, and some libraries stay
+//! there. The old master takes no writes by then, so nothing is lost by waiting.
 
 use std::time::Duration;
 

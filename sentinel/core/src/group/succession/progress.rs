@@ -194,14 +194,15 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 self.promote(now, group, epoch, target, None);
             }
             Next::Demote { held, unpause } => {
+                // REPLICAOF answers blocked clients with UNBLOCKED, on which job workers exit. Closing their connections in
+                // the same transaction discards that reply.
                 let besides = Besides {
-                    cut: !held,
                     unpause,
-                    ..Besides::default()
+                    ..Besides::CUT
                 };
                 self.order(epoch, master, NOWHERE, besides);
                 if held {
-                    // Its clients go on waiting until they are sent to the new master: a replica refuses their writes.
+                    // Clients that reconnect before the new master is known must wait, not get READONLY.
                     let span = group.terms.hold;
                     self.request([Step::Hold {
                         master,

@@ -14,10 +14,10 @@
 //! 2. The master holds its clients' writes (`CLIENT PAUSE … WRITE`, since Redis 6.2) and says where its stream ends.
 //!    The stream to the replicas is not held, so the target has the last write a moment later; only the master would
 //!    learn of it late. The target itself is asked.
-//! 3. The old master first: while the pause certainly still holds, it is told to follow nowhere. From then on it
-//!    takes no write, whatever happens to its leader. It says where its stream ends now.
+//! 3. The old master first: while the pause certainly still holds, it is told to follow nowhere, and disconnects its
+//!    clients. From then on it takes no write, whatever happens to its leader. It says where its stream ends now.
 //! 4. If the target has that, too, it is promoted. If not, or if the promotion fails, the old master gets its role
-//!    back in the same epoch, and its clients' writes go on where they waited. Before step 3 nothing has changed, and
+//!    back in the same epoch, and writes resume. Before step 3 nothing has changed, and
 //!    a pause ends by itself.
 //!
 //! A server that cannot hold writes is demoted while they flow, and cuts its clients off in the same transaction:
@@ -66,7 +66,7 @@ pub(super) enum Next {
     Release,
     /// Tell the master to follow nowhere, and ask it behind that.
     Demote {
-        /// Its clients' writes are held. If not, its clients are cut off in the same transaction.
+        /// Its clients' writes are held.
         held: bool,
         /// Writes may be held since an attempt before: in the same transaction no longer.
         unpause: bool,
