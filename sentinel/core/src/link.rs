@@ -408,6 +408,11 @@ impl<P> Link<P> {
         self.retry(now);
     }
 
+    /// The peer showed life without answering PING: silence counts from the next attempt.
+    pub(crate) fn end_silence(&mut self) {
+        (self.waiting, self.lapses) = (None, 0);
+    }
+
     /// Since when the peer owes an answer.
     pub(crate) fn silent_since(&self) -> Option<Time> {
         match (self.waiting, self.pings.front()) {

@@ -25,7 +25,7 @@ use crate::{
 };
 
 pub(crate) use self::{
-    access::{Access, PASSWORD, no_login, wrong_password},
+    access::{Access, PASSWORD, Rejection, no_login, wrong_password},
     hold::{Hold, Postponed},
     lineage::{Answer, Backlog},
     open::Open,
@@ -204,6 +204,8 @@ pub(crate) struct Server {
     pub(crate) has_parted: bool,
     /// Whom it lets in.
     pub(crate) access: Access,
+    /// Set while it is at `maxclients`.
+    pub(crate) rejection: Option<Rejection>,
     /// Somebody else's server is at its address; it is dead itself.
     pub(crate) squatter: Option<Access>,
     /// Connections whose login it accepted.
@@ -273,6 +275,7 @@ impl Server {
             apart_since: 0,
             has_parted: false,
             access: Access::Ours,
+            rejection: None,
             squatter: None,
             admitted: Vec::new(),
             hold: Hold::default(),
@@ -317,6 +320,7 @@ impl Server {
         self.has_parted = false;
         self.synced = false;
         self.whole = false;
+        self.rejection = None;
         self.squatter = None;
         self.admitted.clear();
         self.queued.clear();

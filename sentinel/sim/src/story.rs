@@ -26,6 +26,7 @@
 //! fill n1 | room n1         a node's disk is full: as master it refuses writes, and PING
 //! reject n1 d1 | allow n1   a firewall refuses somebody's connections to a node that lives
 //! lock n1 | unlock n1       a node does not let the Dukes in
+//! saturate n1 | relieve n1  a node is at `maxclients`; saturate-tls: it closes new connections without an error
 //! recycle n1                a node is gone, and somebody else's server is at its address: a master, open to all
 //! disobey n1 | forbid n1    a node refuses the next order to change its role; all to hold its clients' writes
 //! priority 10 n1            a node's priority
@@ -66,6 +67,7 @@ use crate::{
     network::Host,
     options::Group,
     queue::{MILLI, Micros, SECOND},
+    server::Rejection,
     world::World,
 };
 
@@ -239,6 +241,9 @@ impl Story {
             "loading" | "loaded" => world.load(node?, verb == "loaded"),
             "snapshot" => world.snapshot(node?),
             "fill" | "room" => world.fill(node?, verb == "fill"),
+            "saturate" => world.saturate(node?, Some(Rejection::Error)),
+            "saturate-tls" => world.saturate(node?, Some(Rejection::Close)),
+            "relieve" => world.saturate(node?, None),
             "trim" => world.trim_backlog(node?),
             "rename" => world.rename(node?),
             "promote" => world.point(node?, None),

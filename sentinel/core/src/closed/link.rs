@@ -148,6 +148,9 @@ impl Closed {
                 if hung_up && self.durable.master == Some(address) {
                     self.suspect_death(address);
                 }
+                if !stood {
+                    self.connection_failed(address, error);
+                }
                 self.decide(|succession, now, group| {
                     succession.link_lost(now, group, address, stood);
                 });

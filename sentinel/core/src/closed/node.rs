@@ -5,6 +5,7 @@ mod hearsay;
 mod inquiry;
 mod lack;
 mod poll;
+pub(super) mod saturation;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -55,6 +56,8 @@ pub(crate) struct Node {
     pub(crate) evidence: Evidence,
     /// What its last connections tell of its process.
     pub(crate) contact: Contact,
+    /// It rejected the last connection because it is at `maxclients`.
+    is_saturated: bool,
     /// What speaks for it while it is silent.
     vetoes: Vetoes,
     /// How long it takes to answer, while it is master. One that was missed early stays so until it answers.
@@ -132,6 +135,7 @@ impl Node {
             down: None,
             evidence: Evidence::default(),
             contact: Contact::default(),
+            is_saturated: false,
             vetoes: Vetoes::default(),
             latency: Latency::default(),
             advanced: None,
@@ -277,6 +281,7 @@ impl Node {
         }
         self.informed = Some(now);
         self.contact = Contact::default();
+        self.is_saturated = false;
         self.testimony = self.testimony.given();
         self.pointing = false;
         let changed = known.role.word() != self.info.role.word();
@@ -331,6 +336,8 @@ impl Node {
     pub(crate) fn link_lost(&mut self, now: Time, stood: bool, error: LinkError) -> bool {
         self.invalidate(now);
         self.pointing = false;
+        // A timeout does not tell a saturated server that stalls from any other.
+        self.is_saturated &= error == LinkError::TimedOut;
         self.contact = self.contact.after(stood, error);
         stood && self.contact == Contact::Ended
     }
@@ -359,7 +366,8 @@ impl Node {
         let weaker = was_certain && evidence.is_some_and(Evidence::may_become_silence);
         self.evidence = evidence.filter(|_| !weaker).unwrap_or(self.evidence);
         // A master is back only once it has answered INFO: it may be another process than before.
-        let stays_down = was_down && is_master && self.informed.is_none();
+        let stays_down = was_down && is_master && self.informed.is_none() && !self.is_saturated;
+        self.is_saturated &= evidence.is_none();
         mark(&mut self.down, now, evidence.is_some() || stays_down).is_some()
     }
 

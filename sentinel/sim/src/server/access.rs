@@ -19,6 +19,15 @@ pub(crate) enum Access {
     Open,
 }
 
+/// How a server at `maxclients` rejects a new connection.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Rejection {
+    /// It sends an error and closes the connection.
+    Error,
+    /// It only closes the connection, as with TLS.
+    Close,
+}
+
 /// What a login with a wrong password is answered.
 pub(crate) fn wrong_password() -> Frame {
     Frame::error("WRONGPASS invalid username-password pair or user is disabled.")

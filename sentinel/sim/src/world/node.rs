@@ -13,7 +13,7 @@ use crate::{
     network::{ConnectionId, Kind, Segment, Side},
     options::Group,
     queue::{MILLI, Micros, SECOND},
-    server::{Change, Link, Postponed, Role, UNKNOWN, Witness, nowhere},
+    server::{Change, Link, Postponed, Rejection, Role, UNKNOWN, Witness, nowhere},
 };
 
 /// What a master says to its replicas now and then, so that they know it is there.
@@ -144,6 +144,13 @@ impl World {
     ) {
         let now = self.now;
         let is = |word: &[u8]| words.first().is_some_and(|first| first[..] == *word);
+        if let Some(rejection) = self.nodes[node].rejection.filter(|_| is(b"AUTH")) {
+            if rejection == Rejection::Error {
+                let error = Frame::error("ERR max number of clients reached");
+                self.send(id, 0, Message::Reply(request, error, None));
+            }
+            return self.close(id, 1, LinkError::Closed);
+        }
         let command = || Postponed::Command(request, words.to_vec());
         if self.nodes[node].postpone(now, id, command, is(b"PUBLISH")) {
             return;

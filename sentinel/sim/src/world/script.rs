@@ -24,7 +24,7 @@ use crate::{
     network::Host,
     options::{Group, Options},
     queue::{Micros, SECOND},
-    server::{Backlog, Change, Persistence, Role},
+    server::{Backlog, Change, Persistence, Rejection, Role},
 };
 
 /// So long lasts what a story ends itself.
@@ -210,6 +210,12 @@ impl World {
         let node = self.node(host);
         self.nodes[node].is_full = is_full;
         self.examine(false, None);
+    }
+
+    /// A node is at `maxclients` and rejects the Dukes' new connections, or accepts them again.
+    pub(crate) fn saturate(&mut self, host: Host, rejection: Option<Rejection>) {
+        let node = self.node(host);
+        self.nodes[node].rejection = rejection;
     }
 
     // --- people ---

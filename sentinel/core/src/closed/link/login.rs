@@ -19,6 +19,7 @@ use crate::{
     closed::{
         Closed,
         link::{Owner, purpose::Purpose},
+        node::saturation::is_client_limit,
     },
     id::LinkId,
     input::LinkError,
@@ -64,6 +65,15 @@ impl Closed {
     pub(super) fn logged_in(&mut self, owner: &Owner, id: LinkId, reply: &Frame) {
         if *reply == Frame::ok() || self.broken.is(Mutant::IgnoreRefusals) {
             return self.let_in(owner);
+        }
+        if let Owner::Node(address) = owner
+            && is_client_limit(reply)
+        {
+            if let Some(link) = self.link(owner) {
+                link.refused(owner, refusal(reply, &[]));
+            }
+            self.disconnect(id, LinkError::Other);
+            return self.client_limit_reported(*address);
         }
         // Another password was taken, or may yet be.
         let is_let_in = self.link(owner).is_none_or(|link| {

@@ -57,7 +57,7 @@ impl Node {
     /// Whether it may only be stalled: who ends connections, or answers with refusals, is not.
     fn may_be_stalled(&self) -> bool {
         let has_spoken = self.link.refusal.is_some() || self.link.replied > self.link.answered;
-        self.contact == Contact::Usual && !has_spoken
+        self.is_saturated || (self.contact == Contact::Usual && !has_spoken)
     }
 
     /// It answered PING; `master` is how long it may be silent, if it is the master. A script speaks only for that one: nobody
