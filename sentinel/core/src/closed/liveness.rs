@@ -153,6 +153,7 @@ impl Closed {
         let Some(master) = self.durable.master else {
             return false;
         };
+        let has_exited = self.master().is_some_and(|it| it.contact.has_exited());
         let others = self.nodes.values().filter(|node| node.address != master);
         let said = others.filter_map(|node| {
             // Somebody may have been made master already, or is about to be.
@@ -161,8 +162,9 @@ impl Closed {
             let (is_there, served) = (node.down.is_none(), node.is_served_by(master));
             match node.testimony {
                 Testimony::Awaited => is_there.then_some(None),
-                Testimony::Given | Testimony::None if served => is_there.then_some(Some(true)),
-                Testimony::Given => follows.then_some(Some(false)),
+                Testimony::Drained if has_exited => follows.then_some(Some(false)),
+                _ if served => is_there.then_some(Some(true)),
+                Testimony::Given | Testimony::Drained => follows.then_some(Some(false)),
                 Testimony::None => None,
             }
         });

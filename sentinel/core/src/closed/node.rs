@@ -279,10 +279,15 @@ impl Node {
         if process == Process::Same && self.info.offset > known.offset {
             self.advanced = self.informed;
         }
-        self.informed = Some(now);
+        // Two pipelined requests can be answered without a read from the master between them.
+        let is_later = self
+            .informed
+            .replace(now)
+            .is_some_and(|at| at <= self.asked);
+        let is_idle = is_later && self.info.offset == known.offset;
         self.contact = Contact::default();
         self.is_saturated = false;
-        self.testimony = self.testimony.given();
+        self.testimony = self.testimony.given(is_idle);
         self.pointing = false;
         let changed = known.role.word() != self.info.role.word();
         if changed {

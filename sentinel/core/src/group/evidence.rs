@@ -5,6 +5,9 @@
 //! at once. But a firewall may say so in its name: so one Duke's word is never enough for it, and the master's replicas are
 //! asked, who lose touch with it at the same moment, when they have read all that it sent. The two are counted apart: doubts
 //! of two kinds never add up.
+//!
+//! The kernel closes the sockets of a dying process only after it has freed its memory, which takes hundreds of milliseconds for
+//! gigabytes. After an agent's report it is therefore enough that the replicas have stopped receiving data.
 
 use std::time::Duration;
 
@@ -77,7 +80,7 @@ impl Contact {
         let (by, asked) = (Evidence::ConnectionRefused, None);
         match (self, error) {
             // Whoever takes connections in its place, a proxy or its agent, does not bring it back.
-            _ if self.evidence() == Some(Evidence::Exited) => self,
+            _ if self.has_exited() => self,
             (Self::Usual, _) if !stood => Self::Usual,
             // Also one that was taken and ended before we were let in: it may just have been dying.
             (_, Closed | Reset) => Self::Ended,
@@ -101,6 +104,10 @@ impl Contact {
             Self::Gone { by, .. } => Some(by),
             Self::Usual | Self::Ended => None,
         }
+    }
+
+    pub(crate) fn has_exited(self) -> bool {
+        self.evidence() == Some(Evidence::Exited)
     }
 
     pub(crate) fn is_gone(self) -> bool {
@@ -134,14 +141,17 @@ pub(crate) enum Testimony {
     Awaited,
     /// It was, and has answered.
     Given,
+    /// It has answered twice in a row with the same offset: it has applied all that it received.
+    Drained,
 }
 
 impl Testimony {
-    /// It says what it is now.
-    pub(crate) fn given(self) -> Self {
+    /// It says what it is now; `is_idle` if its offset has not moved since its previous answer.
+    pub(crate) fn given(self, is_idle: bool) -> Self {
         match self {
             Self::None => Self::None,
-            Self::Awaited | Self::Given => Self::Given,
+            Self::Given | Self::Drained if is_idle => Self::Drained,
+            Self::Awaited | Self::Given | Self::Drained => Self::Given,
         }
     }
 }

@@ -202,7 +202,7 @@ impl Closed {
             .and_then(|asked| pause_of_doubt(self.now, asked));
         if let (Some(soon), Some(master)) = (soon, self.durable.master)
             && let Some(node) = self.nodes.get_mut(&replica)
-            && node.replicates(master)
+            && node.is_served_by(master)
         {
             node.refresh_at(node.next_info.min(self.now.after(soon)));
         }
