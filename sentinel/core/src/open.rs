@@ -36,6 +36,7 @@ use self::{
     acl::Users,
     address::{Address, name::Resolver},
     command::debug::Crashes,
+    hello::duplicate::Announced,
     link::Owner,
     master::Master,
     peer::Peers,
@@ -76,6 +77,7 @@ pub(crate) struct Open {
     /// A cache of masters' names by their addresses; an entry may be out of date.
     places: BTreeMap<SocketAddr, String>,
     peers: Peers,
+    announced: Announced,
     links: Links<Owner>,
     turns: Turns,
     timers: Timers,
@@ -113,6 +115,7 @@ impl Open {
             run_id,
             masters: BTreeMap::new(),
             peers: Peers::default(),
+            announced: Announced::default(),
             links: Links::new(),
             places: BTreeMap::new(),
             turns: Turns::default(),
@@ -189,6 +192,9 @@ impl Open {
             let address = Address::new(&place.host, place.port, ip);
             let peer = self.join_peer(name, &id, &address);
             master.add_sentinel(self.now, &id, peer);
+        }
+        if let Some(warning) = self.describe_addressless(&master) {
+            tracing::warn!(master = name, "{warning}");
         }
         self.masters.insert(name.to_owned(), master);
         self.run_queue.wake_master(name);
@@ -392,6 +398,7 @@ impl Open {
         };
         self.tend(&mut master);
         self.judge(&mut master);
+        self.prune_addressless(&mut master);
         self.consult(&mut master);
         self.elect(&mut master);
         self.fail_over(&mut master);

@@ -10,6 +10,7 @@ mod clients;
 mod daemon;
 mod handover;
 mod lead;
+mod peers;
 #[path = "../group/port.rs"]
 mod port;
 #[path = "../group/process.rs"]

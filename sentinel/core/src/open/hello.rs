@@ -3,6 +3,7 @@
 //! Whoever is found in this way belongs to the group, as with stock. Nothing here trusts an epoch
 //! beyond reason.
 
+pub(super) mod duplicate;
 pub(super) mod repeat;
 
 use super::{
@@ -97,7 +98,12 @@ impl Open {
         }
     }
 
-    fn hello_text(&self, master: &Master, link: Option<LinkId>, by_name: bool) -> Option<String> {
+    fn hello_text(
+        &mut self,
+        master: &Master,
+        link: Option<LinkId>,
+        by_name: bool,
+    ) -> Option<String> {
         let own = &self.settings.sentinel;
         let host = if own.announce_ip.is_empty() {
             self.links.local(link?)?.to_string()
@@ -118,7 +124,9 @@ impl Open {
             master_port: current.port,
             config_epoch: master.term.config_epoch,
         };
-        Some(hello.to_string())
+        let text = hello.to_string();
+        self.announced.record(&text);
+        Some(text)
     }
 
     /// The port others are told.
@@ -275,7 +283,7 @@ impl Open {
             );
             self.event(Some(master), "+sentinel-address-switch", &payload);
             let old = self.peers.get_mut(peer).map(|peer| {
-                peer.relocate(address.clone());
+                peer.relocate(self.now, address.clone());
                 peer.link.id()
             });
             if let Some(Some(link)) = old {

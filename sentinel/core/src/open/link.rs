@@ -179,6 +179,7 @@ impl Open {
             let host = peer.address.host.clone();
             self.resolve(&host);
         }
+        self.check_permission(number);
     }
 
     /// Closes a connection; it is made anew when it is needed.

@@ -1,6 +1,9 @@
 //! Other sentinels: one connection to each, however many masters it watches with us, and what it
 //! said of each of these.
 
+mod addressless;
+mod permission;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Deref,
@@ -9,7 +12,9 @@ use std::{
 
 use duke_resp::Bytes;
 
-use super::{Open, address::Address, link::purpose::Purpose, timer::Sleeper};
+use super::{
+    Open, address::Address, hello::duplicate::Moves, link::purpose::Purpose, timer::Sleeper,
+};
 use crate::{
     group::{
         evidence::{Opinion, mark},
@@ -30,6 +35,11 @@ pub(crate) struct Peer {
     pub(crate) patience: Duration,
     /// The masters it watches with us.
     pub(crate) masters: BTreeSet<String>,
+    /// Its ACL does not let this Duke request votes.
+    pub(crate) denies_votes: bool,
+    /// When that is checked again.
+    next_check: Time,
+    moves: Moves,
 }
 
 impl Peer {
@@ -43,6 +53,9 @@ impl Peer {
 
             patience: Duration::ZERO,
             masters: BTreeSet::new(),
+            denies_votes: false,
+            next_check: now,
+            moves: Moves::default(),
         }
     }
 
@@ -55,8 +68,9 @@ impl Peer {
     }
 
     /// It announced another address.
-    pub(crate) fn relocate(&mut self, address: Address) {
-        self.address = address;
+    pub(crate) fn relocate(&mut self, now: Time, address: Address) {
+        let from = std::mem::replace(&mut self.address, address);
+        self.moves.record(now, &self.id, from, &self.address);
     }
 
     /// The shortest down-after of its masters is this one.

@@ -139,12 +139,13 @@ pub(crate) fn joined(flags: &[(bool, &str)]) -> String {
 }
 
 /// The answer to `SENTINEL CKQUORUM`: whether so many usable sentinels can agree on a failover, if nothing else is in the
-/// way.
+/// way. The `hints` are added to a negative answer.
 pub(crate) fn quorum_reply(
     usable: usize,
     quorum: usize,
     majority: usize,
     fault: Option<&'static str>,
+    hints: &[String],
 ) -> Frame {
     let short = "Not enough available Sentinels to reach the specified quorum for this master";
     let weak = "Not enough available Sentinels to reach the majority and authorize a failover";
@@ -153,12 +154,13 @@ pub(crate) fn quorum_reply(
         (usable < quorum).then_some(short),
         (usable < majority).then_some(weak),
     ];
-    let lacks: Vec<&str> = lacks.into_iter().flatten().collect();
+    let mut lacks: Vec<&str> = lacks.into_iter().flatten().collect();
     if lacks.is_empty() {
         return Frame::simple(format!(
             "OK {usable} usable Sentinels. Quorum and failover authorization can be reached"
         ));
     }
+    lacks.extend(hints.iter().map(String::as_str));
     let lacks = lacks.join(". ");
     Frame::error(format!("NOQUORUM {usable} usable Sentinels. {lacks}"))
 }

@@ -180,7 +180,7 @@ impl Closed {
     fn check_quorum(&self) -> Frame {
         let roster = &self.durable.roster;
         let needed = usize::try_from(roster.quorum()).unwrap_or(usize::MAX);
-        quorum_reply(self.usable_dukes(), needed, roster.majority(), None)
+        quorum_reply(self.usable_dukes(), needed, roster.majority(), None, &[])
     }
 
     /// `SENTINEL SET name option value …`, from left to right.

@@ -25,13 +25,20 @@ impl Open {
         let others = master
             .sentinels
             .values()
-            .filter(|witness| witness.down.is_none());
+            .filter(|witness| witness.down.is_none())
+            .filter_map(|witness| self.peers.get(&witness.peer))
+            .filter(|peer| peer.address.port != 0 && !peer.denies_votes);
         let usable = others
             .count()
             .saturating_add(usize::from(!self.outbox.is_failing()));
         let fault = "This one cannot write its configuration file, and takes no part in failovers";
         let fault = self.outbox.is_failing().then_some(fault);
-        quorum_reply(usable, master.quorum(), master.majority(), fault)
+        let hints = [
+            self.describe_addressless(master),
+            self.describe_denials(master),
+        ];
+        let hints: Vec<String> = hints.into_iter().flatten().collect();
+        quorum_reply(usable, master.quorum(), master.majority(), fault, &hints)
     }
 
     /// `is-master-down-by-addr ip port epoch id`: our opinion, and our vote.

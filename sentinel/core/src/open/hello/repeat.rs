@@ -34,6 +34,11 @@ impl Open {
             return false;
         };
         if id == self.settings.sentinel.id.as_bytes() {
+            // Just after a start it may be a late hello from this Duke's previous address.
+            if self.now.since(self.started) > self.periods.publish {
+                self.announced
+                    .check(self.now, &self.settings.sentinel.id, text);
+            }
             return true;
         }
         let epoch = str::from_utf8(epoch)

@@ -28,6 +28,8 @@ pub(crate) enum Purpose {
     Role(u64),
     /// Whether the peer finds this master down, and its vote, asked for in this epoch or not at all.
     Opinion(String, Option<u64>),
+    /// Whether the peer lets this Duke request votes.
+    Permission,
 }
 
 impl Purpose {
@@ -40,7 +42,9 @@ impl Purpose {
             // What a server says of itself must be asked behind the orders that change it. A pause ends by
             // itself, and is the shorter the longer it waits.
             Self::Info | Self::Role(_) | Self::Hold(_) | Self::Release => SendOrder::Behind,
-            Self::Identity(_) | Self::Login | Self::Opinion(..) | Self::Ping => SendOrder::Ahead,
+            Self::Identity(_) | Self::Login | Self::Opinion(..) | Self::Permission | Self::Ping => {
+                SendOrder::Ahead
+            }
         }
     }
 

@@ -68,7 +68,9 @@ impl Open {
                 });
             }
             (Owner::Peer(number), Purpose::Ping) => self.peer_ponged(*number, reply),
+            (Owner::Peer(number), Purpose::Permission) => self.note_permission(*number, reply),
             (Owner::Peer(number), Purpose::Opinion(name, epoch)) => {
+                self.note_permission(*number, reply);
                 self.with(&name, |open, master| {
                     open.opinion(master, *number, epoch, reply);
                 });
@@ -129,6 +131,7 @@ impl Open {
             | Purpose::Nothing
             | Purpose::Order
             | Purpose::Opinion(..)
+            | Purpose::Permission
             | Purpose::Release => {}
         }
     }
