@@ -16,6 +16,7 @@ mod encryption;
 mod handover;
 mod impostor;
 mod metrics;
+mod options;
 mod prober;
 mod process;
 mod rotation;

@@ -356,6 +356,14 @@ impl Duke {
         self.process = Self::spawn(&self.folder, self.ip);
     }
 
+    /// Adds a line to its configuration, and restarts it.
+    pub(crate) fn restart_with(&mut self, line: &str) {
+        let path = self.folder.join("duke.conf");
+        let conf = fs::read_to_string(&path).unwrap();
+        fs::write(path, format!("{conf}{line}\n")).unwrap();
+        self.restart();
+    }
+
     /// Gives it a certificate, and starts it anew.
     pub(crate) fn speak_tls(
         &mut self,
@@ -371,10 +379,8 @@ impl Duke {
             authority.certificate().display()
         );
         fs::write(self.folder.join("tls.conf"), directives).unwrap();
-        let conf = fs::read_to_string(self.folder.join("duke.conf")).unwrap();
-        let conf = format!("{conf}duke tls {home}/tls.conf {node_port}\n");
-        fs::write(self.folder.join("duke.conf"), conf).unwrap();
-        self.restart();
+        let line = format!("duke tls {home}/tls.conf {node_port}");
+        self.restart_with(&line);
     }
 
     /// Changes one of its password files.

@@ -201,13 +201,13 @@ impl Closed {
         }
     }
 
-    /// The master's name, if there is a master to speak of.
+    /// The master's names, if there is a master to speak of.
     pub(crate) fn known_names(&self) -> Vec<String> {
-        self.durable
-            .master
-            .map(|_| self.settings.group.clone())
-            .into_iter()
-            .collect()
+        let names = self
+            .settings
+            .names()
+            .filter(|_| self.durable.master.is_some());
+        names.cloned().collect()
     }
 
     fn client_command(&mut self, client: ClientId, words: Words<'_>) -> Frame {
@@ -314,13 +314,14 @@ impl Closed {
                 (false, Some(_)) => "sdown",
                 (false, None) => "ok",
             };
-            let _ok = write!(
-                text,
-                "master0:name={},status={status},address={master},slaves={},sentinels={}\r\n",
-                self.settings.group,
-                self.nodes.len().saturating_sub(1),
-                self.peers.len().saturating_add(1),
-            );
+            for (index, name) in names.iter().enumerate() {
+                let _ok = write!(
+                    text,
+                    "master{index}:name={name},status={status},address={master},slaves={},sentinels={}\r\n",
+                    self.nodes.len().saturating_sub(1),
+                    self.peers.len().saturating_add(1),
+                );
+            }
         }
         text
     }

@@ -27,15 +27,20 @@ pub(super) enum Directory {
 }
 
 impl Directory {
-    /// Takes a new entry; returns what the driver is to be told if that is a change.
-    fn update(&mut self, name: &str, entry: Self) -> Option<Output> {
-        (std::mem::replace(self, entry) != entry).then(|| Output::Directory {
+    /// Takes a new entry; returns whether that is a change.
+    fn update(&mut self, entry: Self) -> bool {
+        std::mem::replace(self, entry) != entry
+    }
+
+    /// What the driver is told for one name of the master.
+    fn listing(self, name: &str) -> Output {
+        Output::Directory {
             name: name.to_owned(),
-            reply: match entry {
+            reply: match self {
                 Self::Empty => None,
                 Self::Master(master) => Some(address_reply(master)),
             },
-        })
+        }
     }
 }
 
@@ -64,8 +69,10 @@ impl Closed {
         } else {
             Directory::Empty
         };
-        if let Some(output) = self.directory.update(&self.settings.group, entry) {
-            self.tell(output);
+        if self.directory.update(entry) {
+            for name in self.settings.names() {
+                self.outbox.free(entry.listing(name));
+            }
         }
     }
 

@@ -51,10 +51,16 @@ impl Closed {
         due.filter(|_| self.cause().is_some() && !self.succession.is_on())
     }
 
+    /// Whether a failed master is replaced only on request. An interrupted switchover was requested, and a sole node that
+    /// restarted only gets its own role back.
+    pub(super) fn awaits_request(&self) -> bool {
+        !self.settings.automatic_failover && self.reign.made_way().is_none() && self.nodes.len() > 1
+    }
+
     /// Why there has to be an election, if there has.
     fn cause(&self) -> Option<Cause> {
         if self.agreement.is_reached() {
-            return Some(Cause::Outage);
+            return (!self.awaits_request()).then_some(Cause::Outage);
         }
         // Where nobody has to confirm writes replicas are simply told to follow the master again.
         let confirms = self.master_settings().witnesses > 0;

@@ -15,17 +15,26 @@ impl Closed {
         self.publish_to(&Transport::ALL, name, payload);
     }
 
-    /// Publishes an event that names data servers: to each client with the ports that it can use.
-    fn publish_places(&mut self, name: &'static str, payload: impl Fn(&Self, Transport) -> String) {
-        let plain = payload(self, Transport::Plain);
-        if self.settings.tls.is_none() {
-            return self.publish(name, &plain);
+    /// Publishes an event that names data servers: once per name of the master, and to each client with the ports that it can use.
+    fn publish_places(
+        &mut self,
+        name: &'static str,
+        payload: impl Fn(&Self, &str, Transport) -> String,
+    ) {
+        for group in self.settings.names().cloned().collect::<Vec<_>>() {
+            let plain = payload(self, &group, Transport::Plain);
+            if group == self.settings.group {
+                tracing::info!(event = name, payload = plain, "published");
+                self.tally.count_event(name);
+            }
+            if self.settings.tls.is_none() {
+                self.publish_to(&Transport::ALL, name, &plain);
+            } else {
+                self.publish_to(&[Transport::Plain], name, &plain);
+                let secured = payload(self, &group, Transport::Tls);
+                self.publish_to(&[Transport::Tls], name, &secured);
+            }
         }
-        tracing::info!(event = name, payload = plain, "published");
-        self.tally.count_event(name);
-        self.publish_to(&[Transport::Plain], name, &plain);
-        let secured = payload(self, Transport::Tls);
-        self.publish_to(&[Transport::Tls], name, &secured);
     }
 
     fn publish_to(&mut self, transports: &[Transport], name: &'static str, payload: &str) {
@@ -41,14 +50,13 @@ impl Closed {
 
     /// Publishes that `to` is master in place of `from`: `<name> <ip> <port> <ip> <port>`.
     pub(crate) fn publish_switch(&mut self, from: SocketAddr, to: SocketAddr) {
-        self.publish_places("+switch-master", |duke, transport| {
+        self.publish_places("+switch-master", |duke, group, transport| {
             let (from, to) = (
                 duke.announced(transport, from),
                 duke.announced(transport, to),
             );
             format!(
-                "{} {} {} {} {}",
-                duke.settings.group,
+                "{group} {} {} {} {}",
                 from.ip(),
                 from.port(),
                 to.ip(),
@@ -63,8 +71,8 @@ impl Closed {
             return;
         };
         let space = if more.is_empty() { "" } else { " " };
-        self.publish_places(name, |duke, transport| {
-            let (group, master) = (&duke.settings.group, duke.announced(transport, master));
+        self.publish_places(name, |duke, group, transport| {
+            let master = duke.announced(transport, master);
             let (ip, port) = (master.ip(), master.port());
             format!("master {group} {ip} {port}{space}{more}")
         });
@@ -75,8 +83,8 @@ impl Closed {
         if self.durable.master == Some(node) {
             return self.publish_master(name, "");
         }
-        self.publish_places(name, |duke, transport| {
-            let (node, at) = (duke.announced(transport, node), duke.at(transport));
+        self.publish_places(name, |duke, group, transport| {
+            let (node, at) = (duke.announced(transport, node), duke.at(group, transport));
             format!("slave {node} {} {}{at}", node.ip(), node.port())
         });
     }
@@ -86,8 +94,8 @@ impl Closed {
         let Some(address) = self.peers.get(id).map(|peer| peer.address) else {
             return;
         };
-        self.publish_places(name, |duke, transport| {
-            let at = duke.at(transport);
+        self.publish_places(name, |duke, group, transport| {
+            let at = duke.at(group, transport);
             format!("sentinel {id} {} {}{at}", address.ip(), address.port())
         });
     }
@@ -113,8 +121,7 @@ impl Closed {
         }
     }
 
-    fn at(&self, transport: Transport) -> String {
-        let group = &self.settings.group;
+    fn at(&self, group: &str, transport: Transport) -> String {
         let master = self.durable.master;
         master
             .map(|master| self.announced(transport, master))

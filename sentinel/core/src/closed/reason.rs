@@ -68,6 +68,9 @@ impl Closed {
         }
         let group = durable.master.map(|master| self.group_view(master));
         match group.and_then(|group| group.obstacle()) {
+            None if self.awaits_request() => {
+                "the master is down and automatic failover is off: request a switchover".to_owned()
+            }
             None => String::new(),
             Some(NOBODY_FIT) => self.nobody_fit(),
             Some(_) => {

@@ -20,11 +20,20 @@ pub const AGENT_PORT: u16 = 26381;
 /// The option of `SENTINEL SET` for [`MasterSettings::witnesses`], and the field in the reply to `DUKE STATUS`.
 pub const WITNESSES: &str = "witnesses";
 
+/// The most aliases of a master. Every event is published once per name.
+const ALIASES_MAX: usize = 16;
+/// The longest alias, in bytes.
+const ALIAS_BYTES_MAX: usize = 64;
+
 /// A parsed configuration.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Settings {
     /// The master's name, `duke group NAME`.
     pub group: String,
+    /// Additional names of the master in commands and events, `duke alias NAME`.
+    pub aliases: Vec<String>,
+    /// Whether a failed master is replaced without a request, `duke automatic-failover yes|no`.
+    pub automatic_failover: bool,
     /// The port for clients, operator and other Dukes.
     pub port: u16,
     /// The addresses to listen on; all of IPv4 unless given.
@@ -180,6 +189,8 @@ pub fn parse(text: &str) -> Result<Settings, SettingsError> {
     let mut group = None;
     let mut settings = Settings {
         group: String::new(),
+        aliases: Vec::new(),
+        automatic_failover: true,
         port: PORT,
         bind: Vec::new(),
         state: PathBuf::new(),
@@ -214,6 +225,7 @@ pub fn parse(text: &str) -> Result<Settings, SettingsError> {
         directive: "duke group",
         example: "duke group mymaster",
     })?;
+    settings.aliases.retain(|alias| *alias != settings.group);
     if settings.state.as_os_str().is_empty() {
         return Err(SettingsError::Missing {
             directive: "duke state",
@@ -257,6 +269,14 @@ fn read_line(words: &[&str], settings: &mut Settings) -> Result<Line, String> {
         // The shell needs no working directory: every path in a closed group's file is absolute.
         (["dir", _], _) => {}
         (["duke", "group", _], [_, _, name]) => return Ok(Line::Group((*name).to_owned())),
+        (["duke", "alias", _], [_, _, name]) => add_alias(&mut settings.aliases, name)?,
+        (["duke", "automatic-failover", value], _) => {
+            settings.automatic_failover = match *value {
+                "yes" => true,
+                "no" => false,
+                _ => return Err("argument must be 'yes' or 'no'".to_owned()),
+            };
+        }
         (["duke", "state", _], [_, _, path]) => settings.state = PathBuf::from(path),
         (["duke", "users", _], [_, _, path]) => settings.users = PathBuf::from(path),
         (["duke", "ready-port", _], [_, _, value]) => settings.ready_port = Some(number(value)?),
@@ -279,6 +299,22 @@ fn read_line(words: &[&str], settings: &mut Settings) -> Result<Line, String> {
         _ => return Err("Bad directive or wrong number of arguments".to_owned()),
     }
     Ok(Line::Done)
+}
+
+fn add_alias(aliases: &mut Vec<String>, name: &str) -> Result<(), String> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    if name.len() > ALIAS_BYTES_MAX || !name.bytes().all(is_allowed) {
+        return Err(format!(
+            "an alias must be at most {ALIAS_BYTES_MAX} letters, digits, '.', '_' or '-'"
+        ));
+    }
+    if aliases.iter().all(|alias| alias != name) {
+        aliases.push(name.to_owned());
+    }
+    if aliases.len() > ALIASES_MAX {
+        return Err(format!("a master can have at most {ALIASES_MAX} aliases"));
+    }
+    Ok(())
 }
 
 /// Changes one setting of the master, by the name `SENTINEL SET` gives it.
@@ -328,6 +364,11 @@ fn address(word: &str) -> Result<IpAddr, String> {
 }
 
 impl Settings {
+    /// The master's name, then its aliases.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.group).chain(&self.aliases)
+    }
+
     /// The text that [`parse`] reads back.
     #[must_use]
     pub fn print(&self) -> String {
@@ -338,6 +379,10 @@ impl Settings {
         }
         lines.push(format!("maxclients {}", self.clients_max));
         lines.push(format!("duke group {}", self.group));
+        lines.extend(self.aliases.iter().map(|name| format!("duke alias {name}")));
+        if !self.automatic_failover {
+            lines.push("duke automatic-failover no".to_owned());
+        }
         lines.push(format!("duke state {}", self.state.display()));
         if !self.users.as_os_str().is_empty() {
             lines.push(format!("duke users {}", self.users.display()));
@@ -426,6 +471,8 @@ mod tests {
         )
             .prop_map(
                 |(group, ports, bind, paths, clients_max, announce_ip, master)| Settings {
+                    aliases: vec![format!("{group}-alias")],
+                    automatic_failover: clients_max % 2 == 0,
                     group,
                     port: ports.0,
                     bind,
@@ -464,6 +511,24 @@ mod tests {
         let settings = parse(text).unwrap();
         assert_eq!(settings.master.down_after, Duration::from_millis(250));
         assert_eq!(parse(&settings.print()), Ok(settings));
+    }
+
+    #[test]
+    fn aliases_are_unique_and_bounded() {
+        let with = |lines: &str| parse(&format!("duke group a\nduke state /x\n{lines}"));
+        let settings = with("duke alias B\nduke alias a\nduke alias B").unwrap();
+        assert_eq!(settings.names().collect::<Vec<_>>(), ["a", "B"]);
+        let many: Vec<String> = (0..=ALIASES_MAX)
+            .map(|n| format!("duke alias {n}"))
+            .collect();
+        for (lines, reason) in [
+            (many.join("\n").as_str(), "at most 16 aliases"),
+            ("duke alias a,b", "letters, digits"),
+            ("duke automatic-failover off", "'yes' or 'no'"),
+        ] {
+            let error = with(lines).unwrap_err().to_string();
+            assert!(error.contains(reason), "{error}");
+        }
     }
 
     #[test]

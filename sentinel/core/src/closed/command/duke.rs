@@ -311,6 +311,10 @@ impl Closed {
         }
         fields.add(Durability::OPTION, settings.durability.as_str());
         fields.add(WITNESSES, settings.witnesses);
+        fields.add(
+            "automatic-failover",
+            yes_no(self.settings.automatic_failover),
+        );
         if self.settings.tls.is_some() {
             fields.add(Encryption::OPTION, settings.encryption.as_str());
             fields.add("certificate", &self.certificate.path);

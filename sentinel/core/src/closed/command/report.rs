@@ -29,10 +29,10 @@ impl Closed {
         ])
     }
 
-    pub(super) fn report_master(&self, transport: Transport) -> Option<Frame> {
+    pub(super) fn report_master(&self, name: &str, transport: Transport) -> Option<Frame> {
         let node = self.master()?;
         let instance = Instance {
-            name: self.settings.group.clone(),
+            name: name.to_owned(),
             failover: self.succession.is_on().then(|| self.succession.word()),
             agreed_down: node.down.filter(|_| self.agreement.is_reached()),
             ..self.instance(transport, node, self.master_flags())

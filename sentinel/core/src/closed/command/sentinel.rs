@@ -101,7 +101,8 @@ impl Closed {
         match (sub.as_str(), words.len()) {
             ("myid", 2) => Frame::bulk(self.durable.id.clone()),
             ("masters" | "primaries", 2) => {
-                Frame::Array(self.report_master(transport).into_iter().collect())
+                let report = |name: &String| self.report_master(name, transport);
+                Frame::Array(self.settings.names().filter_map(report).collect())
             }
             ("get-master-addr-by-name" | "get-primary-addr-by-name", 3) => {
                 self.master_address(transport, words)
@@ -109,9 +110,10 @@ impl Closed {
             ("is-master-down-by-addr" | "is-primary-down-by-addr", 6..=9) => {
                 self.tell_opinion(client, words)
             }
-            ("master" | "primary", 3) => self
-                .named(words)
-                .unwrap_or_else(|| self.report_master(transport).unwrap_or(Frame::NullArray)),
+            ("master" | "primary", 3) => self.named(words).unwrap_or_else(|| {
+                self.report_master(words.text(2), transport)
+                    .unwrap_or(Frame::NullArray)
+            }),
             ("replicas" | "slaves", 3) => self
                 .named(words)
                 .unwrap_or_else(|| Frame::Array(self.report_replicas(transport))),
@@ -129,13 +131,14 @@ impl Closed {
 
     /// The error to answer if the command names no master of ours.
     fn named(&self, words: Words<'_>) -> Option<Frame> {
-        let known = words.text(2) == self.settings.group && self.durable.master.is_some();
+        let known = self.settings.names().any(|name| name == words.text(2))
+            && self.durable.master.is_some();
         (!known).then(no_master)
     }
 
     /// The master's address, or null while there is none that clients could use.
     fn master_address(&self, transport: Transport, words: Words<'_>) -> Frame {
-        let ours = words.text(2) == self.settings.group;
+        let ours = self.settings.names().any(|name| name == words.text(2));
         let master = self.usable_master().filter(|_| ours);
         address_reply(master.map(|master| self.announced(transport, master)))
     }
