@@ -28,7 +28,7 @@ use crate::error::RunError;
 use crate::event_loop::{Ended, EventLoop, Links, channels};
 use crate::ready::Ready;
 use crate::secret;
-use crate::store::{self, Form, Store};
+use crate::store::{self, Form, Instance, Store};
 use crate::{daemon, log, metrics, open};
 
 /// Places for a closed group's other Dukes, agents and operator that strangers cannot take.
@@ -116,7 +116,8 @@ fn configure(mut text: String, lines: &[String]) -> Result<Settings, RunError> {
 /// Opens every socket, then starts all tasks; the returned future is the driver.
 fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError> {
     let (users, secrets) = (settings.users.clone(), secret::all(&settings.users)?);
-    let kept = remember(&settings.state)?;
+    let instance = Instance::from_environment();
+    let kept = remember(&settings.state, &instance)?;
     let (tls, certificates) = set_up_tls(&mut settings)?;
     let listen =
         |port| listen(&settings.bind, port).map_err(|source| RunError::Listen { port, source });
@@ -136,7 +137,8 @@ fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError
     if let Some(certificates) = certificates {
         tokio::spawn(certificates.run(senders.errands.clone()));
     }
-    let store = Store::start(settings.state.clone(), Form::Sealed, senders.durable);
+    let store =
+        Store::start(settings.state.clone(), Form::Sealed, senders.durable).owned_by(instance);
     let limits = limits(settings.clients_max);
     let engine = Engine::new(settings, secrets, kept, rand::random(), Time::default());
     let shared = Shared::start(Driver::new(engine, limits), None, senders.clients);
@@ -183,10 +185,14 @@ fn set_up_tls(settings: &mut Settings) -> Result<(Tls, Option<Watch>), RunError>
 }
 
 /// What an earlier process made durable, if there was one.
-fn remember(path: &Path) -> Result<Option<Durable>, RunError> {
+fn remember(path: &Path, instance: &Instance) -> Result<Option<Durable>, RunError> {
     let Some(text) = store::load(path)? else {
         return Ok(None);
     };
+    if !instance.owns(&text) {
+        warn!(path = %path.display(), "the state file belongs to another DUKE_INSTANCE; starting as a new Duke");
+        return Ok(None);
+    }
     let kept = Durable::read(&text);
     kept.map(Some).map_err(|source| RunError::State {
         path: path.to_owned(),

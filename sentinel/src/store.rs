@@ -6,6 +6,7 @@
 //!
 //! A Duke that forgot a vote may vote twice, so a damaged file is a fatal error and never read as "no memory".
 
+mod instance;
 mod mirror;
 mod rewrite;
 
@@ -21,6 +22,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 use tracing::{error, info, warn};
 
+pub(crate) use self::instance::Instance;
 use self::mirror::Mirror;
 pub(crate) use self::rewrite::{Rewriter, recover};
 
@@ -128,6 +130,7 @@ pub enum Form {
 #[derive(Debug)]
 pub struct Store {
     wanted: watch::Sender<Option<Save>>,
+    instance: Instance,
 }
 
 #[derive(Clone, Debug)]
@@ -142,11 +145,18 @@ impl Store {
     pub fn start(path: PathBuf, form: Form, written: mpsc::UnboundedSender<Written>) -> Self {
         let (wanted, receiver) = watch::channel(None);
         tokio::spawn(run(path, form, receiver, written));
-        Self { wanted }
+        let instance = Instance::default();
+        Self { wanted, instance }
+    }
+
+    /// Labels every state with this instance.
+    pub(crate) fn owned_by(self, instance: Instance) -> Self {
+        Self { instance, ..self }
     }
 
     /// Asks for `text` to be made durable; returns at once.
     pub fn save(&self, sequence: u64, text: String) {
+        let text = self.instance.label(text);
         self.wanted.send_replace(Some(Save { sequence, text }));
     }
 }

@@ -73,6 +73,10 @@ impl Mirror {
 
 /// The state that counts in a file, or what is wrong with that.
 pub(super) fn read(bytes: &[u8]) -> Result<String, &'static str> {
+    // The first release wrote one sealed copy without a write number. With a number it is half of a truncated file.
+    if let Some(text) = sealed_body(bytes).filter(|_| unseal(bytes).is_none()) {
+        return Ok(text.to_owned());
+    }
     if bytes.is_empty() || !bytes.len().is_multiple_of(2 * BLOCK) {
         return Err("its length is not as it was written");
     }
@@ -83,11 +87,15 @@ pub(super) fn read(bytes: &[u8]) -> Result<String, &'static str> {
 
 /// The number and the text of a half, if it is whole.
 fn unseal(half: &[u8]) -> Option<(u64, &str)> {
-    let (body, seal) = half.split_last_chunk::<SEAL_BYTES>()?;
-    let is_whole = seal == seal_of(body).as_bytes();
-    let body = str::from_utf8(body).ok().filter(|_| is_whole)?;
-    let (text, number) = body.trim_end().rsplit_once('\n')?;
+    let (text, number) = sealed_body(half)?.trim_end().rsplit_once('\n')?;
     Some((number.strip_prefix(NUMBER)?.parse().ok()?, text))
+}
+
+/// Everything before the last line, if that holds its checksum.
+fn sealed_body(bytes: &[u8]) -> Option<&str> {
+    let (body, seal) = bytes.split_last_chunk::<SEAL_BYTES>()?;
+    let is_whole = seal == seal_of(body).as_bytes();
+    str::from_utf8(body).ok().filter(|_| is_whole)
 }
 
 fn seal_of(body: &[u8]) -> String {

@@ -21,6 +21,7 @@ mod prober;
 mod process;
 mod rotation;
 mod stall;
+mod state;
 mod wire;
 mod world;
 

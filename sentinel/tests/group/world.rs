@@ -356,6 +356,18 @@ impl Duke {
         self.process = Self::spawn(&self.folder, self.ip);
     }
 
+    /// Restarts it with this `DUKE_INSTANCE`.
+    pub(crate) fn restart_as(&mut self, instance: &str) {
+        self.process.kill();
+        let conf = self.folder.join("duke.conf").display().to_string();
+        let arguments = [
+            &format!("DUKE_INSTANCE={instance}"),
+            env!("CARGO_BIN_EXE_duke"),
+            &conf,
+        ];
+        self.process = Process::start("env", &arguments, &self.folder.join("log"));
+    }
+
     /// Adds a line to its configuration, and restarts it.
     pub(crate) fn restart_with(&mut self, line: &str) {
         let path = self.folder.join("duke.conf");

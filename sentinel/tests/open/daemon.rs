@@ -146,3 +146,22 @@ fn a_command_that_was_taken_away_is_gone() {
     let mut wrong = place.start("rename-command SHUTDWON \"\"\n", &[]);
     assert_eq!(wrong.wait().code(), Some(1), "it would take nothing away");
 }
+
+#[test]
+fn a_sentinel_conf_written_by_a_release_loads_and_is_rewritten_whole() {
+    let released = include_str!("../fixtures/a6b0c5f1.sentinel.conf");
+    let place = Place::new("released");
+    let _duke = place.start(&format!("{released}bind 127.0.0.1\n"), &[]);
+    wait_for("Duke to answer", || ask(place.port, &["PING"]).is_ok());
+    let info = text(&ask(place.port, &["INFO", "sentinel"]).unwrap());
+    assert!(
+        info.contains("address=127.0.9.5:6379,slaves=1,sentinels=2"),
+        "{info}"
+    );
+    ask(place.port, &["AUTH", "reader", "example"]).unwrap();
+    ask(place.port, &["SENTINEL", "FLUSHCONFIG"]).unwrap();
+    let rewritten = fs::read_to_string(place.path("sentinel.conf")).unwrap();
+    for line in released.lines() {
+        assert!(rewritten.lines().any(|kept| kept == line), "{line}");
+    }
+}

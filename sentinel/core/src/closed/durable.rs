@@ -115,13 +115,18 @@ impl Durable {
     /// The first line that is not of that form.
     pub fn read(text: &str) -> Result<Self, DurableError> {
         let mut durable = Self::default();
+        let mut size = None;
         for (index, line) in text.lines().enumerate() {
             let line = line.trim();
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
             let words: Vec<&str> = line.split_whitespace().collect();
-            if durable.read_line(&words).is_none() {
+            if let ["duke", "size", number] = words[..]
+                && let Ok(number) = number.parse()
+            {
+                size = Some(number);
+            } else if durable.read_line(&words).is_none() {
                 let line_number = index.saturating_add(1);
                 return Err(DurableError {
                     line: line_number,
@@ -135,7 +140,19 @@ impl Durable {
                 text: "`sentinel myid` is missing".to_owned(),
             });
         }
+        if let Some(size) = size {
+            durable.upgrade_roster(size);
+        }
         Ok(durable)
+    }
+
+    /// The first release stored the group's size and an unversioned list of Dukes, which becomes version 1. A list so incomplete
+    /// that it would lower the majority gets no version: this Duke then does not vote until it is sent a new one.
+    fn upgrade_roster(&mut self, size: usize) {
+        let (members, quorum) = (self.roster.members().clone(), self.roster.quorum());
+        if self.memory && !members.is_empty() && self.roster.majority() > size / 2 {
+            self.roster.begin(self.generation, members, quorum);
+        }
     }
 
     /// Generation and epoch of the master: the order in which masters follow each other.
@@ -315,6 +332,18 @@ mod tests {
                 config_file, caught_up, roster, settings, history: history.map(|word| Record::read(&word).unwrap()),
             };
             prop_assert_eq!(Durable::read(&durable.print("mymaster")), Ok(durable));
+        }
+    }
+
+    #[test]
+    fn an_unversioned_list_of_dukes_never_lowers_the_majority() {
+        for (size, may_stand) in [(1, true), (3, false)] {
+            let text = format!(
+                "sentinel myid a\nduke memory yes\nduke generation 2\nduke size {size}\n\
+                 sentinel known-sentinel mymaster 127.0.0.1 26379 a\n"
+            );
+            let roster = Durable::read(&text).unwrap().roster;
+            assert_eq!(roster.may_stand("a", 2), may_stand);
         }
     }
 
