@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
+use crate::blocked::Blocked;
 use crate::wire::{Wire, text};
 use crate::world::{Duke, World, wait_for};
 
@@ -195,5 +196,41 @@ fn without_the_right_to_hold_writes_the_master_is_moved_all_the_same() {
         .context("it takes writes")
         .unwrap();
     let plain = ["SENTINEL", "FAILOVER", "mymaster"];
+    let blocked = Blocked::at(old);
     world.settled(world.move_master(0, old, |duke| duke.ask(&plain).map(drop)));
+    blocked.assert_closed_without_reply();
+}
+
+#[test]
+fn a_switchover_closes_blocked_clients_without_an_error() {
+    let world = World::seeded("blocked");
+    let mut master = world.nodes[0].address();
+    for order in [
+        &["DUKE", "SWITCHOVER"][..],
+        &["SENTINEL", "FAILOVER", "mymaster", "COORDINATED"],
+    ] {
+        let blocked = Blocked::at(master);
+        master = world.move_master(0, master, |duke| duke.ask(order).map(drop));
+        blocked.assert_closed_without_reply();
+        world.settled(master);
+    }
+}
+
+#[test]
+fn a_group_at_maxmemory_switches_over_and_fails_over() {
+    let mut world = World::seeded("maxmemory");
+    let first = world.nodes[0].address();
+    let blocked = Blocked::at(first);
+    for node in &world.nodes {
+        wait_for("the limit to be set", || {
+            node.login()?.ask(&["CONFIG", "SET", "maxmemory", "1"])
+        });
+    }
+    let second = world.move_master(0, first, |duke| duke.ask(&["DUKE", "SWITCHOVER"]).map(drop));
+    blocked.assert_closed_without_reply();
+    world.settled(second);
+    world.node(second).process.kill();
+    let third = world.next_master(second);
+    world.node(second).restart();
+    world.settled(third);
 }

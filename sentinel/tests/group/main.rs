@@ -10,6 +10,7 @@
 
 #[path = "../secure/authority.rs"]
 mod authority;
+mod blocked;
 mod comeback;
 mod death;
 mod encryption;
@@ -30,6 +31,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use duke_resp::Frame;
 
+use crate::blocked::Blocked;
 use crate::prober::Prober;
 use crate::wire::{Wire, text};
 use crate::world::{Duke, PEER_PASSWORD, READY_PORT, World, wait_for};
@@ -82,6 +84,7 @@ fn a_frozen_master_is_replaced_and_demoted_when_it_thaws() {
     let old = world.nodes[0].address();
     let prober = Prober::start(world.dukes.iter().map(Duke::address).collect());
     prober.warm();
+    let blocked = Blocked::at(old);
     world.node(old).process.signal("STOP");
     let new = world.next_master(old);
     let gap = prober.finish();
@@ -90,6 +93,7 @@ fn a_frozen_master_is_replaced_and_demoted_when_it_thaws() {
         gap.longest, gap.writes
     );
     world.node(old).process.signal("CONT");
+    blocked.assert_closed_without_reply();
     world.settled(new);
 }
 

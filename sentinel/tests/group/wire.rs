@@ -122,7 +122,7 @@ impl Wire {
         let mut chunk = [0; 64];
         match self.stream.read(&mut chunk) {
             Ok(0) => Ok(true),
-            Ok(_) => bail!("data came instead of the end"),
+            Ok(read) => bail!("received {:?} instead of the end", shown(&chunk[..read])),
             Err(error) if error.kind() == std::io::ErrorKind::ConnectionReset => Ok(true),
             Err(error) => Err(error.into()),
         }

@@ -6,6 +6,7 @@ use std::sync::{
 };
 use std::thread::{JoinHandle, spawn};
 
+use crate::blocked::Blocked;
 use crate::world::{Kind, World, ask, wait_for};
 
 use Kind::Duke;
@@ -57,7 +58,9 @@ fn loses_nothing(name: &str, order: &[&str]) {
     world.calm();
     let writer = Writer::start(world.sentinels[2].port);
     for sentinel in &world.sentinels {
+        let blocked = Blocked::at(([127, 0, 0, 1], master).into());
         sentinel.ask(order).unwrap();
+        blocked.assert_closed_without_reply();
         master = world.next_master(master);
         world.follows(master);
         world.calm();

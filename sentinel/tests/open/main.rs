@@ -6,6 +6,8 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod answers;
+#[path = "../group/blocked.rs"]
+mod blocked;
 mod clients;
 mod daemon;
 mod handover;

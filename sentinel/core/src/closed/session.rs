@@ -56,8 +56,6 @@ pub(crate) struct Session {
     is_admitted: bool,
     /// Which other Duke it has proved to be.
     pub(crate) peer: Option<String>,
-    /// The data node whose agent it has proved to be.
-    node: Option<SocketAddr>,
     /// The challenge that it has yet to answer.
     exchange: Option<Exchange>,
 }
@@ -77,7 +75,6 @@ impl Session {
             user: "default",
             is_admitted,
             peer: None,
-            node: None,
             exchange: None,
         }
     }
@@ -95,7 +92,6 @@ impl Session {
     /// It answered this challenge rightly.
     pub(crate) fn accept_proof(&mut self, exchange: Exchange) {
         self.user = exchange.user.name();
-        self.node = exchange.initiator.name.parse().ok();
         (self.right, self.peer) = match exchange.user {
             User::Agent => (Right::Agent, None),
             User::Duke => (Right::Peer, Some(exchange.initiator.name)),
@@ -108,12 +104,6 @@ impl Closed {
         self.sessions
             .get(&client)
             .map_or(Right::Discover, |session| session.right)
-    }
-
-    /// Whether the agent of this data node is connected.
-    pub(crate) fn has_agent(&self, node: SocketAddr) -> bool {
-        let mut sessions = self.sessions.values();
-        sessions.any(|session| session.right == Right::Agent && session.node == Some(node))
     }
 
     /// Whether a client proved that it is one of the group.

@@ -246,7 +246,6 @@ fn a_duke_sleeps_while_the_old_master_is_dead() {
     let old = Old {
         at,
         process: "b".to_owned(),
-        held: true,
     };
     duke.tenure.defer_cut(duke.now, old);
     for _ in 0..100 {

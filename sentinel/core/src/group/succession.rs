@@ -455,10 +455,6 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 }
             }
             State::Promoting(it) => {
-                if let Some(old) = it.old.filter(|old| old.held) {
-                    let (node, epoch) = (old.at, it.epoch);
-                    self.steps.push_back(Step::Release { node, epoch });
-                }
                 if by != Some(it.target) || it.answer != Answer::Obeyed {
                     self.steps.push_back(Step::Withdraw(it.target));
                 }

@@ -188,13 +188,11 @@ impl Closed {
         let node = self.nodes.get(&address);
         let was_master = node.is_some_and(|node| node.standing == Standing::Former);
         let second_cut = was_master.then(|| self.now.after(SECOND_CUT));
-        let cut = self.tenure.take_cut(|old| old.at == address);
+        self.tenure.take_cut(|old| old.at == address);
         let moves = !node.is_some_and(|node| node.info.role.follows(master));
         let besides = Besides {
             // Whoever reads from a replica that only changes its port may go on.
             cut: moves,
-            // A Service still routes clients here. The agent ends the pause once it relays them to the new master.
-            unpause: cut.is_some_and(|cut| cut.old.held) && !self.has_agent(address),
             ..Besides::default()
         };
         self.give_role(address, [&ip, &port], besides, Purpose::Pointing);

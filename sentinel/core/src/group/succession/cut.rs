@@ -17,8 +17,6 @@ pub(crate) struct Old<T> {
     pub(crate) at: T,
     /// Its process, by `run_id`. Another one at its place may have lost the data.
     pub(crate) process: String,
-    /// Whether it may be holding its clients' writes.
-    pub(crate) held: bool,
 }
 
 /// Clients of an old master that are still to be cut off.
@@ -51,7 +49,6 @@ mod tests {
         let old = Old {
             at: 1,
             process: "p".to_owned(),
-            held: true,
         };
         let cut = Cut::new(Time::from_millis(100), old);
         assert!(!cut.is_due(Time::from_millis(120), false));

@@ -197,19 +197,10 @@ impl<N: Copy + Debug + Ord> Succession<N> {
                 // REPLICAOF answers blocked clients with UNBLOCKED, on which job workers exit. Closing their connections in
                 // the same transaction discards that reply.
                 let besides = Besides {
-                    unpause,
+                    unpause: held || unpause,
                     ..Besides::CUT
                 };
                 self.order(epoch, master, NOWHERE, besides);
-                if held {
-                    // Clients that reconnect before the new master is known must wait, not get READONLY.
-                    let span = group.terms.hold;
-                    self.request([Step::Hold {
-                        master,
-                        span,
-                        epoch,
-                    }]);
-                }
             }
             Next::Promote => self.promote(now, group, epoch, target, old),
             Next::GiveBack => self.undo(now, group, epoch, target, old),
@@ -382,11 +373,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             return self.retry(true);
         };
         tracing::warn!(node = ?old.at, "gave the old master its role back");
-        let besides = Besides {
-            unpause: old.held,
-            ..Besides::default()
-        };
-        self.begin_promotion(now, group, epoch, (old.at, besides), None);
+        self.begin_promotion(now, group, epoch, (old.at, Besides::default()), None);
     }
 
     // --- what nodes answer ---

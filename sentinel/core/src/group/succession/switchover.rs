@@ -41,8 +41,8 @@ use crate::{
 
 /// How soon the target is asked again how much it has.
 pub(crate) const POLL: Duration = Duration::from_millis(3);
-/// How long writes stand still at least before the master makes way, if nobody may notice that: who takes longer from one
-/// write to the next is not held but refused, as by any replica.
+/// How long writes stand still at least before the master makes way, in a coordinated switchover: time for the replies to
+/// the last writes to leave before the connections are closed.
 const STANDSTILL: Duration = Duration::from_millis(30);
 /// How long writes flow between two attempts.
 const REST: Duration = Duration::from_millis(500);
@@ -184,7 +184,6 @@ impl Switchover {
         self.has_demoted().then(|| Old {
             at,
             process: self.processes[0].clone(),
-            held: self.may_hold(),
         })
     }
 

@@ -114,7 +114,7 @@ impl Open {
     }
 
     /// The clients of the master before are cut off once everybody in reach names the new one, and it is told to
-    /// follow that one with the same words. The disk is not waited for, since their writes are held: if this Duke
+    /// follow that one with the same words. The disk is not waited for, since their writes are refused: if this Duke
     /// forgets the new master in a crash, all see that the old one is none any more.
     pub(super) fn cut_off(&mut self, master: &mut Master) {
         let Some(cut) = master.tenure.cut() else {
@@ -123,9 +123,9 @@ impl Open {
         if !cut.is_due(self.now, self.assent(master).is_unanimous()) {
             return;
         }
-        let (now, id, held) = (self.now, cut.old.at, cut.old.held);
+        let (now, id) = (self.now, cut.old.at);
         master.tenure.take_cut(|_| true);
-        self.point_by(SendOrder::Behind, master, id, held);
+        self.point_by(SendOrder::Behind, master, id);
         if let Some(server) = master.server_of_mut(id) {
             server.cut_off(now);
         }

@@ -64,17 +64,11 @@ impl Open {
 
     /// Tells a server to follow the master.
     pub(crate) fn point(&mut self, master: &mut Master, id: u64) {
-        self.point_by(SendOrder::Hold, master, id, false);
+        self.point_by(SendOrder::Hold, master, id);
     }
 
-    /// The same with this send order; a server whose writes are `held` is unpaused, too.
-    pub(super) fn point_by(
-        &mut self,
-        send_order: SendOrder,
-        master: &mut Master,
-        id: u64,
-        held: bool,
-    ) {
+    /// The same with this send order.
+    pub(super) fn point_by(&mut self, send_order: SendOrder, master: &mut Master, id: u64) {
         let by_name = self.settings.sentinel.announce_hostnames;
         let to = &master.server.address;
         let itself = master
@@ -87,8 +81,7 @@ impl Open {
         let (host, port) = (to.shown(by_name), to.port.to_string());
         let besides = Besides {
             rewrite: true,
-            cut: true,
-            unpause: held,
+            ..Besides::CUT
         };
         self.order(
             send_order,
