@@ -10,6 +10,8 @@ mod crowd;
 mod places;
 #[path = "../group/port.rs"]
 mod port;
+#[path = "../group/program.rs"]
+mod program;
 mod proofs;
 mod resources;
 mod servers;

@@ -70,7 +70,8 @@ impl Victim {
         let log = fs::File::create(folder.join("log")).unwrap();
         let child = Command::new("setpriv")
             .args(["--pdeathsig", "KILL"])
-            .args(program)
+            .arg(crate::program::find(program[0]))
+            .args(&program[1..])
             .arg(&path)
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap())

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::authority::{Authority, Identity};
 use crate::metrics::get;
-use crate::stall::outlasts_a_slow_script;
+use crate::stall::{outlasts_a_slow_script, outlasts_maxclients};
 use crate::wire::text;
 use crate::world::{Duke, METRICS_PORT, Node, OPERATOR_PASSWORD, World, wait_for};
 
@@ -17,7 +17,7 @@ const PORT: &str = "6380";
 
 /// Asks by TLS with stock's own client; a refusal is an error.
 fn ask(authority: &Authority, ip: Ipv4Addr, port: &str, words: &[&str]) -> Result<String> {
-    let asked = Command::new("redis-cli")
+    let asked = Command::new(crate::program::find("redis-cli"))
         .args(["--tls", "--cacert"])
         .arg(authority.certificate())
         .args(["-e", "-h", &ip.to_string(), "-p", port])
@@ -192,4 +192,24 @@ fn who_answers_with_a_foreign_certificate_is_one_line_and_a_counter_and_moves_no
         assert_eq!(told.count(), 1, "{log}");
         assert_eq!(duke.master().unwrap(), Some(master));
     }
+}
+
+#[test]
+fn a_master_at_maxclients_is_kept_until_it_dies() {
+    let mut world = World::seeded("maxclients-tls");
+    let authority = Authority::new(&world.nodes[0].conf().with_file_name("authority"));
+    let identity = authority.identity("group");
+    for node in &world.nodes {
+        offer(node, &authority, &identity);
+        set(node, ["tls-replication", "yes"]);
+    }
+    for duke in &mut world.dukes {
+        duke.speak_tls(&authority, &identity, PORT);
+    }
+    world.set("encryption", "links");
+    let master = world.nodes[0].ip.to_string();
+    wait_for("the replicas to follow by TLS", || {
+        follow_by_tls(&world, &authority, &master)
+    });
+    outlasts_maxclients(&mut world);
 }

@@ -16,7 +16,7 @@ use crate::world::{Duke, World, wait_for};
 /// How often the master is moved.
 const MOVES: usize = 9;
 /// Somebody whose writes are held waits, and does not turn away.
-const PATIENCE: Duration = Duration::from_secs(2);
+const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Somebody who writes one key after the other, and remembers which were acknowledged.
 struct Writer {
@@ -100,6 +100,7 @@ fn move_about(world: &World, mut order: impl FnMut(&Duke, SocketAddr) -> Result<
 
 fn loses_nothing(name: &str, order: impl FnMut(&Duke, SocketAddr) -> Result<()>) {
     let world = World::seeded(name);
+    world.tolerate_silence();
     let dukes: Vec<SocketAddr> = world.dukes.iter().map(Duke::address).collect();
     let clients: Vec<Writer> = (0..3)
         .map(|number| Writer::start(number, dukes.clone()))

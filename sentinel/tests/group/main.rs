@@ -20,6 +20,7 @@ mod metrics;
 mod options;
 mod prober;
 mod process;
+mod program;
 mod rotation;
 mod stall;
 mod state;

@@ -15,7 +15,8 @@ impl Process {
     pub(crate) fn start(program: &str, arguments: &[&str], log: &Path) -> Self {
         let log = File::options().create(true).append(true).open(log).unwrap();
         let child = Command::new("setpriv")
-            .args(["--pdeathsig", "KILL", program])
+            .args(["--pdeathsig", "KILL"])
+            .arg(crate::program::find(program))
             .args(arguments)
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap())

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use duke_core::settings::AGENT_PORT;
 
 use crate::wire::{Wire, text};
-use crate::world::{World, wait_for};
+use crate::world::{Duke, World, wait_for};
 
 /// Keeps a server from everything else for so many seconds.
 const SLOW_SCRIPT: &str = "\
@@ -31,6 +31,44 @@ pub(crate) fn outlasts_a_slow_script(world: &World, seconds: &str, veto: &str) {
         assert!(!duke.log().contains("+sdown master"), "{}", duke.log());
         assert_eq!(duke.master().unwrap(), Some(master));
     }
+}
+
+/// Restarts every Duke while the first server, which is master, is at `maxclients`. A client that is connected keeps writing.
+pub(crate) fn outlasts_maxclients(world: &mut World) {
+    let master = world.nodes[0].address();
+    world.set("down-after-milliseconds", "2000");
+    world.set("failover-timeout", "2000");
+    let mut client = world.nodes[0].login().unwrap();
+    client.ask(&["CONFIG", "SET", "maxclients", "1"]).unwrap();
+    world.dukes.iter_mut().for_each(Duke::restart);
+    let mut writes = 0;
+    for duke in &world.dukes {
+        wait_for(
+            "the Duke to be locked out for longer than any timeout",
+            || {
+                client.ask(&["INCR", "count"]).unwrap();
+                writes += 1;
+                let info = text(&duke.ask(&["INFO", "server"])?);
+                let uptime = info
+                    .lines()
+                    .find_map(|line| line.strip_prefix("uptime_in_seconds:"));
+                ensure!(uptime.unwrap().parse::<u64>()? >= 7);
+                Ok(())
+            },
+        );
+        assert_eq!(duke.status("flags").unwrap(), "master,disconnected");
+        assert_eq!(duke.master().unwrap(), Some(master));
+    }
+    client.ask(&["WAIT", "2", "0"]).unwrap();
+    let count = world.nodes[1].login().unwrap().ask(&["GET", "count"]);
+    assert_eq!(text(&count.unwrap()), writes.to_string());
+    world.node(master).process.kill();
+    world.next_master(master);
+}
+
+#[test]
+fn a_master_at_maxclients_is_kept_until_it_dies() {
+    outlasts_maxclients(&mut World::seeded("maxclients"));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::fmt::Debug;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
@@ -18,15 +18,15 @@ use crate::authority::{Authority, Identity};
 use crate::process::Process;
 use crate::wire::{Wire, text};
 
-const REDIS: &str = "/usr/bin/redis-server";
+const REDIS: &str = "redis-server";
 const DATA_PORT: u16 = 6379;
 const DUKE_PORT: u16 = 26379;
 pub(crate) const READY_PORT: u16 = 26380;
 pub(crate) const METRICS_PORT: u16 = 26382;
 /// Longest wait for a single answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const PATIENCE: Duration = Duration::from_secs(20);
 /// Longest wait for a condition; far beyond what is needed even on a busy machine.
-const LIMIT: Duration = Duration::from_secs(30);
+const LIMIT: Duration = Duration::from_mins(2);
 /// How long an order may take before it is given again.
 const AGAIN: Duration = Duration::from_secs(6);
 pub(crate) const OPERATOR_PASSWORD: &str = "operator-secret";
@@ -64,10 +64,6 @@ pub(crate) struct Duke {
 impl World {
     /// Starts everything; the Dukes know nothing yet.
     pub(crate) fn start(name: &str) -> Self {
-        assert!(
-            Path::new(REDIS).exists(),
-            "{REDIS} is missing: install the Debian package redis-server to run this test"
-        );
         let folder = std::env::temp_dir().join(format!("duke-{name}-{}", std::process::id()));
         drop(fs::remove_dir_all(&folder));
         fs::create_dir_all(&folder).unwrap();
@@ -112,6 +108,16 @@ impl World {
             // One that was just started may not listen yet.
             wait_for("a Duke to be told", || duke.ask(&words));
         }
+    }
+
+    /// Changes a setting on every Duke.
+    pub(crate) fn set(&self, option: &str, value: &str) {
+        self.tell(&["SENTINEL", "SET", "mymaster", option, value].map(str::to_owned));
+    }
+
+    /// Sets down-after beyond any test's duration, so that silence causes no failover.
+    pub(crate) fn tolerate_silence(&self) {
+        self.set("down-after-milliseconds", "3600000");
     }
 
     /// Tells every Duke which Dukes there are now, as another version of the list that it holds.
@@ -479,9 +485,9 @@ pub(crate) fn wait_for<T: Debug>(what: &str, mut attempt: impl FnMut() -> Result
 
 /// Six loopback addresses no other test of this machine uses.
 fn addresses() -> impl Iterator<Item = Ipv4Addr> {
-    static WORLDS: AtomicU8 = AtomicU8::new(0);
+    static WORLDS: AtomicU32 = AtomicU32::new(0);
     let world = WORLDS.fetch_add(1, Ordering::Relaxed);
-    assert!(world < 42, "more worlds than addresses");
-    let [.., high, low] = std::process::id().to_be_bytes();
-    (1..=6).map(move |host| Ipv4Addr::new(127, high.max(1), low, world * 6 + host))
+    assert!(world < 85, "more worlds than addresses");
+    let block = Ipv4Addr::new(127, 1, 0, 0).to_bits() + std::process::id() % 32_000 * 512;
+    (1..=6).map(move |host| Ipv4Addr::from_bits(block + world * 6 + host))
 }

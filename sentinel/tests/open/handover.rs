@@ -56,6 +56,16 @@ fn loses_nothing(name: &str, order: &[&str]) {
     let world = World::new(name, &[Duke, Duke, Duke]);
     let mut master = world.settled();
     world.calm();
+    for sentinel in &world.sentinels {
+        let set = [
+            "SENTINEL",
+            "SET",
+            "lake",
+            "down-after-milliseconds",
+            "10000",
+        ];
+        sentinel.ask(&set).unwrap();
+    }
     let writer = Writer::start(world.sentinels[2].port);
     for sentinel in &world.sentinels {
         let blocked = Blocked::at(([127, 0, 0, 1], master).into());

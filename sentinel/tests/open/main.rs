@@ -17,6 +17,8 @@ mod peers;
 mod port;
 #[path = "../group/process.rs"]
 mod process;
+#[path = "../group/program.rs"]
+mod program;
 mod story;
 mod users;
 #[path = "../group/wire.rs"]

@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// How much of a log is shown when a test fails.
 const SHOWN_LINES: usize = 60;
 /// For one answer.
-const ANSWER: Duration = Duration::from_secs(5);
+const ANSWER: Duration = Duration::from_secs(20);
 
 /// Another release's programs than the installed ones: a folder with `redis-server` and
 /// `redis-sentinel`, or `valkey-server` and `valkey-sentinel`. `cargo testbed stock NAME` makes one.

@@ -12,6 +12,8 @@ mod place;
 mod port;
 #[path = "../group/process.rs"]
 mod process;
+#[path = "../group/program.rs"]
+mod program;
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
