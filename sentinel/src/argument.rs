@@ -41,8 +41,17 @@ pub const USAGE: &str = "Usage: duke CONF [--sentinel] [--OPTION VALUE ...]
        duke -h or --help
        duke -v or --version
 
-CONF is a sentinel.conf. Every --OPTION with its values is read as one more line
-of it, for example: duke /etc/duke/duke.conf --sentinel announce-ip 10.0.0.1
+Duke monitors Redis and Valkey servers and replaces a failed master. It speaks
+the Sentinel protocol.
+
+CONF is a sentinel.conf (standalone mode), or a file with a `duke group` line
+(managed mode). Each --OPTION and its values are read as one more line of CONF:
+
+  duke /etc/duke/duke.conf --sentinel announce-ip 10.0.0.1
+
+Environment:
+  DUKE_INSTANCE  In managed mode, a unique name that stays the same across
+                 restarts. A state file written under another name is ignored.
 ";
 
 /// Reads the words after the program's name.

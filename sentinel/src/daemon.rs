@@ -81,12 +81,12 @@ pub(crate) fn is_ready(place: Place, supervised: Supervision) {
         && env::var_os(UPSTART).is_some()
         && let Err(error) = kill_process(getpid(), Signal::STOP)
     {
-        warn!(%error, "could not tell Upstart");
+        warn!(%error, "could not notify Upstart");
     }
     if place == Place::Background
         && let Err(error) = leave()
     {
-        warn!(%error, "could not leave the terminal");
+        warn!(%error, "could not detach from the terminal");
     }
 }
 
@@ -123,7 +123,7 @@ fn tell_systemd(state: &str) {
         return;
     };
     if let Err(error) = send(&name, state) {
-        warn!(%error, state, "could not tell systemd");
+        warn!(%error, state, "could not notify systemd");
     }
 }
 

@@ -23,7 +23,7 @@ const FATAL: &str = concat!(
 #[derive(Debug, Error)]
 pub enum RunError {
     /// No second process can be started.
-    #[error("cannot go to the background")]
+    #[error("cannot daemonize")]
     Background(#[source] io::Error),
     /// A line of the configuration that cannot be obeyed; told as the stock server tells it.
     #[error("{}", fatal(.0))]
@@ -51,7 +51,7 @@ pub enum RunError {
     #[error("Failed opening Unix socket, aborting")]
     Local(#[source] LocalError),
     /// What is wrong was said already: in the log file, or by the process that was to go to the background.
-    #[error("it was said already why Duke could not start")]
+    #[error("Duke could not start; see the log")]
     Told,
     /// The log file cannot be written.
     #[error("Can't open the log file")]
@@ -65,7 +65,7 @@ pub enum RunError {
         source: io::Error,
     },
     /// The signals of the operating system cannot be heard.
-    #[error("cannot listen to signals")]
+    #[error("cannot install signal handlers")]
     Signal(#[source] io::Error),
     /// A password that cannot be read.
     #[error(transparent)]
@@ -83,7 +83,7 @@ pub enum RunError {
     Store(#[from] StoreError),
     /// A word behind `bind` that is no address, and no name of one.
     #[error(
-        "cannot bind '{0}': it is no IP address, and no IPv4 address of that name was found; correct the line 'bind'"
+        "cannot bind '{0}': it is not an IP address and does not resolve to an IPv4 address; correct the 'bind' directive"
     )]
     UnknownHost(String),
     /// TLS that cannot be set up as configured.

@@ -256,7 +256,7 @@ impl EventLoop {
             Action::Request { link, words, .. } => self.links.send(link, &words),
             Action::Save { sequence, text } => self.store.save(sequence, text),
             Action::Control(Control::Shutdown) => {
-                info!("was told to shut down");
+                info!("received SHUTDOWN");
                 return Break(Ended::Shutdown);
             }
         }

@@ -123,10 +123,12 @@ impl Files {
     pub(crate) fn read_again(&self) {
         daemon::reloads();
         match self.tls.renew(&Source::Conf(Box::new(self.server.clone()))) {
-            Ok(()) => info!("read the files again"),
+            Ok(()) => info!("reloading certificates and the ACL file"),
             Err(error) => {
                 let error = anyhow::Error::from(error);
-                tracing::error!("kept the certificates there were: {error:#}");
+                tracing::error!(
+                    "could not reload the certificates; keeping the current ones: {error:#}"
+                );
             }
         }
         if let Some(path) = self.server.aclfile.clone() {
@@ -143,7 +145,7 @@ fn include(wanted: &str) -> Result<Vec<Included>, String> {
     if !wanted.contains(['*', '?', '[']) {
         return Ok(vec![included(Path::new(wanted))?]);
     }
-    let found = glob::glob(wanted).map_err(|error| format!("not a pattern of files: {error}"))?;
+    let found = glob::glob(wanted).map_err(|error| format!("invalid file pattern: {error}"))?;
     found
         .map(|path| included(&path.map_err(|error| error.to_string())?))
         .collect()

@@ -27,7 +27,7 @@ impl Ready {
     /// Says so from now on, or the contrary.
     pub(crate) fn set(&self, ready: bool) {
         if self.0.send_replace(ready) != ready {
-            info!(ready, "changed its readiness");
+            info!(ready, "readiness changed");
         }
     }
 }
@@ -41,7 +41,7 @@ async fn page(uri: Uri, mut ready: watch::Receiver<bool>) -> Page {
         Ok(Err(_)) => Page::line(StatusCode::SERVICE_UNAVAILABLE, "is ending"),
         Err(_) => Page::line(
             StatusCode::SERVICE_UNAVAILABLE,
-            "has not been told yet who is in its group",
+            "has not joined its group yet",
         ),
     }
 }

@@ -175,7 +175,7 @@ fn set_up_tls(settings: &mut Settings) -> Result<(Tls, Option<Watch>), RunError>
         return Ok((Tls::default(), None));
     };
     if !file.exists() {
-        warn!(file = %file.display(), "speaks no TLS, since this file does not exist");
+        warn!(file = %file.display(), "TLS is off because this file does not exist");
         settings.tls = None;
         return Ok((Tls::default(), None));
     }

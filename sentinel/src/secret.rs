@@ -101,7 +101,7 @@ pub(crate) async fn watch(
             Err(error) => {
                 let reason = error.to_string();
                 if reason != trouble {
-                    warn!(%reason, "goes on with the passwords it has");
+                    warn!(%reason, "could not reload the passwords; keeping the current ones");
                     trouble = reason;
                 }
             }

@@ -38,9 +38,8 @@ const SLOW: Duration = Duration::from_millis(500);
 pub enum StoreError {
     /// The file was cut short, or changed by someone else.
     #[error(
-        "the state file {} is damaged ({reason}); Duke does not start without its memory, because \
-         it could vote twice: restore the file, or move it away to start as a newcomer that asks \
-         the other Dukes before it votes",
+        "the state file {} is damaged ({reason}); starting without it could repeat a vote. Restore the file, or \
+         move it away to start as a new Duke that recovers its state from the others",
         path.display()
     )]
     Damaged {
@@ -60,7 +59,7 @@ pub enum StoreError {
         path: PathBuf,
     },
     /// The file exists and cannot be read, or what was read cannot be flushed.
-    #[error("cannot read the state file {}, or see that it is on disk", path.display())]
+    #[error("cannot read or sync the state file {}", path.display())]
     Unreadable {
         /// The state file.
         path: PathBuf,

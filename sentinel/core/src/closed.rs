@@ -297,7 +297,10 @@ impl Closed {
             }
         }
         if lapse.late > STALL {
-            tracing::warn!(late_ms = millis(lapse.late), "was not run for a while");
+            tracing::warn!(
+                late_ms = millis(lapse.late),
+                "this process was stalled; check its CPU limit"
+            );
             self.tally.count_stall();
             self.ballot.forgive(now, lapse);
             // An order that waited for the disk meanwhile may no longer be right when it leaves.

@@ -468,7 +468,7 @@ impl Driver {
     /// Cuts a client off if all together hold too much, and says which.
     fn shed(&mut self, active: ClientId) -> Option<ClientId> {
         let client = self.clients.greediest(active)?;
-        tracing::debug!(?client, "dropped a client that holds much");
+        tracing::debug!(?client, "dropped a client that uses too much buffer memory");
         self.close(client, End::Cut);
         Some(client)
     }

@@ -51,8 +51,7 @@ pub(crate) const STALL: Duration = Duration::from_millis(100);
 /// For how many stalls in a row all the time since our last run is taken off a peer's silence, and not only our delay.
 const PARDONS_MAX: u32 = 4;
 /// The refusal that is shown when a TLS handshake fails.
-const UNTRUSTED: &str =
-    "ERR whoever is there has no certificate that is trusted here, or speaks no TLS";
+const UNTRUSTED: &str = "ERR the peer has no certificate that is trusted here, or does not use TLS";
 
 /// Time in which this process did not run, as its clock tells once it runs again.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -207,7 +206,7 @@ impl<P> Link<P> {
     /// The peer refuses us, in these words. The log says so once.
     pub(crate) fn refused(&mut self, owner: &impl Debug, refusal: String) {
         if self.refusal.as_ref() != Some(&refusal) {
-            tracing::warn!(?owner, %refusal, "is refused, and counts whoever is there as absent");
+            tracing::warn!(?owner, %refusal, "a peer rejects this Duke's connections");
             self.refusal = Some(refusal);
         }
     }
@@ -215,7 +214,7 @@ impl<P> Link<P> {
     /// The peer refuses us no more.
     pub(crate) fn clear_refusal(&mut self, owner: &impl Debug) {
         if self.refusal.take().is_some() {
-            tracing::info!(?owner, "was let in again");
+            tracing::info!(?owner, "a peer accepts this Duke's connections again");
         }
     }
 
@@ -232,7 +231,7 @@ impl<P> Link<P> {
         }
         let was_short = std::mem::replace(&mut self.is_short, error == LinkError::Shortage);
         if self.is_short && !was_short {
-            tracing::warn!(?owner, "cannot connect for want of files or memory");
+            tracing::warn!(?owner, "cannot connect: out of file descriptors or memory");
         }
         self.lost(now, error, slowest)
     }

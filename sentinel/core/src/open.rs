@@ -3,7 +3,7 @@
 //!
 //! This file takes inputs to whom they concern, keeps outputs in order behind the disk, and wakes
 //! whoever's time has come. One master is looked at at a time, and only when something happened to
-//! it: five thousand of them cost what happens to them, not what there is. `sentinel/README.md` lists
+//! it: five thousand of them cost what happens to them, not what there is. `docs/duke/compatibility.md` lists
 //! where the rules differ from stock's, and why.
 
 mod acl;
@@ -360,7 +360,7 @@ impl Open {
         if lapse.late > STALL {
             tracing::warn!(
                 late_ms = millis(lapse.late),
-                "was not run for a while, or has too much to do"
+                "this process was stalled or is overloaded; check its CPU limit"
             );
             for master in self.masters.values_mut() {
                 for server in master.servers_mut() {

@@ -135,7 +135,7 @@ impl Conf {
         }
         if let Some(line) = declared.filter(|_| conf.server.aclfile.is_some()) {
             // As stock: one of the two would be forgotten some day.
-            let reason = "users stand in the aclfile or here, not in both";
+            let reason = "define users either in the aclfile or in this file, not in both";
             return Err(line.wrong(reason.to_owned()));
         }
         for line in passes.iter().flatten() {
@@ -227,7 +227,7 @@ fn gather(
             return Err(line.wrong("wrong number of arguments".to_owned()));
         };
         if depth >= INCLUDED_MAX {
-            return Err(line.wrong("the files include each other in circles".to_owned()));
+            return Err(line.wrong("circular include".to_owned()));
         }
         // Redis enters a folder at the line that names it.
         let dirs = lines.iter().filter(|line| line.name(0) == "dir");
@@ -268,7 +268,7 @@ impl Line {
             .into_iter()
             .map(|word| String::from_utf8(word.into()))
             .collect();
-        let foreign = |_| line.wrong("outside of comments Duke takes UTF-8 only".to_owned());
+        let foreign = |_| line.wrong("directives must be valid UTF-8".to_owned());
         line.words = words.map_err(foreign)?;
         Ok(Some(line))
     }

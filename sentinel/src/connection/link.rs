@@ -141,7 +141,7 @@ impl Connection {
                 Ok(Some(frame)) => frame,
                 Ok(None) => break,
                 Err(error) => {
-                    debug!(?link, %error, "received no reply but junk");
+                    debug!(?link, %error, "received an invalid reply");
                     return Err(LinkError::Protocol);
                 }
             };

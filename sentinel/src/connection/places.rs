@@ -25,7 +25,7 @@ pub(crate) fn places(wanted: usize, masters: usize) -> usize {
     if most < wanted {
         warn!(
             wanted,
-            most, files, reserved, "the limit of open files allows fewer clients than wanted"
+            most, files, reserved, "reduced maxclients to fit the open file limit"
         );
     }
     wanted.min(most)

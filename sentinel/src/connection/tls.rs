@@ -60,7 +60,7 @@ pub enum TlsError {
         source: ConfError,
     },
     /// A key that needs a pass phrase to be read, and none is configured.
-    #[error("the private key '{}' is encrypted: say its pass phrase with {directive}", path.display())]
+    #[error("the private key '{}' is encrypted: set its pass phrase with {directive}", path.display())]
     Encrypted {
         /// The key's file.
         path: PathBuf,

@@ -78,7 +78,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<String, &'static str> {
         return Ok(text.to_owned());
     }
     if bytes.is_empty() || !bytes.len().is_multiple_of(2 * BLOCK) {
-        return Err("its length is not as it was written");
+        return Err("wrong length or checksum");
     }
     let newest = bytes.chunks(bytes.len() / 2).filter_map(unseal).max();
     let (_, text) = newest.ok_or("its checksums do not match")?;

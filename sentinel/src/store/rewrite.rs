@@ -58,7 +58,7 @@ impl Rewriter {
             }
             write_in_place(&self.path, bytes)?;
             self.in_place = true;
-            warn!(path = %self.path.display(), %reason, "no second file can take its place: it is written in place");
+            warn!(path = %self.path.display(), %reason, "cannot replace the file atomically; writing it in place");
             return Ok(());
         }
         write_in_place(&self.path, bytes)

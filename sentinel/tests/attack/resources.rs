@@ -59,7 +59,7 @@ fn a_duke_without_files_finds_nobody_down() {
         let unheard = field(&mut asker, "last-ok-ping-reply");
         unheard.parse::<u64>().unwrap() > 2_000
     });
-    assert!(log().contains("cannot connect for want of files"));
+    assert!(log().contains("out of file descriptors"));
     duke.limit_files("1024:4096");
     wait_for("the server to be found again", || {
         field(&mut asker, "flags") == "master"

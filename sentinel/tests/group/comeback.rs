@@ -42,7 +42,7 @@ fn dukes_that_were_all_restarted_still_know_that_the_replicas_lag() {
         for duke in dukes {
             wait_for("the Duke to refuse", || {
                 let reason = duke.status("reason")?;
-                ensure!(reason.contains("lacks what the master wrote"), "{reason:?}");
+                ensure!(reason.contains("far behind"), "{reason:?}");
                 Ok(())
             });
         }

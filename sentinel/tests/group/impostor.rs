@@ -112,9 +112,7 @@ fn answer(attempt: Attempt, id: &str, words: &[Bytes], exchange: &mut Option<Exc
 /// How often a Duke has written that it does not take whoever is there for this one.
 pub(crate) fn refused(duke: &Duke, id: &str) -> usize {
     let log = duke.log();
-    let lines = log
-        .lines()
-        .filter(|line| line.contains("is refused, and counts"));
+    let lines = log.lines().filter(|line| line.contains("a peer rejects"));
     lines.filter(|line| line.contains(id)).count()
 }
 

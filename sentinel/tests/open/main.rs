@@ -71,7 +71,7 @@ fn servers_that_may_not_write_their_files_are_given_their_roles_all_the_same() {
     world.server(old).restart();
     world.follows(new);
     wait_for("each refusal to be told once", || {
-        world.sentinels[0].logged("a right is missing there") == 2
+        world.sentinels[0].logged("denies this command") == 2
     });
 }
 

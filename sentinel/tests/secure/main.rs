@@ -128,7 +128,7 @@ fn certificates_are_read_again_when_they_change_and_no_connection_is_cut() {
     let renewed = next.identity("server");
     std::fs::copy(renewed.certificate, identity.certificate).unwrap();
     wait_for("half of it to be refused", || {
-        log().contains("goes on with the certificates it has")
+        log().contains("could not reload the certificates; keeping the current ones")
     });
     assert!(pong(port, &before), "what is wrong changes nothing");
     std::fs::copy(renewed.key, identity.key).unwrap();

@@ -58,8 +58,8 @@ pub struct Durable {
 /// A state that cannot be used.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[error(
-    "line {line} of the state cannot be read: '{text}': if the file was damaged, delete it; this Duke then learns its \
-     group's past from the others"
+    "line {line} of the state cannot be read: '{text}': if the file is damaged, delete it; this Duke then \
+     recovers its state from the other Dukes"
 )]
 pub struct DurableError {
     /// The line's number, from 1.

@@ -84,7 +84,7 @@ impl Closed {
             Turn::Stand => self.stand(cause),
             Turn::Hindered(obstacle) => {
                 if obstacle == NOBODY_FIT {
-                    tracing::warn!(reason = %self.nobody_fit(), "the group stays without a master");
+                    tracing::warn!(reason = %self.nobody_fit(), "cannot fail over");
                 }
                 self.publish_master(obstacle, "");
             }
@@ -111,7 +111,9 @@ impl Closed {
     /// The newest state could not be written: an election that waits for that is given up.
     pub(crate) fn persist_failed(&mut self) {
         if self.outbox.fail() {
-            tracing::warn!("could not write the state: neither stands nor votes until that works");
+            tracing::warn!(
+                "cannot write the state file; this Duke takes no part in elections until it can"
+            );
         }
         if !self.is_writing()
             && let Some(candidacy) = self.succession.candidacy()

@@ -45,7 +45,7 @@ impl Closed {
             tracing::warn!(
                 epoch,
                 current = self.durable.current_epoch,
-                "refused an epoch beyond reason"
+                "ignored an implausibly high epoch"
             );
             return false;
         }

@@ -264,7 +264,7 @@ impl Closed {
         let (settled, unsaved) = self.durable.offer(settle);
         if let Some(epoch) = settled {
             let version = self.durable.roster.version();
-            tracing::info!(%version, "the list of Dukes is in force");
+            tracing::info!(%version, "the member list is active");
             self.follow_roster(epoch, unsaved);
         } else {
             unsaved.settle();

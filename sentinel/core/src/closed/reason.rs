@@ -18,15 +18,14 @@ impl Closed {
     pub(crate) fn reason(&self) -> String {
         let durable = &self.durable;
         if durable.roster.members().is_empty() {
-            return "this Duke was not told who belongs to its group".to_owned();
+            return "this Duke has not received the member list yet".to_owned();
         }
         if self.outbox.is_failing() {
-            return "this Duke's disk takes nothing: it neither stands nor votes until it does"
+            return "this Duke cannot write its state file and takes no part in elections: check its disk"
                 .to_owned();
         }
         if !durable.memory {
-            return "this Duke knows nothing of its group's past: it waits for a majority of Dukes that do, or for \
-                    the group to be seeded"
+            return "this Duke has no election state: it is waiting for a majority of the Dukes, or for bootstrap"
                 .to_owned();
         }
         if !durable.roster.members().contains_key(&durable.id) {
@@ -34,13 +33,13 @@ impl Closed {
         }
         if !self.may_stand() {
             return format!(
-                "this Duke does not know yet that its list of Dukes, {}, is in force",
+                "this Duke is waiting for a majority to confirm member list {}",
                 durable.roster.version()
             );
         }
         if let Some(rival) = self.rival() {
             return format!(
-                "Duke {} names another master of the same epoch, {}",
+                "Duke {} reports a different master for the same epoch, {}",
                 rival.id,
                 rival
                     .hello
@@ -55,16 +54,16 @@ impl Closed {
         if !self.agreement.is_reached() {
             let finding = self.finding();
             if finding.gone && !finding.down {
-                return "this Duke finds the master's process gone: that counts only if a majority finds so, and all \
-                        its replicas in reach have lost touch with it"
+                return "the master's process appears to have exited: waiting for a majority of the Dukes and the replicas to \
+                        confirm it"
                     .to_owned();
             }
             let count = self.decisive_count();
             let (found, needed) = (count.all(), count.needed);
-            return format!("{found} Dukes find the master down, and {needed} must");
+            return format!("{found} of the required {needed} Dukes report the master as down");
         }
         if durable.roster.nodes().is_empty() {
-            return "this Duke was not told the data nodes of its group".to_owned();
+            return "this Duke has not received the list of servers yet".to_owned();
         }
         let group = durable.master.map(|master| self.group_view(master));
         match group.and_then(|group| group.obstacle()) {
@@ -73,9 +72,7 @@ impl Closed {
             }
             None => String::new(),
             Some(NOBODY_FIT) => self.nobody_fit(),
-            Some(_) => {
-                "too few Dukes can be reached to elect one that replaces the master".to_owned()
-            }
+            Some(_) => "too few Dukes are reachable to elect a failover leader".to_owned(),
         }
     }
 
@@ -93,19 +90,18 @@ impl Closed {
             let (count, needed) = (group.witnesses().count(), group.needed_witnesses);
             told.insert(0, if count < needed {
                 format!(
-                    "too few data nodes are left with all that they have confirmed ({count} of {needed}): a write may \
-                     be lost"
+                    "too few servers still have the writes that they confirmed ({count} of {needed}): a write may be lost"
                 )
             } else {
-                "none has all that the others have confirmed".to_owned()
+                "no server has every confirmed write".to_owned()
             });
         }
         let more = told.len().saturating_sub(TOLD_MAX);
         told.truncate(TOLD_MAX);
         if more > 0 {
-            told.push(format!("and so on for {more} more"));
+            told.push(format!("and {more} more"));
         }
-        format!("nobody may become master: {}", told.join("; "))
+        format!("no server can be promoted: {}", told.join("; "))
     }
 
     /// Why this node does not become master; `best` has the best claim.
@@ -125,13 +121,16 @@ impl Closed {
         let has_claim = best == Some(node.address) || (!is_master && obstacle.is_none());
         let title = if is_master { "the master, " } else { "" };
         let why = if node.link.refusal.is_some() {
-            "does not let this Duke in"
+            "rejects this Duke's connection"
         } else if has_claim && !awaited.is_empty() {
-            &format!("waits for {}, which may have more", awaited.join(" and "))
+            &format!(
+                "waits for {}, which may have more data",
+                awaited.join(" and ")
+            )
         } else if !is_master {
-            obstacle.unwrap_or("would be fit")
+            obstacle.unwrap_or("is eligible")
         } else if !node.is_known() {
-            "is out of reach"
+            "is unreachable"
         } else if self.has_displaced_master(node) {
             return "was the master's address, and is another server's now".to_owned();
         } else if node.info.loading {
@@ -139,9 +138,9 @@ impl Closed {
         } else if node.is_master() {
             "has its data but does not answer PING, as with a full disk"
         } else if node.info.keys == 0 {
-            "is back without a key"
+            "restarted empty"
         } else {
-            "is back, but others may have more"
+            "restarted, but other servers may have more data"
         };
         format!("{title}{why}")
     }

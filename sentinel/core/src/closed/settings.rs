@@ -238,7 +238,7 @@ pub fn parse(text: &str) -> Result<Settings, SettingsError> {
     for (line, text, name) in names {
         if name != settings.group {
             let reason = format!(
-                "No such master with specified name: '{}' is",
+                "No such master with specified name: expected '{}'",
                 settings.group
             );
             return Err(SettingsError::Line { line, text, reason });
@@ -324,7 +324,7 @@ fn add_alias(aliases: &mut Vec<String>, name: &str) -> Result<(), String> {
 pub fn set(settings: &mut MasterSettings, option: &str, value: &str) -> Result<(), String> {
     let positive = || match value.parse::<u32>() {
         Ok(number) if number > 0 => Ok(number),
-        Ok(_) | Err(_) => Err(format!("'{value}' is no number above 0")),
+        Ok(_) | Err(_) => Err(format!("'{value}' is not a positive number")),
     };
     match option {
         "down-after-milliseconds" => {
@@ -352,7 +352,7 @@ pub fn set(settings: &mut MasterSettings, option: &str, value: &str) -> Result<(
 
 fn number<T: std::str::FromStr>(word: &str) -> Result<T, String> {
     word.parse()
-        .map_err(|_| format!("'{word}' is no number that fits here"))
+        .map_err(|_| format!("'{word}' is not a number in the allowed range"))
 }
 
 fn address(word: &str) -> Result<IpAddr, String> {
@@ -360,7 +360,7 @@ fn address(word: &str) -> Result<IpAddr, String> {
         return Ok(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
     }
     word.parse()
-        .map_err(|_| format!("'{word}' is no IP address: names are not looked up"))
+        .map_err(|_| format!("'{word}' is not an IP address; host names are not supported here"))
 }
 
 impl Settings {
@@ -537,7 +537,7 @@ mod tests {
             parse("duke group a\nduke state /x\nsentinel parallel-syncs a none").unwrap_err();
         assert_eq!(
             error.to_string(),
-            "line 3: 'sentinel parallel-syncs a none': 'none' is no number above 0"
+            "line 3: 'sentinel parallel-syncs a none': 'none' is not a positive number"
         );
         let error = parse("port 1\n").unwrap_err();
         assert!(

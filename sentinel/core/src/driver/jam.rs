@@ -60,7 +60,7 @@ impl Driver {
         let clients = waiting.len();
         tracing::warn!(
             clients,
-            "too much waits for the disk: cut off the clients that wait"
+            "too many replies are waiting for the disk; disconnected the waiting clients"
         );
         self.engine.forget_clients(&waiting);
         for client in waiting {

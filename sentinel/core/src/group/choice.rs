@@ -62,14 +62,14 @@ impl NodeView<'_> {
     pub(crate) fn weighed(self, is_reached: bool, is_awaited: bool) -> Self {
         let is_useless = matches!(self.data, Data::Useless(_));
         let data = match self.info {
-            _ if !is_reached && !is_awaited => Data::Useless("is out of reach"),
-            _ if !is_reached => Data::Withheld("is out of reach"),
+            _ if !is_reached && !is_awaited => Data::Useless("is unreachable"),
+            _ if !is_reached => Data::Withheld("is unreachable"),
             Info { loading: true, .. } if is_awaited || !is_useless => {
                 Data::Withheld("is loading its data")
             }
             _ if is_useless => self.data,
-            Info { priority: 0, .. } => Data::Withheld("has the priority 0"),
-            _ if self.is_spared => Data::Withheld("did not become master when it was told to"),
+            Info { priority: 0, .. } => Data::Withheld("has replica-priority 0"),
+            _ if self.is_spared => Data::Withheld("failed a recent promotion"),
             _ => self.data,
         };
         Self { data, ..self }
@@ -79,7 +79,7 @@ impl NodeView<'_> {
     pub(crate) fn obstacle_of_heir(&self) -> Option<&'static str> {
         match self.data {
             Data::Useless(why) | Data::Withheld(why) => Some(why),
-            Data::Doubtful(_) => Some("has no whole copy of the master's data"),
+            Data::Doubtful(_) => Some("has not completed a full sync"),
             Data::Sure(_) => (!self.is_able()).then_some("does not answer"),
         }
     }

@@ -54,22 +54,17 @@ pub(crate) enum MasterData {
 
 impl Data {
     /// That of a former master which may lack any amount of its successor's writes.
-    pub(crate) const FORMER: Self =
-        Self::Useless("was master before and has not been in sync since");
+    pub(crate) const FORMER: Self = Self::Useless("is a former master that has not resynced");
     /// That of a replica in a history of the group which the master names no more. Nothing tells how much it lacks.
-    pub(crate) const ANCIENT: Self = Self::Useless("has data of a history that ended long ago");
+    pub(crate) const ANCIENT: Self = Self::Useless("has data with an outdated replication ID");
 
     /// The same of a node that lacks what the master had written long before that went down: as long as the master may
     /// come back with it, the node does not take its place.
     pub(crate) fn outdated(self, master: MasterData) -> Self {
         match (self, master) {
             (Self::Useless(_), _) | (_, MasterData::Settled) => self,
-            (_, MasterData::Awaited) => {
-                Self::Withheld("lacks what the master wrote long before it went down")
-            }
-            (_, MasterData::Returned) => {
-                Self::Useless("lacks what the master wrote long before it went down, and has now")
-            }
+            (_, MasterData::Awaited) => Self::Withheld("was far behind when the master went down"),
+            (_, MasterData::Returned) => Self::Useless("is far behind the restarted master"),
         }
     }
 
@@ -464,13 +459,13 @@ impl History {
         match (standing, part) {
             (Standing::Former, _) if !has_followed => Data::FORMER,
             _ if info.role.is_blank() || (standing == Standing::Stale && !has_followed) => {
-                Data::Useless("was started anew and has not been in sync since")
+                Data::Useless("restarted and has not resynced")
             }
-            _ if info.unsynced && !keeps => Data::Useless("has not got its first copy of the data"),
+            _ if info.unsynced && !keeps => Data::Useless("has not completed its initial sync"),
             (_, Some(part)) => Data::Sure(part),
             (_, None) if self.newest().is_some_and(meets) => Data::Doubtful(info.offset),
             (_, None) if self.past.contains(&info.lineage.now) => Data::ANCIENT,
-            (_, None) => Data::Useless("has data of another history"),
+            (_, None) => Data::Useless("has data with an unrelated replication ID"),
         }
     }
 }

@@ -122,12 +122,11 @@ impl fmt::Display for Refusal {
             Self::Stale(held) => write!(f, "STALE this Duke holds the list {held}"),
             Self::Early(held) => write!(
                 f,
-                "EARLY this Duke does not know yet that its list {held} is in force: offer the next one again"
+                "EARLY member list {held} is not confirmed yet: send the next one again later"
             ),
             Self::Unproven(held) => write!(
                 f,
-                "EARLY this Duke holds the list {held}, and nobody who holds the offered one has said yet that it is in \
-                 force: offer it again"
+                "EARLY this Duke has member list {held}, and no Duke has confirmed the new one yet: send it again later"
             ),
         }
     }

@@ -17,7 +17,7 @@ pub(crate) fn client_name(id: &str, purpose: &str) -> String {
 /// passwords or what else of our own words, `said`, it may repeat.
 pub(crate) fn refusal(reply: &Frame, said: &[&str]) -> String {
     let Frame::Error(text) = reply else {
-        return "ERR whoever is there does not know the group's password".to_owned();
+        return "ERR the peer does not know the group's password".to_owned();
     };
     let text = String::from_utf8_lossy(text);
     let echoes = said.iter().filter_map(|said| {

@@ -134,7 +134,7 @@ impl Open {
         };
         let up = master.sentinels.values().filter(|it| it.down.is_none());
         if epoch > current && !horizon.includes(epoch, up.map(|it| it.current_epoch)) {
-            tracing::warn!(epoch, current, "refused an epoch beyond reason");
+            tracing::warn!(epoch, current, "ignored an implausibly high epoch");
             return false;
         }
         if epoch > current {

@@ -172,7 +172,7 @@ impl Open {
         if !sound {
             tracing::warn!(
                 ?hello,
-                "ignored a hello with an address that cannot be one here"
+                "ignored a hello with an invalid address; host names need resolve-hostnames"
             );
             return;
         }

@@ -298,7 +298,7 @@ fn refuse_restriction(name: &str, value: &str) -> Result<(), String> {
     };
     match RESTRICTING.iter().find(asks) {
         Some((.., instead)) => Err(format!(
-            "Duke cannot obey this line, and must not ignore it: remove it, and {instead}"
+            "Duke does not support this directive: remove it, and {instead}"
         )),
         None => Ok(()),
     }

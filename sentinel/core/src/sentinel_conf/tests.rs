@@ -187,7 +187,7 @@ fn what_cannot_be_included_is_named_with_its_file() {
     let error = wrong("include masters");
     assert_eq!(error.line, 2);
     assert!(error.reason.contains("Duke rewrites") && error.reason.ends_with("(in /etc/masters)"));
-    assert!(wrong("include circle").reason.contains("in circles"));
+    assert!(wrong("include circle").reason.contains("circular"));
     assert!(wrong("include a b").reason.contains("wrong number"));
 }
 

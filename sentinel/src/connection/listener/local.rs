@@ -48,7 +48,7 @@ fn make_room(path: &Path) -> io::Result<()> {
         Ok(found) if found.file_type().is_socket() => fs::remove_file(path),
         Ok(_) => Err(io::Error::new(
             io::ErrorKind::AlreadyExists,
-            "there is something else already; name another path, or remove it",
+            "the path exists and is not a socket; remove it or use another path",
         )),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),

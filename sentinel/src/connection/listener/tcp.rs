@@ -54,7 +54,7 @@ pub(crate) fn listen(addresses: &[IpAddr], port: u16) -> Result<Vec<TcpListener>
     match open(address) {
         Ok(listener) => listeners.push(listener),
         Err(error) if error.source.kind() == io::ErrorKind::AddrInUse => return Err(error),
-        Err(error) => warn!(error = %error.source, "listens on IPv4 only"),
+        Err(error) => warn!(error = %error.source, "listening on IPv4 only"),
     }
     Ok(listeners)
 }

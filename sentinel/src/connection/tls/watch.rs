@@ -210,7 +210,7 @@ impl Watch {
                 Err(error) => {
                     let reason = format!("{:#}", anyhow::Error::from(error));
                     if reason != trouble {
-                        warn!(%reason, "goes on with the certificates it has");
+                        warn!(%reason, "could not reload the certificates; keeping the current ones");
                         trouble = reason;
                     }
                 }

@@ -74,7 +74,7 @@ impl Closed {
     fn take_dukes(&mut self, words: Words<'_>) -> Frame {
         let numbers = [2, 3].map(|index| words.text(index).parse::<u64>().ok());
         let [Some(generation), Some(number)] = numbers else {
-            return Frame::error("ERR generation and version are numbers");
+            return Frame::error("ERR generation and version must be numbers");
         };
         let (quorum, members) = match read_members(words, 4) {
             Ok(read) => read,
@@ -86,10 +86,14 @@ impl Closed {
     fn offer_dukes(&mut self, version: Version, members: Members, quorum: u32) -> Frame {
         let (id, memory) = (&self.durable.id, self.durable.memory);
         if !memory && !members.contains_key(id) {
-            return Frame::error(format!("ERR the list lacks this Duke, {id}"));
+            return Frame::error(format!(
+                "ERR the member list does not contain this Duke, {id}"
+            ));
         }
         if self.succession.is_on() && self.succession.candidacy().is_none() {
-            return Frame::error("EARLY this Duke replaces the master: offer the list again");
+            return Frame::error(
+                "EARLY a failover is in progress: send the member list again later",
+            );
         }
         let id = id.clone();
         let (taken, unsaved) = self.durable.offer(|state| {
@@ -114,7 +118,7 @@ impl Closed {
     /// `DUKE NODES version ip:port …`: all data nodes of record.
     fn take_nodes(&mut self, words: Words<'_>) -> Frame {
         let Ok(version) = words.text(2).parse() else {
-            return Frame::error("ERR the version is a number");
+            return Frame::error("ERR the version must be a number");
         };
         if words.len() > GROUP_MAX {
             return Frame::error("ERR too many nodes");
@@ -123,7 +127,7 @@ impl Closed {
         for index in 3..words.len() {
             let Ok(address) = words.text(index).parse() else {
                 let word = shortened(words.text(index));
-                return Frame::error(format!("ERR '{word}' is no node: write <ip>:<port>"));
+                return Frame::error(format!("ERR invalid node '{word}': expected <ip>:<port>"));
             };
             nodes.insert(address);
         }
@@ -170,7 +174,7 @@ impl Closed {
             return Frame::ok();
         }
         if members.is_empty() {
-            return Frame::error("ERR it is the only Duke of its group");
+            return Frame::error("ERR cannot remove the only Duke of the group");
         }
         let next = version.number.saturating_add(1);
         let next = Version::of(version.generation, next, &members);
@@ -198,7 +202,10 @@ impl Closed {
         let master = SocketAddr::new(ip, port);
         let durable = &self.durable;
         if !members.contains_key(&durable.id) {
-            return Frame::error(format!("ERR the list lacks this Duke, {}", durable.id));
+            return Frame::error(format!(
+                "ERR the member list does not contain this Duke, {}",
+                durable.id
+            ));
         }
         let roster = durable.roster.version();
         let known = durable.generation.max(roster.generation);
@@ -210,7 +217,9 @@ impl Closed {
         if generation.max(epoch) > epoch::HIGHEST {
             // No later one could follow.
             let highest = epoch::HIGHEST;
-            return Frame::error(format!("ERR no generation or epoch is above {highest}"));
+            return Frame::error(format!(
+                "ERR generation and epoch must be at most {highest}"
+            ));
         }
         let same_generation = generation == durable.generation && durable.memory;
         let same =
@@ -405,7 +414,7 @@ impl Closed {
 fn read_members(words: Words<'_>, first: usize) -> Result<(u32, Members), String> {
     let quorum = words.text(first).parse::<u32>().ok();
     let Some(quorum) = quorum.filter(|quorum| *quorum > 0) else {
-        return Err("ERR the quorum is a number above 0".to_owned());
+        return Err("ERR the quorum must be a positive number".to_owned());
     };
     if words.len() > GROUP_MAX {
         return Err("ERR too many Dukes".to_owned());
@@ -419,7 +428,9 @@ fn read_members(words: Words<'_>, first: usize) -> Result<(u32, Members), String
         });
         let Some((id, address)) = read else {
             let word = shortened(word);
-            return Err(format!("ERR '{word}' is no Duke: write <id>@<ip>:<port>"));
+            return Err(format!(
+                "ERR invalid Duke '{word}': expected <id>@<ip>:<port>"
+            ));
         };
         members.insert(id.to_owned(), address);
     }

@@ -47,7 +47,7 @@ impl Closed {
     fn order_move(&mut self, from: Option<SocketAddr>, to: Option<SocketAddr>) -> Frame {
         let Some(master) = self.durable.master.filter(|_| self.durable.memory) else {
             return Frame::error(
-                "NOMAJORITY this Duke does not know its group's master yet: ask another one, or again",
+                "NOMAJORITY this Duke does not know the master yet: retry, or ask another Duke",
             );
         };
         if from.is_some_and(|from| from != master) {
@@ -56,13 +56,13 @@ impl Closed {
         let target = self.succession.target();
         if target == Some(master) {
             // It gets its own place again: after that it may be moved.
-            return Frame::error("INPROG the master is being made anew in its place: ask again");
+            return Frame::error("INPROG the current master is being promoted again: retry later");
         }
         if self.succession.is_on() || self.waits_for_another() {
             return match to {
                 None => Frame::ok(),
                 // Whoever began chose by itself, perhaps.
-                Some(_) => Frame::error("INPROG the master is being moved already: ask again"),
+                Some(_) => Frame::error("INPROG a switchover is already in progress: retry later"),
             };
         }
         if let Some(to) = to
@@ -72,7 +72,7 @@ impl Closed {
         }
         if self.usable_dukes() < self.durable.roster.majority() {
             return Frame::error(
-                "NOMAJORITY too few Dukes are in touch to agree on a hand-over: ask again",
+                "NOMAJORITY too few Dukes are reachable for a switchover: retry later",
             );
         }
         self.begin_order(Cause::Order, to)
@@ -81,7 +81,7 @@ impl Closed {
     /// Why a living master is not moved to this node, in words for people; nothing, if it can be.
     fn obstacle_of_heir(&self, to: SocketAddr, master: SocketAddr) -> Option<&'static str> {
         match self.nodes.get(&to) {
-            None => Some("is no data node of this group"),
+            None => Some("is not a server of this group"),
             Some(_) if to == master => Some("is the master"),
             Some(node) => self.node_view(node, master).obstacle_of_heir(),
         }
@@ -93,7 +93,7 @@ impl Closed {
         }
         if !self.may_stand() {
             return Frame::error(
-                "NOMAJORITY this Duke's list of Dukes is not in force yet, or lacks it: ask another one",
+                "NOMAJORITY this Duke is not on an active member list: ask another Duke",
             );
         }
         if self.durable.memory && self.start_by_order(cause) {
@@ -127,7 +127,7 @@ fn node_at(words: Words<'_>, index: usize) -> Result<Option<SocketAddr>, String>
     let (Ok(ip), Ok(port)) = (ip, port) else {
         let word = shortened(words.text(index));
         return Err(format!(
-            "ERR '{word}' is no node: write DUKE SWITCHOVER [<ip> <port>], or DUKE HANDOVER <ip> <port> [<ip> <port>]"
+            "ERR invalid node '{word}': expected DUKE SWITCHOVER [<ip> <port>] or DUKE HANDOVER <ip> <port> [<ip> <port>]"
         ));
     };
     Ok(Some(SocketAddr::new(ip, port)))

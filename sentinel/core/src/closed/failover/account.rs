@@ -127,7 +127,7 @@ impl Accounts {
     /// The running succession has made `by` the master of this generation and epoch.
     pub(crate) fn close(&mut self, by: SocketAddr, (generation, epoch): (u64, u64)) {
         let account = std::mem::take(&mut self.open);
-        tracing::info!(%by, epoch, evidence = account.evidence.as_str(), stages = %account, "made a master");
+        tracing::info!(%by, epoch, evidence = account.evidence.as_str(), stages = %account, "promoted a new master");
         self.closed = Some(((generation, epoch), account));
     }
 }
@@ -183,13 +183,12 @@ impl Closed {
                 let patience = millis(master.waited(self.patience()));
                 format!("had no answer from it for {patience} ms")
             }
-            Evidence::RoleLost => "found it restarted, or no master any more".to_owned(),
+            Evidence::RoleLost => "found it restarted or demoted".to_owned(),
             Evidence::Exited => {
-                "found it gone: its agent saw it exit, and its replicas had lost touch with it"
-                    .to_owned()
+                "found it gone: its agent saw it exit, and replication had stopped".to_owned()
             }
             Evidence::ConnectionRefused => {
-                "were refused by it, and its replicas had lost touch with it".to_owned()
+                "were refused by it, and replication had stopped".to_owned()
             }
         };
         format!("{count} of {all} Dukes {what}")

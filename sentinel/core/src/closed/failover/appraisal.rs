@@ -79,7 +79,7 @@ impl Closed {
         let data = match down {
             _ if is_master => whole,
             None if !node.replicates(master) => {
-                Data::Useless("has lost touch with the master, which lives")
+                Data::Useless("is disconnected from the running master")
             }
             Some(_) if part.is_some_and(|part| self.history.is_outdated(info, part)) => {
                 whole.outdated(self.master_data(master))

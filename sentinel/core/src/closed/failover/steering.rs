@@ -229,7 +229,7 @@ impl Closed {
         });
         if let Some(text) = refused {
             let text = String::from_utf8_lossy(&text);
-            tracing::warn!(%address, %text, "a node refused to follow the master");
+            tracing::warn!(%address, %text, "a server rejected REPLICAOF");
             if let Some(node) = self.nodes.get_mut(&address) {
                 node.refused_to_follow(self.now.after(REFUSAL));
             }

@@ -141,7 +141,7 @@ impl Closed {
         let (said, id) = (&hello.said, &hello.said.id);
         let known = self.peers.get_mut(id);
         let Some(peer) = known.filter(|_| said.name == self.settings.group) else {
-            tracing::warn!(%id, "ignored a hello of no member");
+            tracing::warn!(%id, "ignored a hello from a Duke that is not a member");
             return;
         };
         peer.record_hello(self.now, hello, self.durable.configured());
@@ -154,7 +154,7 @@ impl Closed {
         }
         if !self.is_believable(hello) {
             let (epoch, generation) = (said.current_epoch, hello.generation);
-            tracing::warn!(%id, epoch, generation, "ignored a hello beyond reason");
+            tracing::warn!(%id, epoch, generation, "ignored a hello with an implausible epoch or generation");
             return;
         }
         let reseeded = hello.generation > self.durable.generation;

@@ -46,7 +46,7 @@ impl Strangers {
             return;
         }
         let others = std::mem::take(&mut self.untold);
-        tracing::warn!(%from, why, others, "refused a stranger");
+        tracing::warn!(%from, why, others, "rejected an unauthenticated client");
         self.told = Some(now);
     }
 }

@@ -101,12 +101,12 @@ impl Closed {
         );
         text.truth(
             "master_up",
-            "Whether the master answers this Duke (1) or there is none that does (0)",
+            "Whether this Duke considers the master up (1) or not (0)",
             is_known && self.master_down().is_none(),
         );
         text.truth(
             "master_agreed_down",
-            "Whether enough Dukes find the master down for it to be replaced (1) or not (0)",
+            "Whether a quorum of Dukes reports the master as down (1) or not (0)",
             self.agreement.is_reached(),
         );
         text.gauge(
@@ -116,7 +116,7 @@ impl Closed {
         );
         text.gauge(
             "current_epoch",
-            "The highest epoch that this Duke has heard of",
+            "The highest epoch that this Duke has seen",
             durable.current_epoch,
         );
         text.truth(
@@ -142,12 +142,12 @@ impl Closed {
         );
         text.gauge(
             "dukes_reachable",
-            "Dukes of the group that this one is in touch with, itself included",
+            "Dukes that this Duke can reach, including itself",
             reached,
         );
         text.truth(
             "majority_reachable",
-            "Whether this Duke is in touch with enough others to elect somebody (1) or not (0)",
+            "Whether this Duke can reach enough Dukes for an election (1) or not (0)",
             !members.is_empty() && reached >= self.electorate().needed,
         );
         let is_replica = |address| self.durable.master != Some(address);
@@ -166,12 +166,12 @@ impl Closed {
     fn tell_itself(&self, text: &mut Text) {
         text.truth(
             "memory",
-            "Whether this Duke remembers its group and may vote (1) or not (0)",
+            "Whether this Duke has its election state and may vote (1) or not (0); unrelated to RAM",
             self.durable.memory,
         );
         text.truth(
             "disk_failing",
-            "Whether this Duke could not write its state when it tried last (1) or could (0)",
+            "Whether the last write of the state file failed (1) or not (0)",
             self.outbox.is_failing(),
         );
         text.gauge(
@@ -186,17 +186,17 @@ impl Closed {
         );
         text.counter(
             "refused_handshakes_total",
-            "TLS handshakes of clients that failed, as without a certificate where one is asked for",
+            "Failed TLS handshakes of clients",
             self.strangers.handshakes,
         );
         text.counter(
             "strangers_called_total",
-            "Connections to servers and Dukes that turned out to be somebody else's, by their password or certificate",
+            "Outgoing connections to servers and Dukes that failed password or certificate verification",
             self.strangers.called,
         );
         text.counter(
             "stalls_total",
-            "How often this process was not run for so long that it forgave all others their silence",
+            "Stalls of this process longer than 100 ms, for example from CPU throttling",
             self.tally.stalls,
         );
     }
@@ -204,7 +204,7 @@ impl Closed {
     fn tell_evidence(&self, text: &mut Text) {
         let (name, help) = (
             "evidence_total",
-            "How often this Duke found the master down, by the kind of its evidence",
+            "Times this Duke marked the master as down, by kind of evidence",
         );
         text.describe(name, "counter", help);
         for (evidence, kind) in [
@@ -222,33 +222,33 @@ impl Closed {
         let count = |name: &str| self.tally.events_of(|event| event == name);
         text.counter(
             "master_changes_total",
-            "Changes of the master that this Duke learned of, as +switch-master",
+            "Master changes seen by this Duke (+switch-master)",
             count("+switch-master"),
         );
         text.counter(
             "master_down_total",
-            "How often enough Dukes found the master down, as +odown",
+            "Times a quorum of Dukes reported the master as down (+odown)",
             count("+odown"),
         );
         text.counter(
             "candidacies_total",
-            "How often this Duke stood for election to replace the master, as +try-failover",
+            "Elections started by this Duke (+try-failover)",
             count("+try-failover"),
         );
         text.counter(
             "failovers_total",
-            "Masters that this Duke replaced, as +failover-end",
+            "Failovers and switchovers completed by this Duke (+failover-end)",
             count("+failover-end"),
         );
         text.counter(
             "failovers_aborted_total",
-            "How often this Duke gave up to replace the master, or could not begin, as -failover-abort-*",
+            "Failovers and switchovers that this Duke aborted or could not start (-failover-abort-*)",
             self.tally
                 .events_of(|event| event.starts_with("-failover-abort-")),
         );
         text.counter(
             "votes_total",
-            "Votes that this Duke gave, to itself included, as +vote-for-leader",
+            "Votes cast by this Duke, including for itself (+vote-for-leader)",
             count("+vote-for-leader"),
         );
     }

@@ -44,7 +44,7 @@ fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
 }
 
 fn useless(_: u64) -> Data {
-    Data::Useless("has data of another history")
+    Data::Useless("has data with an unrelated replication ID")
 }
 
 /// A master and others, none of which has data that is gone by.
@@ -148,7 +148,7 @@ fn whoever_was_made_master_already_and_has_all_data_goes_on() {
 #[test]
 fn a_master_that_is_back_with_more_than_its_replicas_goes_on() {
     let [empty, less, more] = [0, 7, 9].map(|offset| server("slave", "a", offset));
-    let withheld = |_| Data::Withheld("is out of reach");
+    let withheld = |_| Data::Withheld("is unreachable");
     let sure = |at, info| node(at, info, Data::Sure);
     let cases = [
         (vec![sure(0, &more), sure(1, &less)], Some(0)),

@@ -372,7 +372,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         let Some(old) = old.filter(|old| same(old) && !keeps && !is_late) else {
             return self.retry(true);
         };
-        tracing::warn!(node = ?old.at, "gave the old master its role back");
+        tracing::warn!(node = ?old.at, "the switchover failed; promoting the old master again");
         self.begin_promotion(now, group, epoch, (old.at, Besides::default()), None);
     }
 
@@ -392,7 +392,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
         if let Some(error) = reply.as_error().filter(|_| it.epoch == in_epoch) {
             tracing::warn!(
                 ?reply,
-                "the master does not hold its clients' writes; if it may not, grant +client|pause +client|unpause"
+                "the master rejected CLIENT PAUSE; if the error is NOPERM, grant +client|pause +client|unpause"
             );
             let next = it.plan.refused_to_hold(now, error, group.fresh(&it.target));
             self.take(now, group, next);
@@ -413,7 +413,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             let refusal = refusal(reply);
             tracing::warn!(
                 ?refusal,
-                "the master did not make way, or had done so for another leader"
+                "the master rejected its demotion, or another Duke had already demoted it"
             );
             if let (Some(_), State::HandingOver(it)) = (refusal, &mut self.state) {
                 it.plan.refused_to_yield();
@@ -430,7 +430,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             it.obeyed();
             self.publish("+failover-state-wait-promotion", Some(node));
         } else {
-            tracing::warn!(?node, ?reply, "a node refused to become master");
+            tracing::warn!(?node, ?reply, "a server rejected its promotion");
             self.abort_promotion(now, group);
         }
     }

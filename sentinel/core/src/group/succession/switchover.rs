@@ -378,7 +378,7 @@ impl Switchover {
                 let lacks = end.saturating_sub(target.offset);
                 tracing::warn!(
                     lacks,
-                    "the master could not hold writes: its last bytes may be lost"
+                    "the master could not pause writes: its last writes may be lost"
                 );
                 Next::Promote
             }
@@ -451,7 +451,9 @@ impl Switchover {
     /// The master is found down before anything was changed.
     fn without_master(&self) -> Next {
         if self.insists {
-            tracing::warn!("the master is down and cannot hand over: its last bytes may be lost");
+            tracing::warn!(
+                "the master went down during the switchover: its last writes may be lost"
+            );
             Next::Promote
         } else {
             Next::Abandon(Why::Master)

@@ -259,15 +259,15 @@ DELUSER <username> [<username> ...]
 DRYRUN <username> <command> [<arg> ...]
     Whether a user may use a command.
 GENPASS [<bits>]
-    A password made by chance.
+    Generate a random password.
 GETUSER <username>
     Everything about a user.
 LIST
     All users as lines of configuration.
 LOAD
-    Take the users of the ACL file.
+    Reload the users from the ACL file.
 LOG [<count> | RESET]
-    What was refused last.
+    Recently denied commands and logins.
 SAVE
     Write all users into the ACL file.
 SETUSER <username> <attribute> [<attribute> ...]

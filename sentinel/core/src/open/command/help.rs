@@ -31,17 +31,17 @@ MASTER <master-name>
 MASTERS
     Everything about all masters.
 MONITOR <name> <ip> <port> <quorum>
-    Watch one more master.
+    Start monitoring a master.
 MYID
     The id of this sentinel.
 PENDING-SCRIPTS
     Scripts that run or wait.
 REMOVE <master-name>
-    Watch a master no longer.
+    Stop monitoring a master.
 REPLICAS <master-name>
     The replicas of a master.
 RESET <pattern>
-    Forget what was found out about masters whose names match.
+    Forget the discovered replicas and sentinels of matching masters.
 SENTINELS <master-name>
     The other sentinels that watch a master.
 SET <master-name> <option> <value> [<option> <value> ...]

@@ -31,7 +31,8 @@ impl Open {
         let usable = others
             .count()
             .saturating_add(usize::from(!self.outbox.is_failing()));
-        let fault = "This one cannot write its configuration file, and takes no part in failovers";
+        let fault =
+            "This Sentinel cannot write its configuration file, and takes no part in failovers";
         let fault = self.outbox.is_failing().then_some(fault);
         let hints = [
             self.describe_addressless(master),

@@ -23,7 +23,7 @@ impl Open {
             let address = server.address.joined(false);
             let refusal = String::from_utf8_lossy(refusal);
             let command = what.words().join(" ");
-            tracing::warn!(address, command, %refusal, "a right is missing there; orders are given without this command");
+            tracing::warn!(address, command, %refusal, "a server denies this command; changing its role without it");
         }
     }
 

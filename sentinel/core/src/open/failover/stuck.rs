@@ -31,7 +31,7 @@ impl Open {
         if server.is_stuck(self.now, patience) {
             tracing::warn!(
                 name = server.name,
-                "is stuck in its own failover, which is ended"
+                "a server is stuck in FAILOVER; aborting it"
             );
 
             self.end_own_failover(SendOrder::Behind, master, id);

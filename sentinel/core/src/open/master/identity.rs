@@ -38,7 +38,7 @@ impl Open {
             tracing::info!(
                 name = master.name,
                 address,
-                "is another address of a server that is known"
+                "found a second address of a known server"
             );
             if let Some(server) = master.server_of_mut(*kept) {
                 server.add_alias(self.now, one.address);

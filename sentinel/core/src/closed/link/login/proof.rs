@@ -144,10 +144,7 @@ impl Closed {
         let known = password.accepted(self.now);
         let proven = |index: usize| exchange.proven(Side::Initiator, &known, words.text(index));
         let Some(known) = (2..words.len()).find_map(proven) else {
-            return self.refuse_login(
-                client,
-                "WRONGPASS this proves no password that is known here",
-            );
+            return self.refuse_login(client, "WRONGPASS the proof matches no configured password");
         };
         let answer = Frame::bulk(exchange.proof(Side::Responder, known));
         self.session(client).accept_proof(exchange);

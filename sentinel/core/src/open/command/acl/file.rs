@@ -49,9 +49,9 @@ impl Open {
         match (client, reply.as_error()) {
             (Some(client), _) => self.answer_later(client, reply),
             (None, Some(refusal)) => {
-                tracing::warn!(refusal = %String::from_utf8_lossy(refusal), "kept the users there were");
+                tracing::warn!(refusal = %String::from_utf8_lossy(refusal), "could not reload the ACL file; keeping the current users");
             }
-            (None, None) => tracing::info!(path, "read the users again"),
+            (None, None) => tracing::info!(path, "reloaded the ACL file"),
         }
     }
 
