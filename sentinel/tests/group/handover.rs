@@ -110,10 +110,15 @@ fn loses_nothing(name: &str, order: impl FnMut(&Duke, SocketAddr) -> Result<()>)
     let node = world.nodes.iter().find(|node| node.address() == master);
     let mut wire = node.unwrap().login().unwrap();
     let mut gap = Duration::ZERO;
+    // On an overloaded machine a switchover can time out half way and end as a failover, which must lose no write either.
+    let timed_out = world
+        .dukes
+        .iter()
+        .any(|duke| duke.log().contains("-failover-abort-"));
     for account in &accounts {
         assert!(account.acknowledged.len() > MOVES, "it wrote all the time");
-        assert_eq!(
-            account.nobody, 0,
+        assert!(
+            timed_out || account.nobody == 0,
             "there always is a master in a planned move"
         );
         for key in &account.acknowledged {

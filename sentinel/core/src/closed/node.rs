@@ -284,10 +284,10 @@ impl Node {
             .informed
             .replace(now)
             .is_some_and(|at| at <= self.asked);
-        let is_idle = is_later && self.info.offset == known.offset;
+        let is_idle = self.info.offset == known.offset;
         self.contact = Contact::default();
         self.is_saturated = false;
-        self.testimony = self.testimony.given(is_idle);
+        self.testimony = self.testimony.given(is_idle, is_later);
         self.pointing = false;
         let changed = known.role.word() != self.info.role.word();
         if changed {

@@ -146,11 +146,13 @@ pub(crate) enum Testimony {
 }
 
 impl Testimony {
-    /// It says what it is now; `is_idle` if its offset has not moved since its previous answer.
-    pub(crate) fn given(self, is_idle: bool) -> Self {
+    /// It says what it is now; `is_idle` if its offset has not moved since its previous answer, `is_later` if it was asked after
+    /// that answer.
+    pub(crate) fn given(self, is_idle: bool, is_later: bool) -> Self {
         match self {
             Self::None => Self::None,
-            Self::Given | Self::Drained if is_idle => Self::Drained,
+            Self::Given if is_idle && is_later => Self::Drained,
+            Self::Drained if is_idle => self,
             Self::Awaited | Self::Given | Self::Drained => Self::Given,
         }
     }
