@@ -4,9 +4,13 @@
 //!
 //! ```text
 //! <!-- measured: outages -->
+//! <!-- columns: sentinels=System; p50; max -->
 //! …
 //! <!-- end -->
 //! ```
+//!
+//! Optional `columns` lines are kept. Each selects, orders and renames the columns of the tables that
+//! have all of them. Other tables are recorded whole, so that a renamed column loses no result.
 
 use std::{fs, path::PathBuf, thread::available_parallelism, time::Duration};
 
@@ -22,6 +26,27 @@ const PAGE: &str = "docs/measurements.md";
 const BEGIN: [&str; 2] = ["<!-- measured: ", " -->\n"];
 /// Where a place ends.
 const END: &str = "<!-- end -->\n";
+/// Starts a line that selects columns.
+const COLUMNS: &str = "<!-- columns: ";
+/// Cells that suites print, and the book's terms for them.
+const TERMS: [(&str, &str); 13] = [
+    ("stock", "Sentinel"),
+    ("duke", "Duke"),
+    ("closed", "managed"),
+    ("open", "standalone"),
+    ("beside", "not on the master"),
+    ("anything", "any"),
+    ("orders", "switchovers"),
+    ("moves", "switchovers"),
+    ("ordered move", "switchover"),
+    ("the Dukes", "Sentinel protocol"),
+    ("the Service", "Service"),
+    ("the Service, anew for each write", "Service, reconnecting"),
+    (
+        "the same, stock Sentinel at down-after 1 s",
+        "kill −9 of the master → next write, Sentinel",
+    ),
+];
 
 /// The Markdown tables in what a suite prints. Those with the same head are one.
 #[derive(Debug, Default)]
@@ -51,10 +76,56 @@ impl Tables {
         }
     }
 
-    fn text(&self) -> String {
-        let tables = self.all.iter().map(|table| table.join("\n") + "\n\n");
-        tables.collect()
+    /// The `columns` lines, followed by the tables in those layouts.
+    fn text(&self, layouts: &[&str]) -> String {
+        let tables = self.all.iter().map(|table| {
+            let narrow = layouts.iter().find_map(|layout| narrowed(table, layout));
+            narrow.unwrap_or_else(|| table.join("\n"))
+        });
+        let kept = layouts.iter().map(|&layout| layout.to_owned());
+        kept.chain(tables).map(|block| block + "\n\n").collect()
     }
+}
+
+/// The `columns` lines in a suite's section of the page.
+fn layouts<'a>(page: &'a str, suite: &str) -> Vec<&'a str> {
+    let (_, rest) = page.split_once(&BEGIN.join(suite)).unwrap_or_default();
+    let (section, _) = rest.split_once(END).unwrap_or_default();
+    section
+        .lines()
+        .filter(|it| it.starts_with(COLUMNS))
+        .collect()
+}
+
+/// A table in the given layout; `None` if it lacks one of the columns.
+fn narrowed(table: &[String], layout: &str) -> Option<String> {
+    let head = table.first()?;
+    let (mut indices, mut titles) = (Vec::new(), Vec::new());
+    for column in layout
+        .strip_prefix(COLUMNS)?
+        .strip_suffix(" -->")?
+        .split("; ")
+    {
+        let (name, title) = column.split_once('=').unwrap_or((column, column));
+        indices.push(cells(head).position(|cell| cell == name)?);
+        titles.push(title);
+    }
+    let line = |row: &[&str]| format!("| {} |", row.join(" | "));
+    let mut lines = vec![line(&titles), format!("|{}", "---|".repeat(titles.len()))];
+    for row in table.iter().skip(2) {
+        let kept = indices.iter().map(|&index| cells(row).nth(index).map(term));
+        lines.push(line(&kept.collect::<Option<Vec<_>>>()?));
+    }
+    Some(lines.join("\n"))
+}
+
+fn cells(row: &str) -> impl Iterator<Item = &str> {
+    row.split_terminator('|').skip(1).map(str::trim)
+}
+
+fn term(cell: &str) -> &str {
+    let known = TERMS.iter().find(|(printed, _)| *printed == cell);
+    known.map_or(cell, |(_, term)| term)
 }
 
 /// The suites that the page has a place for.
@@ -76,12 +147,14 @@ pub(super) fn write(suite: &str, tables: &Tables, took: Duration, has_passed: bo
     } else {
         " **The suite failed.**"
     };
+    let page = read()?;
     let text = format!(
-        "{}`cargo verify --record --only {suite}`, {minutes} min on {day}; {}.{verdict}\n",
-        tables.text(),
+        "{}`cargo verify --record --only {suite}`, {minutes} min on {day}; commit {}; {}.{verdict}\n",
+        tables.text(&layouts(&page, suite)),
+        commit().as_deref().unwrap_or("unknown"),
         machine()?
     );
-    let page = replace(&read()?, suite, &text)?;
+    let page = replace(&page, suite, &text)?;
     fs::write(path(), page).with_context(|| format!("writing {PAGE}"))
 }
 
@@ -105,6 +178,15 @@ fn replace(page: &str, suite: &str, text: &str) -> Result<String> {
     let (before, behind) =
         parts.with_context(|| format!("{PAGE} needs the lines {begin:?} and {END:?}"))?;
     Ok(format!("{before}{begin}\n{text}\n{END}{behind}"))
+}
+
+/// The checked-out commit, marked if the tree has changes; `None` outside a git checkout.
+fn commit() -> Option<String> {
+    let mut git = std::process::Command::new("git");
+    git.args(["describe", "--always", "--dirty"]);
+    let output = git.current_dir(place::workspace()).output().ok()?;
+    let name = String::from_utf8(output.stdout).ok()?;
+    output.status.success().then(|| name.trim().to_owned())
 }
 
 /// How many processors this machine has, and which.
@@ -139,9 +221,25 @@ mod tests {
         let mut tables = Tables::default();
         printed.lines().for_each(|line| tables.read(line));
         assert_eq!(
-            tables.text(),
+            tables.text(&[]),
             "| a |\n|---|\n| 1 |\n| 3 |\n\n| b |\n|---|\n| 2 |\n\n"
         );
+    }
+
+    #[test]
+    fn a_layout_narrows_matching_tables_and_survives_recording() {
+        let layout = "<!-- columns: c; =System -->";
+        let page = format!("<!-- measured: one -->\n{layout}\n{END}<!-- columns: d -->\n");
+        let printed =
+            "| | b | c |\n|---|---|---|\n| stock | 1 | 2 |\n\n| c | d |\n|---|---|\n| 3 | 4 |";
+        let mut tables = Tables::default();
+        printed.lines().for_each(|line| tables.read(line));
+        let text = tables.text(&layouts(&page, "one"));
+        let expected =
+            "| c | System |\n|---|---|\n| 2 | Sentinel |\n\n| c | d |\n|---|---|\n| 3 | 4 |";
+        assert_eq!(text, format!("{layout}\n\n{expected}\n\n"));
+        let recorded = replace(&page, "one", &text).unwrap();
+        assert_eq!(layouts(&recorded, "one"), [layout]);
     }
 
     #[test]
