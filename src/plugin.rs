@@ -8,7 +8,7 @@
 
 use std::{
     fs,
-    io::{self, IsTerminal as _, Write as _},
+    io::{self, IsTerminal as _, Read, Write as _},
     path::{Path, PathBuf},
     process::ExitCode,
     time::{Duration, Instant},
@@ -117,9 +117,10 @@ async fn explain(
     let overview = Overview::of(&pipeline, &cluster.pods(&name).await?);
     // Who may not read events is told the rest.
     let events = cluster.events(&pipeline).await.unwrap_or_default();
+    let now = Timestamp::now();
     match output {
-        Some(format) => say(&written(&Explanation::of(&overview, &events), format)?),
-        None => say(&explain::text(&overview, &events, Timestamp::now())),
+        Some(format) => say(&written(&Explanation::of(&overview, &events, now), format)?),
+        None => say(&explain::text(&overview, &events, now)),
     }
 }
 
@@ -157,7 +158,7 @@ async fn open_client(
             let file = cli::new_file();
             let laid = cluster.kubectl.feed(&place.deposit(&file), password).await;
             laid.context(
-                "handing the password to the master's pod; you need the right to create pods/exec, and its image a shell",
+                "passing the password to the master pod, which requires permission to create pods/exec and a shell in the image",
             )?;
             Some(file)
         }
@@ -174,7 +175,7 @@ async fn switch_over(cluster: &Cluster, name: &str, to: Option<String>) -> anyho
         None => order::successor(name, &cluster.pods(name).await?)?,
     };
     with_progress(
-        "waiting for the master to move",
+        "waiting for the switchover",
         order::switch_over(cluster, &pipeline, &to),
     )
     .await?;
@@ -184,14 +185,14 @@ async fn switch_over(cluster: &Cluster, name: &str, to: Option<String>) -> anyho
 async fn restart(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
     order::restart(&cluster.pipelines, name).await?;
     say(&format!(
-        "pipeline/{name} is being restarted, one pod at a time; follow it: kubectl pipeline watch {name}\n"
+        "Requested a rolling restart of pipeline/{name}. Follow it with: kubectl pipeline watch {name}\n"
     ))
 }
 
 async fn rotate_passwords(cluster: &Cluster, name: &str, clients: bool) -> anyhow::Result<()> {
     order::rotate_passwords(&cluster.pipelines, name, clients).await?;
     say(&format!(
-        "the passwords of pipeline/{name}'s own users are being changed; follow it: kubectl pipeline watch {name}\n"
+        "Requested a password rotation for pipeline/{name}. Follow it with: kubectl pipeline watch {name}\n"
     ))
 }
 
@@ -204,12 +205,12 @@ async fn accept_data_loss(
     let pipeline = cluster.get(name).await?;
     let question = order::question(&pipeline, pod)?;
     if !yes && !confirm(&question, pod)? {
-        bail!("nothing was ordered");
+        bail!("cancelled; nothing was changed");
     }
     let ordered = order::accept_data_loss(&cluster.pipelines, &pipeline, pod);
-    with_progress("waiting for the operator's answer", ordered).await?;
+    with_progress("waiting for the operator", ordered).await?;
     say(&format!(
-        "the operator has answered; whose data pipeline/{name} goes on with: kubectl pipeline status {name}\n"
+        "The operator has handled the request. Check the result with: kubectl pipeline status {name}\n"
     ))
 }
 
@@ -231,23 +232,27 @@ async fn write_report(
     let missing = if missing.is_empty() {
         missing
     } else {
-        format!("Not in it, because it could not be read:\n{missing}")
+        format!("These items could not be read:\n{missing}")
     };
     say(&format!(
-        "{}\n{files}{missing}It holds no Secret's data. Look through the logs before you give it to others.\n",
+        "{}\n{files}{missing}The archive contains no Secret data. Review the logs before sharing it.\n",
         file.display()
     ))
 }
 
 /// Prints Pipelines, and what they lack on the standard error. Needs no cluster.
 fn import_from(file: Option<&Path>, name: &str) -> anyhow::Result<ExitCode> {
-    let text = match file.filter(|file| *file != Path::new("-")) {
+    let input: Box<dyn Read> = match file.filter(|file| *file != Path::new("-")) {
         Some(file) => {
-            fs::read_to_string(file).with_context(|| format!("reading {}", file.display()))?
+            Box::new(fs::File::open(file).with_context(|| format!("reading {}", file.display()))?)
         }
-        None => io::read_to_string(io::stdin()).context("reading the standard input")?,
+        None => Box::new(io::stdin()),
     };
-    let import = import::read(&text, name)?;
+    // One byte over the limit is enough to refuse the input.
+    let mut bytes = Vec::new();
+    let read = input.take(import::BYTES_MAX + 1).read_to_end(&mut bytes);
+    read.context("reading the input")?;
+    let import = import::read(&import::decode(&bytes)?, name)?;
     say(&import.yaml()?)?;
     if import.omitted.is_empty() {
         return Ok(ExitCode::SUCCESS);
@@ -255,8 +260,8 @@ fn import_from(file: Option<&Path>, name: &str) -> anyhow::Result<ExitCode> {
     let omitted = import.omitted.iter().map(|one| format!("  {one}\n"));
     let omitted: String = omitted.collect();
     io::stderr()
-        .write_all(format!("Left out:\n{omitted}").as_bytes())
-        .context("printing what was left out")?;
+        .write_all(format!("Review these settings:\n{omitted}").as_bytes())
+        .context("printing the settings to review")?;
     Ok(ExitCode::from(SOMETHING_LEFT_OUT))
 }
 
@@ -293,7 +298,7 @@ fn say(text: &str) -> anyhow::Result<()> {
 /// Asks the person at the terminal.
 fn confirm(question: &str, name: &str) -> anyhow::Result<bool> {
     if !io::stdin().is_terminal() {
-        bail!("{question}\nthere is nobody to ask; say --yes if that is wanted");
+        bail!("{question}\nStandard input is not a terminal. Pass --yes to confirm.");
     }
     is_confirmed(question, name, ask)
 }
@@ -304,8 +309,8 @@ fn is_confirmed(
     name: &str,
     mut ask: impl FnMut(&str) -> anyhow::Result<String>,
 ) -> anyhow::Result<bool> {
-    let first = format!("{question}\nType the pod's name to go on: ");
-    let second = "This cannot be undone. Type 'lose data' to order it: ";
+    let first = format!("{question}\nType the pod's name to continue: ");
+    let second = "This cannot be undone. Type 'lose data' to confirm: ";
     Ok(ask(&first)? == name && ask(second)? == "lose data")
 }
 

@@ -4,17 +4,17 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
 
-/// Shows Pipelines as a whole, explains them, and gives them orders.
+/// Inspect and operate Pipelines: highly available Redis and Valkey groups.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "kubectl-pipeline", bin_name = "kubectl pipeline", version)]
 pub struct Arguments {
     /// What to do.
     #[command(subcommand)]
     pub command: Command,
-    /// Where the Pipeline is; the namespace of the kubeconfig's context unless given.
+    /// Namespace of the Pipeline. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long, global = true, value_hint = ValueHint::Other)]
     pub namespace: Option<String>,
-    /// Which context of the kubeconfig to use; the current one unless given.
+    /// Kubeconfig context. Defaults to the current context.
     #[arg(long, global = true, value_hint = ValueHint::Other)]
     pub context: Option<String>,
 }
@@ -22,106 +22,109 @@ pub struct Arguments {
 /// What to do.
 #[derive(Clone, Debug, Eq, PartialEq, Subcommand)]
 pub enum Command {
-    /// Shows who is master, who follows, and what is wrong.
+    /// Show the master, replicas, Dukes and any problems.
     Status {
-        /// The Pipeline; may be left out where there is only one.
+        /// Pipeline name. Optional if the namespace has only one.
         name: Option<String>,
-        /// Print it for programs instead.
+        /// Output format. Defaults to text.
         #[arg(short, long, value_enum)]
         output: Option<Format>,
     },
-    /// Shows the same again whenever something changes.
+    /// Show the status and update it continuously.
     Watch {
-        /// The Pipeline; may be left out where there is only one.
+        /// Pipeline name. Optional if the namespace has only one.
         name: Option<String>,
     },
-    /// Says what a group waits for, since when, and what to do about it.
+    /// Explain current problems and how to fix them.
     Explain {
-        /// The Pipeline; may be left out where there is only one.
+        /// Pipeline name. Optional if the namespace has only one.
         name: Option<String>,
-        /// Print it for programs instead.
+        /// Output format. Defaults to text.
         #[arg(short, long, value_enum)]
         output: Option<Format>,
     },
-    /// Lists the last changes of master and what they came from, with the events of the Pipeline.
+    /// List recent failovers, switchovers and events.
     History {
-        /// The Pipeline; may be left out where there is only one.
+        /// Pipeline name. Optional if the namespace has only one.
         name: Option<String>,
-        /// Print it for programs instead.
+        /// Output format. Defaults to text.
         #[arg(short, long, value_enum)]
         output: Option<Format>,
     },
-    /// Shows the logs of a group's pods, by `kubectl logs`.
+    /// Print the logs of a Pipeline's pods.
     Logs(LogArguments),
-    /// Opens redis-cli or valkey-cli at the master, logged in.
+    /// Run redis-cli or valkey-cli on the master.
     ///
-    /// `kubectl pipeline cli NAME -- GET key` runs one command. It runs in the master's pod by `kubectl exec`, as the
-    /// user that applications have, with the password and the certificates that apply. For the password you need the
-    /// right to read the Secret `pipeline-<NAME>-binding`.
+    /// `kubectl pipeline cli NAME -- GET key` runs one command. The client runs in the master pod and logs in as the user
+    /// `default`. With authentication or TLS, you need permission to read the Secret `pipeline-<NAME>-binding`.
     Cli {
-        /// The Pipeline; may be left out where there is only one.
+        /// Pipeline name. Optional if the namespace has only one.
         name: Option<String>,
-        /// Options of redis-cli, and a command for the server.
+        /// Options and command to pass to redis-cli.
         #[arg(last = true)]
         words: Vec<String>,
     },
-    /// Moves the master to another pod, without losing a write.
+    /// Promote a replica without losing acknowledged writes.
     Switchover {
-        /// The Pipeline.
+        /// Pipeline name.
         name: String,
-        /// The data pod that is to be master; one that has all data unless given.
+        /// Pod to promote. Defaults to a replica that is in sync.
         #[arg(long, value_name = "POD", value_hint = ValueHint::Other)]
         to: Option<String>,
     },
-    /// Replaces all pods, one at a time and the master last, without losing a write.
+    /// Restart all pods one at a time, with a switchover before the master.
     Restart {
-        /// The Pipeline.
+        /// Pipeline name.
         name: String,
     },
-    /// Changes all passwords of the group's own users. No client notices, and nobody is restarted; an exporter before 1.50 has
-    /// to be, and the status says so.
+    /// Rotate the internal passwords without affecting clients.
+    ///
+    /// No pod restarts. Exporters older than 1.50 need a manual restart, which the status reports.
     RotatePasswords {
-        /// The Pipeline.
+        /// Pipeline name.
         name: String,
-        /// Also the password that was made for clients (`auth: {}`). The former one is taken for a day more.
+        /// Also rotate the client password generated by `auth: {}`. The old one stays valid for a day.
         #[arg(long)]
         clients: bool,
     },
-    /// Lets a group without a master go on with the data of one pod, although others may have more.
+    /// Promote POD when the group has no master. Writes that exist only on other pods are lost permanently.
+    ///
+    /// To acknowledge a loss that the status already reports, name the current master.
     AcceptDataLoss {
-        /// The Pipeline.
+        /// Pipeline name.
         name: String,
         /// The pod whose data is kept.
         pod: String,
-        /// Do not ask.
+        /// Skip the confirmation prompts.
         #[arg(long)]
         yes: bool,
     },
-    /// Writes all that a bug report needs into one archive, without any Secret's data.
+    /// Write a diagnostic archive for a bug report, without Secret data.
     Report {
-        /// The Pipeline; may be left out where there is only one.
+        /// Pipeline name. Optional if the namespace has only one.
         name: Option<String>,
-        /// The archive to write; a new file of this folder unless given.
+        /// Archive path. Defaults to a new file in the current directory.
         #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
         file: Option<PathBuf>,
     },
-    /// Turns a `RedisFailover`, or values of Bitnami's charts for Redis and Valkey, into Pipelines.
+    /// Convert another operator's manifests or a chart's values to Pipelines.
     ///
-    /// Prints the Pipelines, and on the standard error what has no equivalent, why, and what to do about it. Of a chart
-    /// it reads what `helm get values RELEASE --all` prints. It moves no data, and changes nothing in the cluster. The exit
-    /// code is 0 if all of it could be kept, 3 if something was left out, 1 if nothing could be read.
+    /// Reads `RedisFailover` and `RedisReplication` manifests, and values of the Bitnami Redis, Bitnami Valkey and redis-ha
+    /// charts, also inside Flux, Argo CD and umbrella charts. Prefer the output of `helm get values RELEASE --all`.
+    ///
+    /// The command copies no data and does not change the cluster. The exit code is 0 for a complete conversion, 3 if standard
+    /// error lists settings to review, and 1 for unusable input.
     Import {
-        /// The file to read; the standard input unless given.
+        /// File to read. Defaults to standard input.
         #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
         file: Option<PathBuf>,
-        /// What a Pipeline from a chart's values is called.
+        /// Name of the Pipeline when converting chart values.
         #[arg(long, default_value = "redis", value_hint = ValueHint::Other)]
         name: String,
     },
-    /// Prints the program by which kubectl completes what you type.
+    /// Print the shell completion script
     ///
-    /// kubectl asks a program of the name `kubectl_complete-pipeline` in the path (from kubectl 1.26 on, and only where
-    /// its own completion is set up: `kubectl completion --help`). Put it there once:
+    /// Requires kubectl 1.26 or later with its own completion enabled. Install the script on your PATH:
     ///
     ///   kubectl pipeline completion > ~/.local/bin/kubectl_complete-pipeline
     ///   chmod +x ~/.local/bin/kubectl_complete-pipeline
@@ -139,24 +142,24 @@ pub enum Command {
 /// Whose logs, and how much of them.
 #[derive(Args, Clone, Debug, Default, Eq, PartialEq)]
 pub struct LogArguments {
-    /// The Pipeline; may be left out where there is only one.
+    /// Pipeline name. Optional if the namespace has only one.
     pub name: Option<String>,
     /// Whose.
     #[command(flatten)]
     pub half: Half,
-    /// Go on as they grow.
+    /// Stream new lines.
     #[arg(short, long)]
     pub follow: bool,
-    /// Of the containers before their last restart.
+    /// Print the logs of the previous container instances.
     #[arg(short, long)]
     pub previous: bool,
-    /// How many lines of each container; `-1` for all. Ten unless given, as kubectl has it.
+    /// Lines per container, or -1 for all. Defaults to 10, or to all with --since.
     #[arg(long, allow_negative_numbers = true)]
     pub tail: Option<i64>,
-    /// Only what is newer, as `5s`, `2m` or `3h`.
+    /// Only print lines newer than this, such as 5s, 2m or 3h.
     #[arg(long, value_name = "DURATION", value_hint = ValueHint::Other)]
     pub since: Option<String>,
-    /// Further options of `kubectl logs`.
+    /// Options to pass to `kubectl logs`.
     #[arg(last = true)]
     pub words: Vec<String>,
 }
@@ -164,10 +167,10 @@ pub struct LogArguments {
 /// Which pods of a group; all of them if neither is said.
 #[derive(Args, Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Half {
-    /// Of the data servers only.
+    /// Only print the logs of data pods.
     #[arg(long, conflicts_with = "dukes")]
     pub data: bool,
-    /// Of the Dukes only.
+    /// Only print the logs of Dukes.
     #[arg(long)]
     pub dukes: bool,
 }

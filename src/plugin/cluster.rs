@@ -69,7 +69,7 @@ impl Cluster {
             config.proxy_url = None;
         }
         let namespace = namespace.unwrap_or_else(|| config.default_namespace.clone());
-        let client = Client::try_from(config).context("making a client")?;
+        let client = Client::try_from(config).context("creating the Kubernetes client")?;
         Ok(Self {
             pipelines: Api::namespaced(client.clone(), &namespace),
             pods: Api::namespaced(client.clone(), &namespace),
@@ -97,10 +97,13 @@ impl Cluster {
         match self.names().await?.as_slice() {
             [name] => Ok(name.clone()),
             [] => bail!(
-                "there is no Pipeline in namespace {}; choose another with -n",
+                "there is no Pipeline in namespace {}; select another namespace with -n",
                 self.namespace
             ),
-            all => bail!("say which one: {}", all.join(", ")),
+            all => bail!(
+                "the namespace has several Pipelines; specify one of: {}",
+                all.join(", ")
+            ),
         }
     }
 
@@ -110,7 +113,7 @@ impl Cluster {
         let found = found.with_context(|| format!("reading pipeline/{name}"))?;
         found.with_context(|| {
             let namespace = &self.namespace;
-            format!("there is no Pipeline {name} in namespace {namespace}; choose another with -n")
+            format!("there is no Pipeline {name} in namespace {namespace}; select another namespace with -n")
         })
     }
 
@@ -163,7 +166,7 @@ impl Cluster {
         let master = pipeline.status.as_ref();
         let master = master.and_then(|status| status.master.as_ref());
         let master = master.with_context(|| {
-            format!("nobody is master of {name} now; kubectl pipeline explain {name} says why")
+            format!("{name} has no master; for the cause, run: kubectl pipeline explain {name}")
         })?;
         let pod = self.pods.get(master).await;
         let place = Place::read(&pod.with_context(|| format!("reading pod/{master}"))?)?;
@@ -186,14 +189,14 @@ impl Cluster {
         match secrets.get_opt(&secret).await {
             Ok(Some(found)) => Login::read(&found),
             Ok(None) if !pipeline.spec.binding.enabled => bail!(
-                "spec.binding is switched off, and with it the Secret that says how to log in; switch it on, or {by_hand}"
+                "the binding Secret with the credentials is disabled; set spec.binding.enabled, or {by_hand}"
             ),
             Ok(None) => bail!(
-                "there is no Secret {secret}, which says how to log in; kubectl pipeline explain {name} may say why"
+                "Secret {secret} with the credentials was not found; run: kubectl pipeline explain {name}"
             ),
             Err(error) => Err(anyhow!(error)).with_context(|| {
                 format!(
-                    "reading Secret {secret}, which has the password; ask for the right to get it, or {by_hand}"
+                    "reading Secret {secret}, which holds the password; request permission to get it, or {by_hand}"
                 )
             }),
         }
@@ -221,7 +224,7 @@ impl Cluster {
         let changes = changes.ready_chunks(64).map(|changes| {
             let mut lost = changes.into_iter().filter_map(Result::err);
             lost.find(is_denied).map_or(Ok(()), |error| {
-                Err(error).context("you may not watch Pipelines and their pods")
+                Err(error).context("you need permission to watch Pipelines and pods")
             })
         });
         changes.boxed()

@@ -121,7 +121,7 @@ mod tests {
         assert_eq!(offered("status -o "), "json\tJSON\nyaml\tYAML\n:4\n");
         let verbs = offered("");
         assert!(
-            verbs.contains("\nexplain\tSays what a group waits for"),
+            verbs.contains("\nexplain\tExplain current problems"),
             "{verbs}"
         );
         assert!(!verbs.contains("complete\t"), "{verbs}");

@@ -10,11 +10,10 @@ use serde::Serialize;
 
 use super::{
     cluster::told_at,
-    remedy::{advice, remedy},
     screen::{DUKE, Overview, PodLine},
     table::age,
 };
-use crate::{api::condition::ConditionType, controller::report::event::OF_STEPS};
+use crate::controller::report::event::OF_STEPS;
 
 /// How many of the last steps are told.
 const STEPS_MAX: usize = 10;
@@ -50,10 +49,10 @@ struct TakenStep<'a> {
 
 impl<'a> Explanation<'a> {
     /// Of a group, with the events about its Pipeline, the newest first.
-    pub(super) fn of(overview: &'a Overview, events: &'a [Event]) -> Self {
+    pub(super) fn of(overview: &'a Overview, events: &'a [Event], now: Timestamp) -> Self {
         let complaint = |condition: &'a Condition| Complaint {
             condition,
-            remedy: remedy(&condition.reason).map(|it| it.replace("{}", &overview.name)),
+            remedy: overview.remedy(&condition.reason, now),
         };
         Self {
             is_current: overview.is_current,
@@ -71,22 +70,22 @@ pub(super) fn text(overview: &Overview, events: &[Event], now: Timestamp) -> Str
         let command =
             "kubectl get deployment --all-namespaces -l app.kubernetes.io/name=pipelineoperator";
         parts.push(format!(
-            "If that stays so, no operator runs or it cannot reach the API server\n  {command}\n"
+            "If this persists, check that the operator is running and can reach the API server:\n  {command}\n"
         ));
     }
     let conditions = overview.conditions.iter();
-    parts.extend(conditions.map(|known| condition(known, &overview.name, now)));
+    parts.extend(conditions.map(|known| condition(known, overview, now)));
     parts.extend(overview.pods.iter().filter_map(|line| pod(line, now)));
-    parts.extend(list("Steps not taken yet", &overview.waiting_for));
+    parts.extend(list("Pending steps", &overview.waiting_for));
     if let [headline] = parts.as_mut_slice() {
-        headline.push_str("It waits for nothing.\n");
+        headline.push_str("No problems or pending steps.\n");
     }
     let line = |step: TakenStep<'_>| {
         let age = age(step.time.0, now);
         format!("{}, {age} ago: {}", step.reason, step.message)
     };
     let taken: Vec<String> = steps_taken(events).map(line).collect();
-    parts.extend(list("Steps taken last", &taken));
+    parts.extend(list("Recent steps", &taken));
     parts.join("\n")
 }
 
@@ -107,42 +106,40 @@ fn steps_taken(events: &[Event]) -> impl Iterator<Item = TakenStep<'_>> {
 }
 
 /// One that is not as wanted.
-fn condition(known: &Condition, name: &str, now: Timestamp) -> String {
+fn condition(known: &Condition, overview: &Overview, now: Timestamp) -> String {
     let Condition {
         type_,
+        status,
         reason,
         message,
         last_transition_time,
         ..
     } = known;
     let since = since(Some(last_transition_time), now);
-    let what = if type_ == ConditionType::DataLost.as_str() {
-        "data was lost"
-    } else {
-        "not as wanted"
-    };
-    let remedy = advice(reason, name);
-    format!("{type_}: {what}{since} ({reason})\n  {message}\n{remedy}")
+    let remedy = overview.advice(reason, now);
+    format!("{type_}: {status}{since} ({reason})\n  {message}\n{remedy}")
 }
 
 /// What a pod waits for; nothing for one that is ready.
 fn pod(line: &PodLine, now: Timestamp) -> Option<String> {
     let facts = &line.facts;
     if facts.terminating {
-        return Some(format!("{}: it is being stopped\n", line.name));
+        return Some(format!("{}: terminating\n", line.name));
     }
     let waits = if facts.is_ready_in_vain() {
-        "it is cut off from its group, and no Service leads to it"
+        "the pod is partitioned from its group and was removed from its Service"
     } else if line.ready {
         return None;
     } else if let Some(trouble) = &facts.trouble {
         trouble
     } else if !facts.is_living() {
-        "its containers are being started"
+        "the containers are starting"
     } else if line.role == DUKE {
-        "it learns from the other Dukes what the group has agreed on"
+        "the Duke is waiting for the election state"
+    } else if line.sync.is_some() {
+        &line.state
     } else {
-        "its server has yet to become master, or to hold all of the master's data and follow it"
+        "the server is waiting to be promoted or to sync with the master"
     };
     let since = since(line.since.as_ref(), now);
     Some(format!("{}: not ready{since}\n  {waits}\n", line.name))
@@ -233,7 +230,7 @@ mod tests {
         ];
         let status = json!({
             "observedGeneration": 3, "phase": "Degraded", "phaseReason": "choose", "conditions": conditions,
-            "waitingFor": ["pipeline-oolong-0 is not replaced yet: nobody is master"],
+            "waitingFor": ["pipeline-oolong-0 is not replaced yet: there is no master"],
         });
         let running = json!({ "phase": "Running" });
         let pulls = json!({ "phase": "Pending", "containerStatuses": [{
@@ -267,10 +264,11 @@ mod tests {
             "metadata": { "name": "oolong" }, "spec": {}, "status": { "conditions": [refused] },
         });
         let overview = Overview::of(&serde_json::from_value(pipeline).unwrap(), &[]);
-        let told = serde_json::to_value(Explanation::of(&overview, &[])).unwrap();
+        let told =
+            serde_json::to_value(Explanation::of(&overview, &[], Timestamp::UNIX_EPOCH)).unwrap();
         let told = &told["conditions"][0];
         assert_eq!(told["message"], "no such class");
-        let remedy = "correct what is named: kubectl edit pipeline oolong";
+        let remedy = "Correct the spec: kubectl edit pipeline oolong";
         assert_eq!(told["remedy"], remedy);
     }
 }

@@ -53,7 +53,7 @@ impl History {
 
     fn changes(&self, now: Timestamp) -> String {
         if self.failovers.is_empty() {
-            return "No change of master is on record.\n".to_owned();
+            return "No master changes are recorded.\n".to_owned();
         }
         let headings = [
             "TIME", "AGE", "EPOCH", "FROM", "TO", "KIND", "TOOK", "CAUSE",
@@ -71,14 +71,15 @@ impl History {
                 discarded_bytes,
             } = failover;
             let lost = discarded_bytes.filter(|bytes| *bytes > 0);
-            let lost = lost.map(|bytes| format!("up to {bytes} bytes of its writes were given up"));
+            let lost = lost
+                .map(|bytes| format!("up to {bytes} bytes of unreplicated writes were discarded"));
             let causes = [Some(cause.clone()), evidence.clone(), lost];
             let causes: Vec<String> = causes.into_iter().flatten().collect();
             [
                 at(time),
                 age(time.0, now),
                 epoch.to_string(),
-                if from.is_empty() { "nobody" } else { from }.to_owned(),
+                if from.is_empty() { "<none>" } else { from }.to_owned(),
                 to.clone(),
                 kind.as_str().to_owned(),
                 timings.map_or_else(String::new, |timings| {
@@ -98,8 +99,7 @@ impl History {
             return format!("Events cannot be read: {why}\n");
         };
         if events.is_empty() {
-            return "There are no events; the cluster forgets them after an hour or so.\n"
-                .to_owned();
+            return "No events. Kubernetes keeps them for one hour by default.\n".to_owned();
         }
         let headings = ["TIME", "AGE", "TYPE", "REASON", "MESSAGE"].map(str::to_owned);
         let lines = events.iter().map(|event| {
@@ -156,7 +156,7 @@ mod tests {
                 },
                 {
                     "epoch": 1, "to": "pipeline-oolong-0", "kind": "Seeding",
-                    "cause": "nobody has data", "time": "2026-12-18T11:56:00Z",
+                    "cause": "the group is new", "time": "2026-12-18T11:56:00Z",
                 },
             ] },
         });

@@ -1,31 +1,44 @@
-//! From what ran Redis or Valkey before to Pipelines. Pure.
+//! Converts the manifests and chart values of other Redis deployments to Pipelines. Pure.
 //!
-//! Reads objects of the kind `RedisFailover`, and the values of Bitnami's charts. Whatever has no equivalent is told with
-//! its reason; and what comes out is judged as the operator would, so that nothing is printed which it refuses without a
-//! word here.
+//! `input` parses the text and `source` identifies what it describes. One module per source then
+//! moves settings into a `Conversion`, which reports whatever is left over. `validate` checks the
+//! result against the operator's rules and the CRD's limits.
+
+use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail};
-use serde_json::{Map, Value};
+use kube::ResourceExt as _;
+use serde_json::Value;
 
-use self::fields::{Fields, Omissions};
-use crate::{
-    api::{Pipeline, image},
-    controller::resolve::{Defaults, resolve},
+use self::omission::Omissions;
+use crate::api::Pipeline;
+
+pub(super) use self::{
+    input::{BYTES_MAX, decode},
+    omission::Omission,
 };
 
-pub(super) use fields::Omission;
-
 mod chart;
-mod fields;
+mod conversion;
+mod input;
+mod manifest;
+mod omission;
 mod placement;
+mod pods;
 mod redis_failover;
+mod redis_ha;
+mod redis_replication;
+mod server;
+mod source;
+mod tree;
+mod validate;
 
-/// What was read.
+/// The result of an import.
 #[derive(Debug)]
 pub(super) struct Import {
-    /// In the order in which they stood there.
+    /// In input order.
     pub(super) pipelines: Vec<Pipeline>,
-    /// What they lack of it.
+    /// Settings that were dropped, changed or assumed.
     pub(super) omitted: Vec<Omission>,
 }
 
@@ -45,131 +58,40 @@ impl Import {
     }
 }
 
-/// Reads manifests or values; a Pipeline from values is called `name`.
+/// Reads manifests or values; a Pipeline from plain values is called `name`.
 ///
 /// # Errors
-/// When the text is no YAML, or nothing in it can become a Pipeline.
+/// When the text is not YAML, exceeds a limit, or contains no supported source.
 pub(super) fn read(text: &str, name: &str) -> anyhow::Result<Import> {
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-    let documents: Vec<Value> = serde_saphyr::from_multiple(&text)
-        .context("reading YAML; is it what `kubectl get redisfailover -o yaml` or `helm get values` printed?")?;
     let mut omitted = Omissions::default();
-    let mut pipelines = Vec::new();
-    for object in documents.into_iter().flat_map(objects) {
-        pipelines.extend(convert(object, name, &mut omitted));
+    let objects = redis_replication::with_sentinels(input::objects(text, &mut omitted)?);
+    let (mut pipelines, mut names) = (Vec::new(), BTreeSet::new());
+    for object in objects {
+        for conversion in source::convert(object, name, &mut omitted)? {
+            let draft = conversion.finish(&mut omitted);
+            let pipeline = validate::pipeline(draft, &mut omitted)?;
+            let name = pipeline.name_any();
+            if !names.insert((pipeline.namespace(), name.clone())) {
+                omitted.add(
+                    format!("Pipeline/{name}"),
+                    "the output has several Pipelines of this name; rename them",
+                );
+            }
+            pipelines.push(pipeline);
+        }
     }
     if pipelines.is_empty() {
-        let told: Vec<String> = omitted.0.iter().map(ToString::to_string).collect();
+        let details: Vec<String> = omitted.0.iter().map(ToString::to_string).collect();
         bail!(
-            "nothing here can become a Pipeline: it takes a RedisFailover, or the values of Bitnami's chart for Redis \
-             or Valkey\n{}",
-            told.join("\n")
+            "nothing to convert; expected a RedisReplication, a RedisFailover, or the values of the redis-ha chart or \
+             Bitnami's Redis or Valkey chart\n{}",
+            details.join("\n")
         );
-    }
-    for pipeline in &mut pipelines {
-        judge(pipeline, &mut omitted);
     }
     Ok(Import {
         pipelines,
         omitted: omitted.0,
     })
-}
-
-/// The objects of a document: a List has several.
-fn objects(document: Value) -> Vec<Map<String, Value>> {
-    let Value::Object(mut object) = document else {
-        return Vec::new();
-    };
-    let kind = object.get("kind").and_then(Value::as_str);
-    if kind.is_none_or(|kind| !kind.ends_with("List")) {
-        return vec![object];
-    }
-    match object.remove("items") {
-        Some(Value::Array(items)) => items.into_iter().flat_map(objects).collect(),
-        Some(_) | None => Vec::new(),
-    }
-}
-
-fn convert(object: Map<String, Value>, name: &str, omitted: &mut Omissions) -> Option<Pipeline> {
-    let word = |key: &str| object.get(key).and_then(Value::as_str).map(str::to_owned);
-    match word("kind") {
-        None if chart::is_known(&object) => Some(chart::read(object, name, omitted)),
-        None => {
-            let first = object.keys().next().cloned().unwrap_or_default();
-            omitted.add(
-                first,
-                "neither a manifest nor values of a chart that is known",
-            );
-            None
-        }
-        Some(kind) if kind == "RedisFailover" => {
-            let mut object = object;
-            for known in ["apiVersion", "kind", "status"] {
-                object.remove(known);
-            }
-            let title = object.get("metadata").and_then(|known| known.get("name"));
-            let title = title.and_then(Value::as_str).unwrap_or_default();
-            let path = format!("RedisFailover/{title}");
-            Some(redis_failover::read(Fields::new(path, object), omitted))
-        }
-        Some(kind) => {
-            let why = "no RedisFailover; apply it by itself if you still need it";
-            omitted.add(kind, why);
-            None
-        }
-    }
-}
-
-/// An image of a server, unless it is too old: then the usual one takes its place, which is told.
-fn recent(image: String, field: String, omitted: &mut Omissions) -> Option<String> {
-    let last = image.rsplit('/').next().unwrap_or_default();
-    let tag = last.split_once(':').map(|(_, tag)| tag);
-    let major = tag.and_then(|tag| tag.split(['.', '-']).next()?.parse::<u32>().ok());
-    if major.is_none_or(|major| major >= 7) {
-        return Some(image);
-    }
-    let why = format!(
-        "{image} is too old: servers are Redis from 7.0 on, or Valkey; {} is used, which reads its data",
-        image::REDIS
-    );
-    omitted.add(field, why);
-    None
-}
-
-/// Takes out what the operator would refuse, where it can do without, and tells what else it will refuse.
-fn judge(pipeline: &mut Pipeline, omitted: &mut Omissions) {
-    let title = pipeline.metadata.name.clone().unwrap_or_default();
-    let problems = |pipeline: &Pipeline| match resolve(pipeline, &Defaults::default()) {
-        Ok(_) => Vec::new(),
-        Err(refusal) => refusal.problems,
-    };
-    let mut spec = pipeline.spec.clone();
-    // From the last line to the first, so that the places before it stay.
-    for problem in problems(pipeline).iter().rev() {
-        let lines = [
-            (
-                "spec.pipeline.customConfig[",
-                &mut spec.pipeline.custom_config,
-            ),
-            ("spec.duke.customConfig[", &mut spec.duke.custom_config),
-        ];
-        for (field, lines) in lines {
-            let place = problem.field.strip_prefix(field);
-            let place = place.and_then(|rest| rest.strip_suffix(']')?.parse::<usize>().ok());
-            if let Some(place) = place.filter(|place| *place < lines.len()) {
-                let line = lines.remove(place);
-                let directive = line.split_whitespace().next().unwrap_or_default();
-                let why = problem.message.trim_end_matches("; remove the line");
-                let why = why.trim_end_matches("; remove it");
-                omitted.add(format!("Pipeline/{title}, {directive}"), why);
-            }
-        }
-    }
-    pipeline.spec = spec;
-    for problem in problems(pipeline) {
-        let why = format!("{}; the operator refuses it as it is", problem.message);
-        omitted.add(format!("Pipeline/{title}, {}", problem.field), why);
-    }
 }
 
 fn without_nulls(value: Value) -> Value {

@@ -66,7 +66,7 @@ impl Kubectl {
 
 fn not_started(error: io::Error) -> anyhow::Error {
     let told = if error.kind() == io::ErrorKind::NotFound {
-        "kubectl is not in the path; add its folder to PATH"
+        "kubectl was not found; add its directory to PATH"
     } else {
         "starting kubectl"
     };

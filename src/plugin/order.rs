@@ -64,7 +64,7 @@ pub(super) fn question(pipeline: &Pipeline, pod: &str) -> anyhow::Result<String>
     let name = pipeline.name_any();
     if Names::new(&name).ordinal(pod).is_none() {
         let example = Names::new(&name).pod(0);
-        bail!("{pod} is no data pod of {name}; they are called like {example}");
+        bail!("{pod} is not a data pod of {name}; expected a name like {example}");
     }
     let conditions = pipeline.status.iter().flat_map(|status| &status.conditions);
     let said = |kind: ConditionType, status: &str| {
@@ -74,16 +74,18 @@ pub(super) fn question(pipeline: &Pipeline, pod: &str) -> anyhow::Result<String>
     if let Some(missing) = said(ConditionType::MasterAvailable, "False") {
         let why = &missing.message;
         if missing.reason != Reason::NeedsDecision.as_str() {
-            bail!("nobody has to choose: {name} waits for something that is still to come: {why}");
+            bail!(
+                "no decision is needed yet, because {name} may still recover without loss: {why}"
+            );
         }
         return Ok(format!(
-            "{name} has no master that takes writes: {why}\n\
-             It is to go on with the data of {pod}. What only others have is lost for good."
+            "{name} has no master: {why}\n\
+             This promotes {pod}. Writes that exist only on other pods are lost permanently."
         ));
     }
     if let Some(loss) = said(ConditionType::DataLost, "True") {
         return Ok(format!(
-            "{}\nThis is to be accepted, with {pod} as master.",
+            "{}\nThis acknowledges the loss, with {pod} as master.",
             loss.message
         ));
     }
@@ -101,9 +103,7 @@ pub(super) fn successor(name: &str, pods: &[Pod]) -> anyhow::Result<String> {
     };
     let replicas = pods.iter().filter_map(PodFacts::of).filter(is_in_sync);
     replicas.map(|pod| pod.name).min().with_context(|| {
-        format!(
-            "no replica of {name} is in sync: kubectl pipeline status {name} says what is wrong"
-        )
+        format!("no replica of {name} is in sync; for details, run: kubectl pipeline status {name}")
     })
 }
 
@@ -122,7 +122,7 @@ pub(super) async fn switch_over(
         return Ok(());
     }
     let why = cluster.last_refusal(seen).await.unwrap_or_default();
-    bail!("{pod} was not made master: {why}")
+    bail!("{pod} was not promoted: {why}")
 }
 
 /// Lets the group go on with the data of one pod, unless another Pipeline has taken its name since it was looked at.
@@ -159,8 +159,8 @@ async fn order(
             Ok(answered) => return Ok(answered),
             Err(error) => format!("pipeline/{name} could not be watched ({error})"),
         },
-        () = tokio::time::sleep(ANSWER_PATIENCE) => "it was not done within a minute".to_owned(),
-        Ok(()) = tokio::signal::ctrl_c() => "it was interrupted".to_owned(),
+        () = tokio::time::sleep(ANSWER_PATIENCE) => "the operator did not finish within a minute".to_owned(),
+        Ok(()) = tokio::signal::ctrl_c() => "the command was interrupted".to_owned(),
     };
     // An operator must not follow it when nobody thinks of it any more.
     let attempts = async {
@@ -174,17 +174,19 @@ async fn order(
     };
     let taken = tokio::select! {
         taken = attempts => taken,
-        () = tokio::time::sleep(TAKE_BACK_PATIENCE) => Err(anyhow!("the API server does not answer")),
+        () = tokio::time::sleep(TAKE_BACK_PATIENCE) => Err(anyhow!("the API server is not responding")),
         Ok(()) = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
     };
     let remedy = format!("kubectl annotate pipeline {name} {annotation}-");
-    if !taken.with_context(|| format!("{why}, and the order may still stand: {remedy}"))? {
+    if !taken.with_context(|| {
+        format!("{why}, and the request may still be pending; withdraw it with: {remedy}")
+    })? {
         bail!(
-            "{why}, but the order was answered or replaced meanwhile; see kubectl pipeline status {name}"
+            "{why}, but the request was already handled or replaced; see kubectl pipeline status {name}"
         );
     }
     bail!(
-        "{why}, and the order was taken back; kubectl pipeline explain {name} may say what it waited for. Does an operator run?"
+        "{why}, so the request was withdrawn; check that the operator is running, then run: kubectl pipeline explain {name}"
     )
 }
 
@@ -304,7 +306,7 @@ mod tests {
         let pipelines = Api::default_namespaced(kube::Client::new(service, "tea"));
         let given = accept_data_loss(&pipelines, &ordered, "pipeline-tea-1").await;
         let said = given.unwrap_err().to_string();
-        assert!(said.contains("the order was taken back"), "{said}");
+        assert!(said.contains("the request was withdrawn"), "{said}");
         server.await.unwrap();
     }
 
@@ -323,7 +325,7 @@ mod tests {
         };
         for (conditions, why) in [
             (well, "nothing to accept"),
-            (waits("TooFewReplicas"), "nobody has to choose"),
+            (waits("TooFewReplicas"), "no decision is needed"),
             (waits("NoMaster"), "pipeline-tea-0 is loading"),
         ] {
             let refusal = question(&tea(&conditions), "pipeline-tea-1")

@@ -7,43 +7,43 @@ use crate::api::condition::Reason;
 pub(super) const REMEDIES: &[(Reason, &str)] = &[
     (
         Reason::InvalidSpec,
-        "correct what is named: kubectl edit pipeline {}",
+        "Correct the spec: kubectl edit pipeline {}",
     ),
     (
         Reason::DirectiveRefused,
-        "correct what is named: kubectl edit pipeline {}",
+        "Correct the spec: kubectl edit pipeline {}",
     ),
     (
         Reason::PodsStuck,
-        "mend what is named; the pod goes on by itself then",
+        "Fix the error above. The pod will then start automatically.",
     ),
     (
         Reason::NeedsDecision,
-        "bring back what is missing, or choose whose data is kept: kubectl pipeline accept-data-loss {} POD",
+        "Restore the missing pod or volume. If that is impossible, choose the data to keep: kubectl pipeline accept-data-loss {} POD",
     ),
     (
         Reason::NoMaster,
-        "bring back what is missing; the group goes on by itself then",
+        "The group recovers automatically once the pods it is waiting for are available.",
     ),
     (
         Reason::MasterUnreachable,
-        "see what it says: kubectl pipeline logs {} --data",
+        "Check the server logs: kubectl pipeline logs {} --data",
     ),
     (
         Reason::NoMajority,
-        "see whether their nodes live, and what they say: kubectl pipeline logs {} --dukes",
+        "Check the Dukes' nodes and logs: kubectl pipeline logs {} --dukes",
     ),
     (
         Reason::Blocked,
-        "mend what is named; it is tried again by itself",
+        "Fix the error above. The operator retries automatically.",
     ),
     (
         Reason::ForeignObject,
-        "delete or rename the other object, or give the Pipeline another name",
+        "Rename or remove the conflicting object, or use another Pipeline name.",
     ),
     (
         Reason::Contested,
-        "stop whoever changes it; the operator puts it back by itself then",
+        "Stop the controller or webhook that changes the object. The operator will then restore it.",
     ),
 ];
 
@@ -62,18 +62,22 @@ pub(super) const PASSING: &[Reason] = &[
     Reason::TooFewReplicas,
 ];
 
-/// A line with what to do about a reason of the Pipeline `name`; empty if its message says that.
-pub(super) fn advice(reason: &str, name: &str) -> String {
-    let remedy = remedy(reason).map(|remedy| remedy.replace("{}", name));
-    remedy.map_or_else(String::new, |remedy| format!("  -> {remedy}\n"))
-}
-
-/// The same as it stands in the table.
-pub(super) fn remedy(reason: &str) -> Option<&'static str> {
+/// The remedy for a reason of the Pipeline `name`; `None` if the condition's message contains it.
+///
+/// `settling` names a data pod that is starting or stopping. Its data may still become available,
+/// so the remedy must not discard it.
+pub(super) fn remedy(reason: &str, name: &str, settling: Option<&str>) -> Option<String> {
+    if let Some(pod) = settling
+        && reason == Reason::NeedsDecision.as_str()
+    {
+        return Some(format!(
+            "Wait for {pod}, which is starting or stopping and may hold newer data."
+        ));
+    }
     let mut known = REMEDIES.iter();
     if let Some((_, remedy)) = known.find(|(known, _)| known.as_str() == reason) {
-        return Some(remedy);
+        return Some(remedy.replace("{}", name));
     }
     let passes = PASSING.iter().any(|known| known.as_str() == reason);
-    passes.then_some("this passes by itself")
+    passes.then(|| "This normally resolves without action.".to_owned())
 }

@@ -2,7 +2,7 @@
 //!
 //! [`Overview`] is what programs are given; people read the same as text.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::{
     api::core::v1::Pod,
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
@@ -11,17 +11,20 @@ use kube::ResourceExt as _;
 use serde::Serialize;
 
 use super::{
-    remedy::advice,
+    remedy::remedy,
     table::{age, columns},
 };
 use crate::{
     api::{
-        Node, Phase, Pipeline, PipelineStatus,
+        Node, Phase, Pipeline, PipelineStatus, SyncProgress,
         condition::ConditionType,
         label::{self, Component},
     },
     controller::observe::PodFacts,
 };
+
+/// A pod whose containers have not started after this long is considered stuck.
+const START_MAX: SignedDuration = SignedDuration::from_mins(5);
 
 /// A Pipeline and its pods at one moment.
 #[derive(Clone, Debug, Serialize)]
@@ -81,6 +84,9 @@ pub(super) struct PodLine {
     node: Option<String>,
     /// What is to be known beyond that.
     pub(super) state: String,
+    /// Present while its server receives or loads data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) sync: Option<SyncProgress>,
     #[serde(skip)]
     pub(super) facts: PodFacts,
     /// Since when it has been ready, or not.
@@ -143,7 +149,7 @@ impl Overview {
             } = condition;
             format!(
                 "{type_} ({reason}): {message}\n{}",
-                advice(reason, &self.name)
+                self.advice(reason, now)
             )
         });
         let parts = [
@@ -156,18 +162,31 @@ impl Overview {
         parts.join("\n")
     }
 
+    /// The remedy for a condition's reason; `None` if its message contains it.
+    pub(super) fn remedy(&self, reason: &str, now: Timestamp) -> Option<String> {
+        let mut data = self.pods.iter().filter(|pod| pod.role != DUKE);
+        let settling = data.find(|pod| pod.is_settling(now));
+        remedy(reason, &self.name, settling.map(|pod| pod.name.as_str()))
+    }
+
+    /// The remedy as a line of output, or an empty string.
+    pub(super) fn advice(&self, reason: &str, now: Timestamp) -> String {
+        let remedy = self.remedy(reason, now);
+        remedy.map_or_else(String::new, |remedy| format!("  -> {remedy}\n"))
+    }
+
     /// How it is in a line, and whether that is news.
     pub(super) fn headline(&self) -> String {
         let Self {
             namespace, name, ..
         } = self;
-        let phase = self.phase.map_or("not looked at yet", Phase::as_str);
+        let phase = self.phase.map_or("not reconciled yet", Phase::as_str);
         let reason = self.reason.as_ref();
         let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
         let news = if self.is_current {
             ""
         } else {
-            "Its spec was changed; the operator has not looked at it yet.\n"
+            "The operator has not processed the latest spec yet.\n"
         };
         format!("{namespace}/{name} is {phase}{reason}\n{news}")
     }
@@ -176,20 +195,20 @@ impl Overview {
         let Some(master) = &self.master else {
             let last = self.last_master.as_ref();
             let last = last.map_or_else(String::new, |last| format!("; the last one was {last}"));
-            return format!("Nobody is master{last}.\n");
+            return format!("There is no master{last}.\n");
         };
         let address = master.address.as_deref().unwrap_or("an unknown address");
         let since = master.since.as_ref().map(|since| {
-            let before = master.before.as_deref().unwrap_or("nobody");
+            let before = master.before.as_deref().unwrap_or("none");
             let epoch = master.epoch.unwrap_or(0);
             let age = age(since.0, now);
-            format!(", for {age}; before it {before} was (epoch {epoch})")
+            format!(", for {age} (epoch {epoch}, previous master: {before})")
         });
         let since = since.unwrap_or_default();
         let why = master
             .cause
             .as_ref()
-            .map(|cause| format!("The reason then: {cause}.\n"));
+            .map(|cause| format!("Cause of the last change: {cause}.\n"));
         format!(
             "{} is master, at {address}{since}.\n{}",
             master.pod,
@@ -209,7 +228,7 @@ impl Overview {
             return dukes;
         }
         format!(
-            "{dukes}Still to be replaced: {}.\n",
+            "{dukes}Pending restart: {}.\n",
             self.pending_restart.join(", ")
         )
     }
@@ -283,22 +302,39 @@ impl PodLine {
             created: created.clone(),
             node: facts.node.clone(),
             state: state(&facts, is_duke, node),
+            sync: node.and_then(|node| node.sync.clone()),
             since: since.or(created),
             facts,
         })
+    }
+
+    /// Whether the pod is starting, loading data or stopping, and is not stuck.
+    fn is_settling(&self, now: Timestamp) -> bool {
+        let facts = &self.facts;
+        if facts.terminating {
+            return !facts.is_overdue(now);
+        }
+        let created = self.created.as_ref();
+        let is_new = created.is_some_and(|at| now.duration_since(at.0) < START_MAX);
+        let is_starting = is_new && !facts.is_running() && !facts.is_over();
+        facts.trouble.is_none() && (is_starting || self.sync.is_some())
     }
 }
 
 /// What is to be known of a pod beyond its columns.
 fn state(facts: &PodFacts, is_duke: bool, node: Option<&Node>) -> String {
     if facts.terminating {
-        return "is being stopped".to_owned();
+        return "terminating".to_owned();
     }
     if let Some(trouble) = &facts.trouble {
         return trouble.clone();
     }
     if facts.is_ready_in_vain() {
-        return "is cut off from its group".to_owned();
+        return "partitioned from its group".to_owned();
+    }
+    if let Some(SyncProgress { stage, percent }) = node.and_then(|node| node.sync.as_ref()) {
+        let percent = percent.map_or_else(String::new, |percent| format!(" ({percent}%)"));
+        return format!("not in sync, {} data{percent}", stage.to_lowercase());
     }
     let is_master = facts.role.as_deref() == Some(label::ROLE_MASTER);
     // That is what a replica's readiness means.
@@ -312,7 +348,7 @@ fn state(facts: &PodFacts, is_duke: bool, node: Option<&Node>) -> String {
     if lag > 0 {
         format!("{known}, {} MiB behind", lag >> 20)
     } else if link_up == Some(false) {
-        format!("{known}, not connected to the master or copying its data")
+        format!("{known}, replication link down")
     } else {
         known.to_owned()
     }
@@ -398,6 +434,48 @@ mod tests {
             pod("pipeline-oolong-0", "pipeline", Some("replica"), true),
         ];
         insta::assert_snapshot!(shown(&status, &pods));
+    }
+
+    #[test]
+    fn a_full_sync_shows_its_stage_and_progress() {
+        let pods = [pod("pipeline-oolong-0", "pipeline", None, false)];
+        for (sync, expected) in [
+            (
+                json!({ "stage": "Loading", "percent": 40 }),
+                "loading data (40%)\n",
+            ),
+            (json!({ "stage": "Transferring" }), "transferring data\n"),
+        ] {
+            let node = json!({ "pod": "pipeline-oolong-0", "revision": "", "sync": sync });
+            let text = shown(&json!({ "nodes": [node] }), &pods);
+            assert!(text.contains(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn data_loss_is_not_suggested_while_a_data_pod_is_starting_or_stopping() {
+        let mut status = json!({ "conditions": [{
+            "type": "MasterAvailable", "status": "False", "reason": "NeedsDecision",
+            "message": "", "lastTransitionTime": NOW,
+        }] });
+        let long_ago = "2026-12-20T11:00:00Z";
+        for (component, phase, field, time, is_suggested) in [
+            ("pipeline", "Pending", "creationTimestamp", NOW, false),
+            ("pipeline", "Pending", "creationTimestamp", long_ago, true),
+            ("pipeline", "Running", "deletionTimestamp", NOW, false),
+            ("pipeline", "Running", "deletionTimestamp", long_ago, true),
+            ("pipeline", "Running", "creationTimestamp", NOW, true),
+            ("duke", "Pending", "creationTimestamp", NOW, true),
+        ] {
+            let mut pod = pod("one", component, None, false);
+            pod["status"]["phase"] = json!(phase);
+            pod["metadata"][field] = json!(time);
+            let text = shown(&status, &[pod]);
+            assert_eq!(text.contains("accept-data-loss"), is_suggested, "{text}");
+        }
+        status["nodes"] = json!([{ "pod": "one", "revision": "", "sync": { "stage": "Loading" } }]);
+        let text = shown(&status, &[pod("one", "pipeline", None, false)]);
+        assert!(text.contains("-> Wait for one"), "{text}");
     }
 
     #[test]

@@ -65,7 +65,7 @@ impl View {
                 None
             }
             Ok(Err(error)) => Some(format!("{error:#}")),
-            Err(_) => Some("the API server does not answer".to_owned()),
+            Err(_) => Some("the API server is not responding".to_owned()),
         };
         self.read = Instant::now();
     }
@@ -73,7 +73,9 @@ impl View {
     fn text(&self, now: Timestamp) -> String {
         let screen = self.overview.text(now);
         match &self.doubt {
-            Some(doubt) => terminal::fitted(format!("This may be old: {doubt}\n\n{screen}")),
+            Some(doubt) => {
+                terminal::fitted(format!("This may be out of date: {doubt}\n\n{screen}"))
+            }
             None => terminal::coloured(terminal::fitted(screen), self.overview.phase),
         }
     }

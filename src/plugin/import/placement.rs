@@ -1,56 +1,122 @@
-//! Where pods may run: node selectors, which a Pipeline has as node affinity, and rules about other pods. Pure.
+//! Converts scheduling rules. Selectors that match the old pods must not be copied: they would keep
+//! the new pods away from the old ones instead of from each other.
 
-use std::collections::BTreeMap;
+use serde_json::{Value, json};
 
-use k8s_openapi::api::core::v1::{Affinity, NodeSelectorRequirement, NodeSelectorTerm};
+use super::{
+    conversion::Conversion,
+    tree::{self, join},
+};
+use crate::api::label::{self, Component};
 
-use super::fields::{Fields, Omissions};
+const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
-const BESIDE: &str = "it selects pods by their labels, those of the old group as a rule, and would replace the spreading \
-                      over nodes that a Pipeline has by itself; write what you need besides into the Pipeline's affinity";
-
-/// Takes the fields `affinity` and `nodeSelector`, without rules about other pods.
-pub(super) fn take(fields: &mut Fields, omitted: &mut Omissions) -> Option<Affinity> {
-    let mut affinity: Option<Affinity> = fields.take("affinity", omitted);
-    if let Some(affinity) = &mut affinity {
-        let has_rules = affinity.pod_affinity.take().is_some();
-        if affinity.pod_anti_affinity.take().is_some() || has_rules {
-            let path = fields.path("affinity");
-            omitted.add(format!("{path}.podAffinity, podAntiAffinity"), BESIDE);
+/// Converts the scheduling fields of the section `from`.
+pub(super) fn convert(job: &mut Conversion, from: &str, pods: Component) {
+    let to = pods.as_str();
+    let template = join(to, "podTemplate.spec");
+    job.copy_keys(from, to, "tolerations hardAntiAffinity");
+    job.copy_keys(
+        from,
+        &template,
+        "nodeSelector priorityClassName schedulerName",
+    );
+    affinity(job, &join(from, "affinity"), pods);
+    let path = join(from, "topologySpreadConstraints");
+    if let Some(mut constraints) = job.take::<Vec<Value>>(&path) {
+        for constraint in &mut constraints {
+            // The operator then selects the group's own pods.
+            tree::remove(constraint, "labelSelector");
         }
+        job.set_checked(
+            &path,
+            &join(&template, "topologySpreadConstraints"),
+            &constraints.into(),
+        );
     }
-    with_selector(affinity, fields.take("nodeSelector", omitted))
 }
 
-/// The same demands as node affinity: each of its alternatives has to meet them, too.
-fn with_selector(
-    affinity: Option<Affinity>,
-    selector: Option<BTreeMap<String, String>>,
-) -> Option<Affinity> {
-    let Some(selector) = selector.filter(|labels| !labels.is_empty()) else {
-        return affinity.filter(|affinity| *affinity != Affinity::default());
-    };
-    let demands: Vec<NodeSelectorRequirement> = selector
-        .into_iter()
-        .map(|(key, value)| NodeSelectorRequirement {
-            key,
-            operator: "In".to_owned(),
-            values: Some(vec![value]),
-        })
-        .collect();
-    let mut affinity = affinity.unwrap_or_default();
-    let nodes = affinity.node_affinity.get_or_insert_default();
-    let required = nodes
-        .required_during_scheduling_ignored_during_execution
-        .get_or_insert_default();
-    if required.node_selector_terms.is_empty() {
-        required
-            .node_selector_terms
-            .push(NodeSelectorTerm::default());
+/// Gives the Dukes the data pods' nodes, for sources without separate Sentinel pods.
+pub(super) fn share_with_dukes(job: &mut Conversion) {
+    for path in [
+        "tolerations",
+        "affinity.nodeAffinity",
+        "podTemplate.spec.nodeSelector",
+        "podTemplate.spec.priorityClassName",
+    ] {
+        job.set(
+            &join("duke", path),
+            job.result(&join("pipeline", path)).cloned(),
+        );
     }
-    for term in &mut required.node_selector_terms {
-        let known = term.match_expressions.get_or_insert_default();
-        known.extend(demands.iter().cloned());
+}
+
+/// Converts the `Affinity` at `from`.
+pub(super) fn affinity(job: &mut Conversion, from: &str, pods: Component) {
+    let to = join(pods.as_str(), "affinity");
+    let name = job.metadata["name"].as_str().unwrap_or_default().to_owned();
+    job.copy_keys(from, &to, "nodeAffinity");
+    for (kind, strength) in [
+        ("podAffinity", REQUIRED),
+        ("podAffinity", PREFERRED),
+        ("podAntiAffinity", REQUIRED),
+        ("podAntiAffinity", PREFERRED),
+    ] {
+        let path = format!("{from}.{kind}.{strength}");
+        let mut kept = Vec::new();
+        for mut rule in job.take::<Vec<Value>>(&path).unwrap_or_default() {
+            let selector = if strength == REQUIRED {
+                "labelSelector"
+            } else {
+                "podAffinityTerm.labelSelector"
+            };
+            let selected = tree::get(&rule, selector).and_then(|it| old_pods(it, &name));
+            if selected.is_none() {
+                kept.push(rule);
+            } else if kind == "podAffinity" || selected != Some(pods) {
+                job.omit(
+                    &path,
+                    format!(
+                        "a rule appears to select the old pods; rewrite it with the label {}",
+                        label::PIPELINE
+                    ),
+                );
+            } else if rule["topologyKey"] == "kubernetes.io/hostname" {
+                job.set(&join(pods.as_str(), "hardAntiAffinity"), true);
+            } else {
+                tree::remove(&mut rule, selector);
+                tree::insert(
+                    &mut rule,
+                    selector,
+                    json!({ "matchLabels": label::selector(&name, pods) }),
+                );
+                kept.push(rule);
+            }
+        }
+        if !kept.is_empty() {
+            job.set_checked(&path, &format!("{to}.{kind}.{strength}"), &kept.into());
+        }
     }
-    Some(affinity)
+}
+
+/// Which of the old pods a selector refers to, judging by the names in it.
+fn old_pods(selector: &Value, name: &str) -> Option<Component> {
+    let text = selector.to_string();
+    if text.contains("sentinel") {
+        return Some(Component::Duke);
+    }
+    let words = [
+        "redis",
+        "valkey",
+        "\"master\"",
+        "\"primary\"",
+        "\"replica\"",
+        "\"node\"",
+        &format!("\"{name}\""),
+    ];
+    words
+        .iter()
+        .any(|word| text.contains(word))
+        .then_some(Component::Data)
 }

@@ -2,6 +2,8 @@
 
 use super::*;
 
+mod sources;
+
 /// What is printed, and what is told beside it.
 fn shown(text: &str) -> String {
     let import = read(text, "shop").unwrap();
@@ -48,7 +50,7 @@ spec:
           accessModes: [ReadWriteOnce]
           resources: { requests: { storage: 10Gi } }
     nodeSelector: { disk: fast }
-    exporter: { enabled: true, env: [{ name: A, value: canary }] }
+    exporter: { enabled: true, env: [{ name: A, value: b }] }
     hostNetwork: false
     extraVolumes: [{ name: x, emptyDir: {} }]
   sentinel:
@@ -88,7 +90,7 @@ fn line_ends_of_windows_lists_and_several_documents_are_read() {
     let omitted: Vec<String> = import.omitted.iter().map(ToString::to_string).collect();
     assert_eq!(
         omitted,
-        ["ConfigMap: no RedisFailover; apply it by itself if you still need it"]
+        ["ConfigMap: this kind is not converted; apply it separately if you still need it"]
     );
     assert!(!import.yaml().unwrap().contains('\r'));
 }
@@ -102,7 +104,7 @@ fn what_is_no_manifest_is_refused_with_what_would_be_one() {
             "{text}: {said}"
         );
     }
-    assert!(refusal("kind: Service\n").contains("Service: no RedisFailover"));
+    assert!(refusal("kind: Service\n").contains("Service: this kind is not converted"));
     let said = refusal("kind: [\n");
     assert!(said.contains("reading YAML"), "{said}");
 }
@@ -172,12 +174,12 @@ fn what_a_chart_leaves_open_costs_no_data_and_is_told() {
         (
             "replica: { persistence: { enabled: false } }\nmaster: { persistence: { size: 5Gi } }",
             "storage: 5Gi",
-            "replica.persistence: all data pods of a Pipeline are alike",
+            "replica.persistence: all data pods are identical",
         ),
         (
             "master: { persistence: { enabled: false } }\nreplica: { persistence: { size: 5Gi } }",
             "storage: 5Gi",
-            "master.persistence: all data pods of a Pipeline are alike",
+            "master.persistence: all data pods are identical",
         ),
         (
             "image: { repository: bitnami/redis, tag: 6.2.7-debian-10-r0 }",
@@ -187,17 +189,17 @@ fn what_a_chart_leaves_open_costs_no_data_and_is_told() {
         (
             "image: { registry: mirror.example.com, repository: bitnami/redis }",
             "kind: Pipeline",
-            "image.registry: name the image in your registry",
+            "image.registry: the official image is used",
         ),
         (
             "image: { repository: bitnami/redis }",
             "auth: {}",
-            "auth.password: another one is made",
+            "auth.password: a new password is generated",
         ),
         (
             "replica: { replicaCount: 3 }",
             "kind: Pipeline",
-            "image.repository: taken for values of the chart for Redis",
+            "image.repository: assumed to be Bitnami's Redis chart",
         ),
     ] {
         let shown = shown(values);

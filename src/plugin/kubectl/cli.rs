@@ -46,8 +46,7 @@ impl Login {
         let password = value("password");
         if password.as_ref().is_some_and(|bytes| bytes.contains(&0)) {
             bail!(
-                "the password holds a zero byte, which redis-cli takes from nobody; give the group another one beside \
-                 it: docs/passwords.md"
+                "the password contains a zero byte, which redis-cli cannot send; list another password first in spec.auth.secret.keys"
             );
         }
         Ok(Self {

@@ -1,13 +1,38 @@
 //! What the charts write into `redis.conf`. All data pods of a Pipeline have the same. Pure.
 
-use crate::plugin::import::fields::Omissions;
+use serde_json::Value;
+
+use crate::plugin::import::{conversion::Conversion, omission::Omissions, server, tree};
 
 /// What the charts write unless the values say otherwise.
 const COMMON: &str = "appendonly yes\nsave \"\"";
 
+/// Converts the configuration files and server flags.
+pub(super) fn convert(job: &mut Conversion, master: &str) {
+    // An empty value replaces the default too.
+    let is_set = job.peek("commonConfiguration").is_some();
+    let common = is_set.then(|| server::directives(job, "commonConfiguration").join("\n"));
+    let [of_master, of_replicas] = [master, "replica"].map(|section| {
+        let mut text = server::directives(job, &tree::join(section, "configuration")).join("\n");
+        let flags: Vec<Value> = job
+            .take(&tree::join(section, "extraFlags"))
+            .unwrap_or_default();
+        for flag in flags.iter().map(tree::text) {
+            match flag.strip_prefix("--") {
+                Some(directive) => text.extend(["\n", directive]),
+                None if flag.is_empty() => text.push_str(" \"\""),
+                None => text.extend([" ", &flag]),
+            }
+        }
+        Some(text)
+    });
+    let lines = merge(common, of_master, of_replicas, &mut job.omitted);
+    job.set("pipeline.customConfig", lines);
+}
+
 /// The lines for all servers, the later ones counting. Of what the master and the replicas had differently the replicas' word
 /// counts, but data that was written to disks goes on to be.
-pub(super) fn merge(
+fn merge(
     common: Option<String>,
     of_master: Option<String>,
     of_replicas: Option<String>,
@@ -19,6 +44,7 @@ pub(super) fn merge(
         of_replicas.unwrap_or_default(),
     );
     let (of_master, mut of_replicas) = (lines(&of_master), lines(&of_replicas));
+    of_replicas.retain(|line| !of_master.contains(line));
     for line in &of_master {
         let differs = |other: &String| name(other) == name(line) && other != line;
         if !of_replicas.iter().any(differs) {
@@ -26,13 +52,11 @@ pub(super) fn merge(
         }
         let counts = if persists(line) {
             of_replicas.retain(|other| !differs(other));
-            "the master's, which keeps data on disks"
+            "the master's value is used, because it persists data"
         } else {
-            "the replicas'"
+            "the replicas' value is used"
         };
-        let why = format!(
-            "all data pods of a Pipeline are alike, and the replicas had another: {counts} counts"
-        );
+        let why = format!("differs between master and replicas; {counts}");
         omitted.add(format!("configuration, {}", name(line)), why);
     }
     let all = lines(&common).into_iter().chain(of_master);

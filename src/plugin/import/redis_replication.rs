@@ -1,0 +1,200 @@
+//! Converts a `RedisReplication` of OT-CONTAINER-KIT's operator, with its `RedisSentinel`.
+
+use serde_json::{Value, json};
+
+use super::{
+    conversion::Conversion,
+    manifest, placement, pods, server,
+    tree::{self, join},
+};
+use crate::api::{MASTER_NAME, label::Component};
+
+/// Defaults, and settings of the old workloads and images.
+const UNNEEDED: &str = "updateStrategy podManagementPolicy ignoreAnnotations minReadySeconds livenessProbe readinessProbe pdb \
+    serviceType=ClusterIP whenScaled=Retain whenDeleted=Retain redisExporter.image redisExporter.port=9121 sentinel.image \
+    sentinel.imagePullPolicy redisPort=6379 redisReplicationName redisReplicationPassword resolveHostnames announceHostnames \
+    quorum=2 parallelSyncs=1 failoverTimeout=10000 downAfterMilliseconds=5000";
+
+const UNSUPPORTED: &[(&str, &str)] = &[
+    (
+        "additionalRedisConfig additionalSentinelConfig",
+        "this ConfigMap is not in the input; copy its directives to customConfig",
+    ),
+    ("acl", "declare each user in spec.auth.users"),
+    ("service", server::EXPOSED),
+    ("initContainer", "add it to podTemplate.spec.initContainers"),
+    (
+        "persistentVolumeClaimRetentionPolicy",
+        "PVCs are kept; see spec.pipeline.storage.keepAfterDeletion",
+    ),
+];
+
+/// Embeds each `RedisSentinel` in the `RedisReplication` that it monitors.
+pub(super) fn with_sentinels(objects: Vec<Value>) -> Vec<Value> {
+    let (sentinels, mut rest): (Vec<_>, Vec<_>) = objects
+        .into_iter()
+        .partition(|it| it["kind"] == "RedisSentinel");
+    for sentinel in sentinels {
+        let is_monitored = |it: &&mut Value| {
+            it["kind"] == "RedisReplication"
+                && it["metadata"]["name"]
+                    == sentinel["spec"]["redisSentinelConfig"]["redisReplicationName"]
+                && it["metadata"]["namespace"] == sentinel["metadata"]["namespace"]
+        };
+        let Some(replication) = rest.iter_mut().find(is_monitored) else {
+            rest.push(sentinel);
+            continue;
+        };
+        let mut spec = sentinel["spec"].clone();
+        let mut embedded = json!({ "masterGroupName": "myMaster", "size": tree::remove(&mut spec, "clusterSize") });
+        let parts =
+            ["kubernetesConfig", "redisSentinelConfig"].map(|key| tree::remove(&mut spec, key));
+        for part in parts
+            .into_iter()
+            .flatten()
+            .chain([spec])
+            .filter(Value::is_object)
+        {
+            tree::merge(&mut embedded, part);
+        }
+        tree::insert(replication, "spec.sentinel", embedded);
+    }
+    rest
+}
+
+pub(super) fn convert(origin: String, object: Value) -> Conversion {
+    let mut job = manifest::start(origin, object);
+    job.prune(UNNEEDED);
+    section(&mut job, "spec", Component::Data);
+    if job.peek("spec.sentinel").is_some() {
+        sentinel(&mut job);
+    } else {
+        placement::share_with_dukes(&mut job);
+    }
+    data(&mut job);
+    job.reject(UNSUPPORTED);
+    job.reject(pods::UNSUPPORTED);
+    job
+}
+
+fn data(job: &mut Conversion) {
+    job.copy("spec.clusterSize", "pipeline.replicas");
+    job.copy_keys("spec", "pipeline", "terminationGracePeriodSeconds");
+    job.copy_keys(
+        "spec.kubernetesConfig",
+        "pipeline",
+        "resources imagePullPolicy",
+    );
+    job.copy(
+        "spec.kubernetesConfig.service.annotations",
+        "services.master.annotations",
+    );
+    job.copy(
+        "spec.redisConfig.maxMemoryPercentOfLimit",
+        "pipeline.memory.maxMemoryPercent",
+    );
+    pods::pull_secrets(job, "spec.kubernetesConfig.imagePullSecrets");
+    let from = "spec.kubernetesConfig.image";
+    match job.text(from).unwrap_or_default() {
+        name if name.is_empty() || name.contains("opstree/") => {
+            server::official_image(job, from, name.contains("valkey"), server::tag(&name));
+        }
+        name => server::image(job, from, &name),
+    }
+    if let Some(name) = job.text("spec.kubernetesConfig.redisSecret.name") {
+        job.set("auth.secret.name", name);
+        let key = job.text("spec.kubernetesConfig.redisSecret.key");
+        job.set("auth.secret.keys", key.map(|key| json!([key])));
+    }
+    if job.peek("spec.TLS").is_some_and(|it| !tree::is_empty(it)) {
+        server::tls(
+            job,
+            "spec.TLS.secret.secretName",
+            ["spec.TLS.cert", "spec.TLS.key", "spec.TLS.ca"],
+            "Optional",
+        );
+    }
+    server::claim_template(job, "spec.storage.volumeClaimTemplate");
+    job.copy(
+        "spec.storage.keepAfterDelete",
+        "pipeline.storage.keepAfterDeletion",
+    );
+    // That operator enables the AOF whenever there is a volume.
+    if job.result(server::CLAIM).is_some() {
+        job.set("pipeline.customConfig", json!(["appendonly yes"]));
+    }
+    server::copy_directives(job, "spec.redisConfig.dynamicConfig", "pipeline");
+}
+
+fn sentinel(job: &mut Conversion) {
+    let from = "spec.sentinel";
+    section(job, from, Component::Duke);
+    job.copy_keys(from, "duke", "resources imagePullSecrets");
+    server::duke_count(job, "spec.sentinel.size");
+    server::master_name(job, "spec.sentinel.masterGroupName", MASTER_NAME);
+    server::sentinel_settings(job, from);
+    if let Some(secret) = job.take::<Value>("spec.sentinel.redisSecret") {
+        if job.peek("spec.kubernetesConfig.redisSecret") == Some(&secret) {
+            job.set("auth.discovery", "Password");
+        } else {
+            job.omit(
+                "spec.sentinel.redisSecret",
+                "Dukes cannot have a separate password; see spec.auth.discovery",
+            );
+        }
+    }
+}
+
+/// The fields that servers and Sentinels have in common.
+fn section(job: &mut Conversion, from: &str, kind: Component) {
+    let to = kind.as_str();
+    placement::convert(job, from, kind);
+    pods::copy(
+        job,
+        from,
+        kind,
+        &[
+            ("podSecurityContext", "securityContext"),
+            ("serviceAccountName", "serviceAccountName"),
+            ("storage.volumeMount.volume", "volumes"),
+        ],
+    );
+    pods::container(
+        job,
+        from,
+        (kind, to),
+        &[
+            ("securityContext", "securityContext"),
+            ("env", "env"),
+            ("storage.volumeMount.mountPath", "volumeMounts"),
+        ],
+    );
+    let path = join(from, "sidecars");
+    if let Some(mut sidecars) = job.take::<Vec<Value>>(&path) {
+        for sidecar in &mut sidecars {
+            if let Some(mounts) = tree::remove(sidecar, "mountPath") {
+                tree::insert(sidecar, "volumeMounts", mounts);
+            }
+        }
+        job.set_checked(
+            &path,
+            &join(to, "podTemplate.spec.containers"),
+            &sidecars.into(),
+        );
+    }
+    let exporter = join(from, "redisExporter");
+    if job.is_enabled(&exporter, false) {
+        job.set(&join(to, "exporter.enabled"), true);
+        job.copy_keys(
+            &exporter,
+            &join(to, "exporter"),
+            "resources imagePullPolicy env",
+        );
+        pods::container(
+            job,
+            &exporter,
+            (kind, "exporter"),
+            &[("securityContext", "securityContext")],
+        );
+    }
+}
