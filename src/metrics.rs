@@ -91,37 +91,37 @@ impl Metrics {
         let to = &mut self.registry;
         to.register(
             "leading",
-            "1 on the replica that works, 0 on a standby",
+            "1 on the leader, 0 on a standby",
             self.leading.clone(),
         );
         to.register(
             "reconciles",
-            "Reconciles by how they ended",
+            "Reconciles, by outcome",
             self.reconciles.clone(),
         );
         to.register(
             "reconcile_duration_seconds",
-            "How long a reconcile takes, questions to servers included",
+            "Reconcile duration, including queries to servers and Dukes",
             self.duration.clone(),
         );
         to.register(
             "steps",
-            "Steps carried out, by kind and outcome",
+            "Reconcile steps executed, by step and outcome",
             self.steps.clone(),
         );
         to.register(
             "announce_duration_seconds",
-            "From a Duke's +switch-master to slices, labels and status",
+            "Time from +switch-master until EndpointSlices, labels and status are updated",
             self.announce.clone(),
         );
         to.register(
             "api_requests",
-            "Answers of the API server by HTTP status; without one where none came",
+            "Kubernetes API requests, by HTTP status code; the code is empty if there was no response",
             self.api_requests.clone(),
         );
         let version = env!("CARGO_PKG_VERSION");
         let build = Info::new(BuildLabels { version });
-        to.register("build", "The version of the operator", build);
+        to.register("build", "Operator version", build);
         to.register_collector(Box::new(self.pipelines.clone()));
     }
 
@@ -250,6 +250,24 @@ mod tests {
         assert_eq!(value("pipeline_master_present"), Some("1"));
         assert_eq!(value("pipeline_certificate_expiry_timestamp_seconds"), None);
         assert!(text.contains("phase=\"Ready\"") && !text.contains("phase=\"FailingOver\""));
+    }
+
+    #[test]
+    fn a_reason_is_exported_only_while_its_condition_is_false() {
+        let metrics = Metrics::new();
+        let exported = |holds: &str, reason: &str| {
+            let status = status(serde_json::json!({ "conditions": [{
+                "type": "MemorySafe", "status": holds, "reason": reason, "message": "",
+                "lastTransitionTime": "2026-12-20T20:00:00Z",
+            }] }));
+            metrics.show("tea", "oolong", &status, None);
+            metrics.text()
+        };
+        let text = exported("False", "OOMKilled");
+        let sample = "condition=\"MemorySafe\",reason=\"OOMKilled\"} 1\n";
+        assert!(text.contains(sample), "{text}");
+        let text = exported("True", "AsWanted");
+        assert!(!text.contains("reason="), "{text}");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-# Has Prometheus' operator scrape the operator of example/operator.yaml, on whose metrics most alerts rest.
+# Scrapes the operator installed by example/operator.yaml. Most alerts need its metrics.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

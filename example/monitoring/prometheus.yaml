@@ -1,9 +1,9 @@
-# A configuration of Prometheus that scrapes the operator, all Dukes, agents and exporters. It needs an account that may list pods.
+# Scrapes the operator, Dukes, agents and exporters. Prometheus needs permission to list and watch pods.
 rule_files:
   - alerts.yaml
 scrape_configs:
   - job_name: pipelineoperator
-    # What the operator says of a Pipeline stays under that Pipeline's namespace.
+    # Keep each Pipeline's namespace label instead of the operator's.
     honor_labels: true
     kubernetes_sd_configs:
       - role: pod

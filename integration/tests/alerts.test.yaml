@@ -84,56 +84,56 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
-              summary: A master of Pipeline tea/oolong lets its clients' writes wait, since neither Dukes nor replicas stand by it.
+              summary: A master of Pipeline tea/oolong has paused writes because it lost a majority of the Dukes and a replica.
               runbook_url: docs/runbooks/PipelineHoldsWrites.md
       - eval_time: 30m
         alertname: PipelineHasNoMaster
         exp_alerts:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
-              summary: Pipeline tea/oolong takes no writes, since none of its pods is master.
+              summary: Pipeline tea/oolong has no master and cannot accept writes.
               runbook_url: docs/runbooks/PipelineHasNoMaster.md
       - eval_time: 0m
         alertname: PipelineLostData
         exp_alerts:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
-              summary: Pipeline tea/oolong goes on with less data than it had, and nobody has accepted that yet.
+              summary: Pipeline tea/oolong lost data, and the loss has not been acknowledged.
               runbook_url: docs/runbooks/PipelineLostData.md
       - eval_time: 30m
         alertname: PipelineDukesHaveNoMajority
         exp_alerts:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
-              summary: If the master of Pipeline tea/oolong fails now, nobody replaces it, since too few of its Dukes agree.
+              summary: Pipeline tea/oolong cannot fail over because its Dukes have no majority.
               runbook_url: docs/runbooks/PipelineDukesHaveNoMajority.md
       - eval_time: 30m
         alertname: PipelineIsDegraded
         exp_alerts:
           - exp_labels: { severity: warning, namespace: tea, pipeline: oolong, phase: Degraded }
             exp_annotations:
-              summary: Pipeline tea/oolong has been Degraded for ten minutes and needs a person.
+              summary: Pipeline tea/oolong has been Degraded for ten minutes.
               runbook_url: docs/runbooks/PipelineIsDegraded.md
       - eval_time: 30m
         alertname: PipelineReplicasAreBehind
         exp_alerts:
           - exp_labels: { severity: warning, namespace: tea, pipeline: oolong }
             exp_annotations:
-              summary: Fewer replicas of Pipeline tea/oolong than wanted have the master's data, 1 in all.
+              summary: Pipeline tea/oolong has too few replicas in sync (1).
               runbook_url: docs/runbooks/PipelineReplicasAreBehind.md
       - eval_time: 30m
         alertname: PipelineChangesMasterOften
         exp_alerts:
           - exp_labels: { severity: warning, namespace: tea, pipeline: oolong }
             exp_annotations:
-              summary: Pipeline tea/oolong has changed its master 4 times within an hour.
+              summary: Pipeline tea/oolong changed its master 4 times in the last hour.
               runbook_url: docs/runbooks/PipelineChangesMasterOften.md
       - eval_time: 30m
         alertname: PipelineServerCrashes
         exp_alerts:
           - exp_labels: { severity: warning, namespace: tea, pipeline: oolong, pod: pipeline-oolong-1 }
             exp_annotations:
-              summary: The server in tea/pipeline-oolong-1 has ended 3 times within an hour.
+              summary: The server in pod tea/pipeline-oolong-1 restarted 3 times in the last hour.
               runbook_url: docs/runbooks/PipelineServerCrashes.md
       - eval_time: 30m
         alertname: PipelineCertificateExpires
@@ -158,14 +158,14 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
-              summary: If the master of Pipeline tea/oolong fails now, nobody replaces it, since too few of its Dukes agree.
+              summary: Pipeline tea/oolong cannot fail over because its Dukes have no majority.
               runbook_url: docs/runbooks/PipelineDukesHaveNoMajority.md
       - eval_time: 30m
         alertname: PipelineOperatorIsAbsent
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
-              summary: No replica of the pipeline-operator works, so that masters are still replaced but nothing else is done.
+              summary: The Pipeline operator has no leader. Failover still works, but Services and status are not updated.
               runbook_url: docs/runbooks/PipelineOperatorIsAbsent.md
       - { eval_time: 30m, alertname: PipelineIsUnattended }
 
@@ -185,5 +185,49 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, namespace: tea, pipeline: oolong }
             exp_annotations:
-              summary: Neither a Duke nor the operator looks after Pipeline tea/oolong, which had Dukes within the last hour.
+              summary: Pipeline tea/oolong has no working Duke, and the operator is down.
               runbook_url: docs/runbooks/PipelineIsUnattended.md
+
+  - name: OOM kills and lasting exhaustion alert until they clear, unlike sizing advice and brief peaks
+    interval: 1m
+    input_series:
+      - series: pipeline_operator_pipeline_condition_reason{namespace="tea",pipeline="oolong",condition="MemorySafe",reason="OOMKilled"}
+        values: 1x60 stale
+      - series: pipeline_operator_pipeline_condition_reason{namespace="tea",pipeline="oolong",condition="ResourcesAvailable",reason="DiskFull"}
+        values: 1x60 stale
+      - series: pipeline_operator_pipeline_condition_reason{namespace="tea",pipeline="sencha",condition="MemorySafe",reason="NoMaxMemory"}
+        values: 1x100
+      - series: pipeline_operator_pipeline_condition_reason{namespace="tea",pipeline="sencha",condition="ResourcesAvailable",reason="MemoryFull"}
+        values: _x4 1 1 stale
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: PipelineServerOOMKilled
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: tea, pipeline: oolong }
+            exp_annotations:
+              summary: A server of Pipeline tea/oolong was OOM-killed in the last hour.
+              runbook_url: docs/runbooks/PipelineServerOOMKilled.md
+      - eval_time: 5m
+        alertname: PipelineResourcesExhausted
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: tea, pipeline: oolong, reason: DiskFull }
+            exp_annotations:
+              summary: A server of Pipeline tea/oolong is out of memory, connections or disk space (DiskFull).
+              runbook_url: docs/runbooks/PipelineResourcesExhausted.md
+      - { eval_time: 62m, alertname: PipelineServerOOMKilled }
+      - { eval_time: 62m, alertname: PipelineResourcesExhausted }
+
+  - name: pods that stay together alert only after the operator has had time to spread them
+    interval: 1m
+    input_series:
+      - series: pipeline_operator_pipeline_condition{namespace="tea",pipeline="oolong",condition="Spread"}
+        values: 0x60
+    alert_rule_test:
+      - { eval_time: 29m, alertname: PipelineIsNotSpread }
+      - eval_time: 30m
+        alertname: PipelineIsNotSpread
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: tea, pipeline: oolong }
+            exp_annotations:
+              summary: Pipeline tea/oolong depends on a single node or zone.
+              runbook_url: docs/runbooks/PipelineIsNotSpread.md

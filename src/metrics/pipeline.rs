@@ -47,6 +47,8 @@ struct State {
     phase: Phase,
     /// The known conditions that the status has, and whether they hold.
     conditions: Vec<(ConditionType, bool)>,
+    /// The reasons of the conditions that are False.
+    reasons: Vec<(ConditionType, String)>,
     has_master: bool,
     epoch: i64,
     dukes_ready: i64,
@@ -70,7 +72,7 @@ struct Gauge {
 const GAUGES: [Gauge; 9] = [
     Gauge {
         name: "pipeline_ready",
-        help: "Whether the Pipeline is as wanted in every respect (1) or not (0)",
+        help: "1 if the Ready condition is True, otherwise 0",
         value: |state| {
             let ready = (ConditionType::Ready, true);
             Some(i64::from(state.conditions.contains(&ready)))
@@ -78,42 +80,42 @@ const GAUGES: [Gauge; 9] = [
     },
     Gauge {
         name: "pipeline_master_present",
-        help: "Whether a pod of the Pipeline is master (1) or none is (0)",
+        help: "1 if the Pipeline has a master, otherwise 0",
         value: |state| Some(i64::from(state.has_master)),
     },
     Gauge {
         name: "pipeline_replicas_in_sync",
-        help: "Replicas that follow the master and have its data",
+        help: "Replicas in sync with the master",
         value: |state| Some(state.figures?.replicas_in_sync.into()),
     },
     Gauge {
         name: "pipeline_replicas_wanted",
-        help: "Replicas that the Pipeline is to have beside its master",
+        help: "Desired replicas, excluding the master",
         value: |state| Some(state.figures?.replicas_wanted.into()),
     },
     Gauge {
         name: "pipeline_dukes_ready",
-        help: "Dukes that are ready",
+        help: "Ready Dukes",
         value: |state| Some(state.dukes_ready),
     },
     Gauge {
         name: "pipeline_dukes_wanted",
-        help: "Dukes that the Pipeline is to have",
+        help: "Desired Dukes",
         value: |state| Some(state.figures?.dukes_wanted.into()),
     },
     Gauge {
         name: "pipeline_epoch",
-        help: "The epoch in which the Pipeline's master was elected",
+        help: "Epoch in which the current master was elected",
         value: |state| Some(state.epoch),
     },
     Gauge {
         name: "pipeline_last_failover_timestamp_seconds",
-        help: "When the master was last replaced by another pod, in Unix time",
+        help: "Unix time of the last master change",
         value: |state| state.last_failover,
     },
     Gauge {
         name: "pipeline_certificate_expiry_timestamp_seconds",
-        help: "When the certificate that the Pipeline's pods have stops being valid, in Unix time",
+        help: "Unix time at which the active TLS certificate expires",
         value: |state| Some(state.figures?.certificate_expiry?.as_second()),
     },
 ];
@@ -136,12 +138,18 @@ impl Pipelines {
         let conditions = kinds
             .filter_map(|kind| Some((kind, condition::holds(&status.conditions, kind)?)))
             .collect();
+        let reason = |kind: ConditionType| {
+            let mut all = status.conditions.iter();
+            let failed = all.find(|it| it.type_ == kind.as_str() && it.status == "False")?;
+            Some((kind, failed.reason.clone()))
+        };
         let last_failover = status.failovers.first();
         let mut known = self.lock();
         let state = known.entry(name(namespace, pipeline)).or_default();
         *state = State {
             phase: status.phase.unwrap_or_default(),
             conditions,
+            reasons: ConditionType::ALL.into_iter().filter_map(reason).collect(),
             has_master: status.master.is_some(),
             epoch: status.epoch.unwrap_or(0),
             dukes_ready: status.ready_dukes.unwrap_or(0).into(),
@@ -192,11 +200,12 @@ impl Collector for Pipelines {
         }
         encode_phases(&mut encoder, &known)?;
         encode_conditions(&mut encoder, &known)?;
+        encode_reasons(&mut encoder, &known)?;
         encode_timings(&mut encoder, &known)?;
         encode_lags(&mut encoder, &known)?;
         let (name, help) = (
             "master_changes",
-            "How often another pod became the Pipeline's master, planned or not",
+            "Master changes, including failovers and switchovers",
         );
         let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
         for (pipeline, state) in &*known {
@@ -210,7 +219,7 @@ fn encode_phases(
     encoder: &mut DescriptorEncoder<'_>,
     known: &BTreeMap<Name, State>,
 ) -> fmt::Result {
-    let help = "1 for the phase that the Pipeline is in, as in the column STATUS of kubectl; no other phase has a series";
+    let help = "1 for the current phase; other phases have no series";
     let mut metric = encoder.encode_descriptor("pipeline_phase", help, None, MetricType::Gauge)?;
     for (pipeline, state) in known {
         let phase = state.phase.as_str();
@@ -224,7 +233,7 @@ fn encode_conditions(
     encoder: &mut DescriptorEncoder<'_>,
     known: &BTreeMap<Name, State>,
 ) -> fmt::Result {
-    let help = "Whether a condition of the Pipeline is True (1) or anything else (0)";
+    let help = "1 if the condition is True, otherwise 0";
     let name = "pipeline_condition";
     let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for (pipeline, state) in known {
@@ -236,12 +245,28 @@ fn encode_conditions(
     Ok(())
 }
 
+fn encode_reasons(
+    encoder: &mut DescriptorEncoder<'_>,
+    known: &BTreeMap<Name, State>,
+) -> fmt::Result {
+    let help = "1 for each False condition, by condition and reason, such as OOMKilled or DiskFull";
+    let name = "pipeline_condition_reason";
+    let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+    for (pipeline, state) in known {
+        for (kind, reason) in &state.reasons {
+            let mut labels = pipeline.with("condition", kind.as_str()).to_vec();
+            labels.push(("reason", reason));
+            ConstGauge::new(1_i64).encode(metric.encode_family(&labels)?)?;
+        }
+    }
+    Ok(())
+}
+
 fn encode_timings(
     encoder: &mut DescriptorEncoder<'_>,
     known: &BTreeMap<Name, State>,
 ) -> fmt::Result {
-    let help = "How long a part of the last change of master took, from the former one's last sign of life until the next \
-                took writes";
+    let help = "Duration of the last master change, by stage";
     let name = "pipeline_last_failover_duration_seconds";
     let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for (pipeline, state) in known {
@@ -255,8 +280,7 @@ fn encode_timings(
 }
 
 fn encode_lags(encoder: &mut DescriptorEncoder<'_>, known: &BTreeMap<Name, State>) -> fmt::Result {
-    let help = "How many bytes of the master's writes a replica lacks, in powers of two; 0 below a MiB, none while it has \
-                data of another history";
+    let help = "Replication lag, rounded to a power of two; 0 below 1 MiB, absent if the replication ID differs";
     let name = "pipeline_replica_lag_bytes";
     let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for (pipeline, state) in known {

@@ -1,6 +1,6 @@
 # The panels of Grafana's dashboards: `UPDATE=1 cargo test --test generated` makes the chart's files of them.
 - name: pipeline
-  title: A Pipeline
+  title: Pipeline
   variables:
     - name: namespace
       query: label_values(pipeline_operator_pipeline_ready, namespace)
@@ -13,7 +13,7 @@
       unit: none
       queries:
         "{{phase}}": max by (phase) (pipeline_operator_pipeline_phase{namespace="$namespace",pipeline="$pipeline"})
-    - title: A master is there
+    - title: Master available
       kind: stat
       width: 4
       unit: bool_yes_no
@@ -25,14 +25,14 @@
       unit: none
       queries:
         in sync: max(pipeline_operator_pipeline_replicas_in_sync{namespace="$namespace",pipeline="$pipeline"})
-        wanted: max(pipeline_operator_pipeline_replicas_wanted{namespace="$namespace",pipeline="$pipeline"})
+        desired: max(pipeline_operator_pipeline_replicas_wanted{namespace="$namespace",pipeline="$pipeline"})
     - title: Dukes
       kind: stat
       width: 4
       unit: none
       queries:
         ready: max(pipeline_operator_pipeline_dukes_ready{namespace="$namespace",pipeline="$pipeline"})
-        wanted: max(pipeline_operator_pipeline_dukes_wanted{namespace="$namespace",pipeline="$pipeline"})
+        desired: max(pipeline_operator_pipeline_dukes_wanted{namespace="$namespace",pipeline="$pipeline"})
     - title: Last failover
       kind: stat
       width: 4
@@ -45,48 +45,48 @@
       unit: dateTimeFromNow
       queries:
         when: max(pipeline_operator_pipeline_certificate_expiry_timestamp_seconds{namespace="$namespace",pipeline="$pipeline"}) * 1000
-    - title: Conditions that do not hold
+    - title: Failing conditions
       kind: timeseries
       width: 12
       unit: none
       queries:
         "{{condition}}": |-
           1 - max by (condition) (pipeline_operator_pipeline_condition{namespace="$namespace",pipeline="$pipeline",condition!="DataLost"})
-    - title: How far replicas are behind
+    - title: Replication lag
       kind: timeseries
       width: 12
       unit: bytes
       queries:
         "{{replica}}": max by (replica) (pipeline_operator_pipeline_replica_lag_bytes{namespace="$namespace",pipeline="$pipeline"})
-    - title: How long the parts of the last failover took
+    - title: Last failover duration by stage
       kind: timeseries
       width: 12
       unit: s
       queries:
         "{{stage}}": max by (stage) (pipeline_operator_pipeline_last_failover_duration_seconds{namespace="$namespace",pipeline="$pipeline"})
-    - title: Masters replaced, and attempts given up, by Duke
+    - title: Failovers by Duke
       kind: timeseries
       width: 12
       unit: none
       queries:
-        "{{pod}} replaced": increase(duke_failovers_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
-        "{{pod}} gave up": increase(duke_failovers_aborted_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
-        "found down: {{kind}}": max by (kind) (increase(duke_evidence_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval]))
-    - title: What each Duke is in touch with
+        "{{pod}} completed": increase(duke_failovers_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
+        "{{pod}} aborted": increase(duke_failovers_aborted_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
+        "master down: {{kind}}": max by (kind) (increase(duke_evidence_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval]))
+    - title: Reachable Dukes and replicas
       kind: timeseries
       width: 12
       unit: none
       queries:
         "{{pod}} Dukes": duke_dukes_reachable{namespace="$namespace",pipeline="$pipeline"}
         "{{pod}} replicas": duke_replicas_up{namespace="$namespace",pipeline="$pipeline"}
-    - title: Clients of the Dukes, and logins refused
+    - title: Duke clients and failed logins
       kind: timeseries
       width: 12
       unit: none
       queries:
         "{{pod}} clients": duke_clients_connected{namespace="$namespace",pipeline="$pipeline"}
-        "{{pod}} refused": increase(duke_refused_logins_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
-    - title: Commands (needs the exporter, as all below)
+        "{{pod}} failed logins": increase(duke_refused_logins_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
+    - title: Commands (this and later panels need the exporter)
       kind: timeseries
       width: 12
       unit: ops
@@ -98,21 +98,21 @@
       unit: bytes
       queries:
         "{{pod}} used": redis_memory_used_bytes{namespace="$namespace",pipeline="$pipeline"}
-        "{{pod}} limit": redis_memory_max_bytes{namespace="$namespace",pipeline="$pipeline"} > 0
+        "{{pod}} maxmemory": redis_memory_max_bytes{namespace="$namespace",pipeline="$pipeline"} > 0
     - title: Clients
       kind: timeseries
       width: 12
       unit: none
       queries:
         "{{pod}}": redis_connected_clients{namespace="$namespace",pipeline="$pipeline"} and on (namespace, pod) redis_memory_used_bytes
-    - title: Keys, and those evicted
+    - title: Keys and evictions
       kind: timeseries
       width: 12
       unit: none
       queries:
         "{{pod}} {{db}}": redis_db_keys{namespace="$namespace",pipeline="$pipeline"} > 0
         "{{pod}} evicted": increase(redis_evicted_keys_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
-    - title: Reads that found their key
+    - title: Hit ratio
       kind: timeseries
       width: 12
       unit: percentunit
@@ -121,21 +121,21 @@
           rate(redis_keyspace_hits_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
           / (rate(redis_keyspace_hits_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
           + rate(redis_keyspace_misses_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval]))
-    - title: Bytes written to the stream of replication
+    - title: Replication throughput
       kind: timeseries
       width: 12
       unit: Bps
       queries:
         "{{pod}}": rate(redis_master_repl_offset{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
 - name: pipeline-operator
-  title: The pipeline-operator
+  title: Pipeline operator
   panels:
-    - title: Replicas that work
+    - title: Leaders
       kind: stat
       width: 6
       unit: none
       queries:
-        working: sum(pipeline_operator_leading)
+        leaders: sum(pipeline_operator_leading)
     - title: Versions
       kind: stat
       width: 6
@@ -148,41 +148,41 @@
       unit: none
       queries:
         "{{phase}}": count by (phase) (pipeline_operator_pipeline_phase)
-    - title: Passes
+    - title: Reconciles
       kind: timeseries
       width: 12
       unit: ops
       queries:
         "{{outcome}}": sum by (outcome) (rate(pipeline_operator_reconciles_total[$__rate_interval]))
-    - title: How long passes take
+    - title: Reconcile duration
       kind: timeseries
       width: 12
       unit: s
       queries:
-        half of them: histogram_quantile(0.5, sum by (le) (rate(pipeline_operator_reconcile_duration_seconds_bucket[$__rate_interval])))
-        all but one of a hundred: histogram_quantile(0.99, sum by (le) (rate(pipeline_operator_reconcile_duration_seconds_bucket[$__rate_interval])))
-    - title: Steps taken
+        p50: histogram_quantile(0.5, sum by (le) (rate(pipeline_operator_reconcile_duration_seconds_bucket[$__rate_interval])))
+        p99: histogram_quantile(0.99, sum by (le) (rate(pipeline_operator_reconcile_duration_seconds_bucket[$__rate_interval])))
+    - title: Reconcile steps
       kind: timeseries
       width: 12
       unit: ops
       queries:
         "{{step}} {{outcome}}": sum by (step, outcome) (rate(pipeline_operator_steps_total[$__rate_interval])) > 0
-    - title: Answers of the API server
+    - title: API requests by status code
       kind: timeseries
       width: 12
       unit: reqps
       queries:
         "{{code}}": >-
           label_replace(sum by (code) (rate(pipeline_operator_api_requests_total[$__rate_interval])), "code", "none", "code", "")
-    - title: Changes of masters
+    - title: Master changes
       kind: timeseries
       width: 12
       unit: none
       queries:
         "{{namespace}}/{{pipeline}}": sum by (namespace, pipeline) (increase(pipeline_operator_master_changes_total[$__rate_interval])) > 0
-    - title: From a new master to the Services that lead there
+    - title: Service update time after a master change
       kind: timeseries
       width: 12
       unit: s
       queries:
-        half of them: histogram_quantile(0.5, sum by (le) (rate(pipeline_operator_announce_duration_seconds_bucket[$__rate_interval])))
+        p50: histogram_quantile(0.5, sum by (le) (rate(pipeline_operator_announce_duration_seconds_bucket[$__rate_interval])))

@@ -25,7 +25,7 @@ const EXPORTER: [&str; 9] = [
     "redis_memory_used_bytes",
 ];
 /// Labels with few values, or with one for each Pipeline.
-const LABELS: [&str; 12] = [
+const LABELS: [&str; 13] = [
     "code",
     "condition",
     "kind",
@@ -33,6 +33,7 @@ const LABELS: [&str; 12] = [
     "namespace",
     "outcome",
     "phase",
+    "reason",
     "replica",
     "pipeline",
     "stage",
@@ -55,7 +56,7 @@ fn of_operator() -> String {
     metrics.announced(std::time::Duration::from_millis(3));
     let status = json!({
         "conditions": [{
-            "type": "Ready", "status": "True", "reason": "AsWanted", "message": "",
+            "type": "Ready", "status": "False", "reason": "NotYet", "message": "",
             "lastTransitionTime": "2026-12-20T20:00:00Z",
         }],
         "failovers": [{
