@@ -9,7 +9,7 @@ use super::plan::LATER;
 /// The average time between two polls of idle groups: 100 polls per second.
 const SPACING: Duration = Duration::from_millis(10);
 
-/// Every group is polled at least this often.
+/// The longest poll interval, before jitter.
 const INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// The poll interval that replaces the planned one, if the group is idle and one of many.
@@ -18,9 +18,25 @@ pub(super) fn stretched(planned: Duration, pipelines: usize) -> Option<Duration>
     Some(round.min(INTERVAL_MAX)).filter(|interval| planned >= LATER && *interval > planned)
 }
 
+/// Varies an idle group's interval by up to a quarter either way. Otherwise the groups that a
+/// starting operator reconciles together would be polled in bursts from then on.
+pub(super) fn jittered(interval: Duration, chance: u8) -> Duration {
+    if interval < LATER {
+        return interval;
+    }
+    interval.mul_f64(0.75 + f64::from(chance) / 512.0)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_idle_polls_are_spread_out() {
+        assert_eq!(jittered(LATER, 0), LATER * 3 / 4);
+        assert!((LATER..LATER * 5 / 4).contains(&jittered(LATER, u8::MAX)));
+        assert_eq!(jittered(LATER / 2, 0), LATER / 2);
+    }
 
     #[test]
     fn only_idle_groups_of_a_large_installation_are_polled_less_often() {

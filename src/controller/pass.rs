@@ -231,7 +231,8 @@ impl Pass<'_> {
         if stretched.is_some() {
             self.group.connections.close();
         }
-        Action::requeue(stretched.unwrap_or(planned))
+        let interval = stretched.unwrap_or(planned);
+        Action::requeue(pacing::jittered(interval, rand::random()))
     }
 
     async fn observe(&self, questions: &observe::Questions) -> observe::Observation {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
 
-use super::{Answer, Observation, Questions, ask_duke, read};
+use super::{ANSWER_LIMIT, Answer, Observation, Questions, ask_duke, read};
 use crate::{
     api::Pipeline,
     kubernetes::store::Caches,
@@ -26,13 +26,30 @@ pub async fn observe_urgently(
 ) -> Observation {
     let mut seen = read(caches, pipeline);
     let credentials = questions.credentials.as_ref();
-    let dukes = seen.dukes.iter();
-    let asked = dukes.map(|pod| ask_duke(pod, pool, credentials, URGENT_LIMIT));
-    let answers = until_leader_answers(asked, seen.status.epoch).await;
+    let (dukes, recorded) = (&seen.dukes, seen.status.epoch);
+    let answers = with_retry(|limit: Duration| {
+        let asked = dukes
+            .iter()
+            .map(move |pod| ask_duke(pod, pool, credentials, limit));
+        until_leader_answers(asked, recorded)
+    })
+    .await;
     for (pod, answer) in seen.dukes.iter_mut().zip(answers) {
         pod.answer = answer;
     }
     seen
+}
+
+/// Asks again with the normal limit if no Duke responded in time. One has just published the switch,
+/// so the operator itself was slow, and a whole pass would first have to wait for its turn.
+async fn with_retry<F: Future<Output = Vec<Answer<DukeReport>>>>(
+    ask: impl Fn(Duration) -> F,
+) -> Vec<Answer<DukeReport>> {
+    let answers = ask(URGENT_LIMIT).await;
+    if answers.iter().any(|answer| answer.given().is_some()) {
+        return answers;
+    }
+    ask(ANSWER_LIMIT).await
 }
 
 /// The answers in the order of the questions, as far as they are there when a Duke says that it has made a master in an epoch
@@ -78,6 +95,25 @@ mod tests {
         });
         let answers = until_leader_answers(asked.into_iter(), Some(7)).await;
         answers.iter().map(|it| it.given().is_some()).collect()
+    }
+
+    #[tokio::test]
+    async fn dukes_get_more_time_only_if_none_responded() {
+        let (fast, slow) = (URGENT_LIMIT, ANSWER_LIMIT);
+        for (delays, heard) in [([fast, slow], 1), ([slow, slow], 2)] {
+            let ask = |limit: Duration| {
+                let answers = delays.map(|delay| {
+                    if delay <= limit {
+                        Answer::Given(DukeReport::default())
+                    } else {
+                        Answer::NotAsked
+                    }
+                });
+                std::future::ready(answers.to_vec())
+            };
+            let answers = with_retry(ask).await;
+            assert_eq!(answers.iter().filter_map(Answer::given).count(), heard);
+        }
     }
 
     #[tokio::test(start_paused = true)]
