@@ -280,10 +280,8 @@ impl Node {
             self.advanced = self.informed;
         }
         // Two pipelined requests can be answered without a read from the master between them.
-        let is_later = self
-            .informed
-            .replace(now)
-            .is_some_and(|at| at <= self.asked);
+        let is_later = self.informed.is_some_and(|at| at <= self.asked);
+        self.informed = Some(now);
         let is_idle = self.info.offset == known.offset;
         self.contact = Contact::default();
         self.is_saturated = false;
@@ -345,6 +343,13 @@ impl Node {
         self.is_saturated &= error == LinkError::TimedOut;
         self.contact = self.contact.after(stood, error);
         stood && self.contact == Contact::Ended
+    }
+
+    /// It rejected a connection because it is at `maxclients`, which is a sign of life.
+    fn mark_saturated(&mut self) {
+        self.is_saturated = true;
+        self.link.end_silence();
+        self.vetoes.reset();
     }
 
     /// It showed life, and is not the master. It is back with that, so that a leader waits for its INFO.

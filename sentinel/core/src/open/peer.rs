@@ -73,6 +73,16 @@ impl Peer {
         self.moves.record(now, &self.id, from, &self.address);
     }
 
+    /// Its permissions are checked again then.
+    fn check_at(&mut self, time: Time) {
+        self.next_check = time;
+    }
+
+    /// Notes whether it denies vote requests. Returns whether it has just begun to.
+    fn record_denial(&mut self, denies: bool) -> bool {
+        !std::mem::replace(&mut self.denies_votes, denies) && denies
+    }
+
     /// The shortest down-after of its masters is this one.
     pub(crate) fn tolerate(&mut self, silence: Duration) {
         self.patience = silence;

@@ -26,12 +26,6 @@ impl Node {
             && self.informed.is_some_and(|at| now.since(at) <= RECENT)
             && self.unheard_seconds() <= RECENT.as_secs()
     }
-
-    fn mark_saturated(&mut self) {
-        self.is_saturated = true;
-        self.link.end_silence();
-        self.vetoes.reset();
-    }
 }
 
 impl Closed {

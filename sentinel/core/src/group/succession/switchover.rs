@@ -17,8 +17,7 @@
 //! 3. The old master first: while the pause certainly still holds, it is told to follow nowhere, and disconnects its
 //!    clients. From then on it takes no write, whatever happens to its leader. It says where its stream ends now.
 //! 4. If the target has that, too, it is promoted. If not, or if the promotion fails, the old master gets its role
-//!    back in the same epoch, and writes resume. Before step 3 nothing has changed, and
-//!    a pause ends by itself.
+//!    back in the same epoch, and writes resume. Before step 3 nothing has changed, and a pause ends by itself.
 //!
 //! A server that cannot hold writes is demoted while they flow, and cuts its clients off in the same transaction:
 //! what it has answered by then is on its way to the target. That is the best there is, but no promise.

@@ -29,7 +29,7 @@ impl Open {
             && peer.link.up().is_some()
             && peer.next_check <= self.now
         {
-            peer.next_check = self.now.after(PERIOD);
+            peer.check_at(self.now.after(PERIOD));
             self.ask_peer(number, Purpose::Permission, &PROBE);
         }
     }
@@ -38,8 +38,7 @@ impl Open {
     pub(in crate::open) fn note_permission(&mut self, number: u64, reply: &Frame) {
         let denies = reply.as_error().is_some_and(|it| it.starts_with(b"NOPERM"));
         if let Some(peer) = self.peers.get_mut(number)
-            && !std::mem::replace(&mut peer.denies_votes, denies)
-            && denies
+            && peer.record_denial(denies)
         {
             let address = peer.address.joined(false);
             tracing::warn!(address, "a Sentinel denies vote requests: {REMEDY}");
