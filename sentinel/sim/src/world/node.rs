@@ -155,6 +155,7 @@ impl World {
         if self.nodes[node].postpone(now, id, command, is(b"PUBLISH")) {
             return;
         }
+        let was_paused = self.nodes[node].is_paused(now);
         let effect = self.nodes[node].take(now, id, words, &mut self.history);
         let is_unknown = |reply: &Frame| reply.as_error().is_some_and(|text| text == UNKNOWN);
         let replies = effect.reply.as_array().unwrap_or_default();
@@ -172,7 +173,7 @@ impl World {
                         .leads_by_order(&self.nodes[node], &self.nodes, &mut self.history);
                 }
                 Change::Follows => {
-                    self.makes_way(node);
+                    self.makes_way(node, was_paused);
                     let kept: Vec<_> = self
                         .dukes
                         .iter()
@@ -253,11 +254,11 @@ impl World {
     }
 
     /// A master that can hold its clients' writes makes way only while it does.
-    fn makes_way(&mut self, node: usize) {
+    fn makes_way(&mut self, node: usize, was_paused: bool) {
         let server = &self.nodes[node];
         let away = matches!(server.role, Role::Replica { master, .. } if master == nowhere());
         let able = server.hold.allowed && self.options.group == Group::Closed;
-        if away && able && !server.is_paused(self.now) {
+        if away && able && !was_paused {
             let address = server.address;
             self.oracle.makes_way_unheld(address);
         }
