@@ -207,7 +207,7 @@ impl Executor<'_> {
                     address = step.action.server().map(tracing::field::display),
                     otel.status_description = Empty,
                 );
-                let taken = self.execute_step(&step.action, memory);
+                let taken = Box::pin(self.execute_step(&step.action, memory));
                 let outcome = within(span, taken, Error::reason).await;
                 let is_unresponsive = outcome.as_ref().is_err_and(Error::is_unresponsive);
                 outcomes.push((step, outcome));

@@ -242,10 +242,8 @@ pub fn plan(
     let troubles = hold_back_dependents(&now, &sizing, &mut changes, memory);
     let surplus = objects::surplus(&changes.wanted, wanted, seen);
     let seeding = seeding::seed(&now, memory, &order);
-    let roll = match rollout_blocker(&now, &seeding, &changes, &rolled, deployment, memory) {
-        Some(why) => Roll::Waiting(why),
-        None => rolled,
-    };
+    let blocker = rollout_blocker(&now, &seeding, &changes, &rolled, deployment, memory);
+    let roll = blocker.map_or(rolled, Roll::Waiting);
     let decisions = Decisions {
         seeding: &seeding,
         order: &order,

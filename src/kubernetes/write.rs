@@ -188,8 +188,8 @@ impl Writer<'_> {
         parameters: &PatchParams,
         patch: &Patch<Value>,
     ) -> kube::Result<Object> {
-        let path = DynamicObject::url_path(&id.kind.resource(), Some(self.namespace));
-        let request = Request::new(path).patch(&id.name, parameters, patch);
+        let url = DynamicObject::url_path(&id.kind.resource(), Some(self.namespace));
+        let request = Request::new(url).patch(&id.name, parameters, patch);
         let mut request = request.map_err(kube::Error::BuildRequest)?;
         // The verb for metrics and traces, as `Api::patch` sets it.
         request.extensions_mut().insert("patch");

@@ -233,7 +233,7 @@ impl Supervisor {
         move |finding| match finding {
             Finding::Incident(kind, detail) => status.record(kind, detail),
             Finding::ForkKilled => {
-                memory.explain_kill("the server's fork for a snapshot, AOF rewrite or full sync")
+                memory.explain_kill("the server's fork for a snapshot, AOF rewrite or full sync");
             }
             Finding::Forked(pid) => {
                 if let Some(fork) = Process::open(pid, group).filter(Process::is_running_fork) {

@@ -214,8 +214,8 @@ impl PodFacts {
 }
 
 fn oom_killed_at(status: &ContainerStatus) -> Option<Timestamp> {
-    let states = status.state.iter().chain(&status.last_state);
-    let mut ends = states.filter_map(|state| state.terminated.as_ref());
+    let both = status.state.iter().chain(&status.last_state);
+    let mut ends = both.filter_map(|state| state.terminated.as_ref());
     let killed = ends.find(|end| end.reason.as_deref() == Some("OOMKilled"))?;
     Some(killed.finished_at.as_ref()?.0)
 }

@@ -241,7 +241,7 @@ fn too_small(now: &Situation<'_>, request: &Request, is_managed: bool) -> Option
     let ((pod, report), limit) = (fullest(now)?, request.limit?);
     let derived = request.max_memory(limit).filter(|_| is_managed);
     // A server that evicts hovers around its `maxmemory`.
-    let room = derived.map_or(request.usable(limit) / 10 * 9, |size| size + size / 50);
+    let room = derived.map_or_else(|| request.usable(limit) / 10 * 9, |size| size + size / 50);
     let is_lower = pod.facts.memory_limit.is_none_or(|present| limit < present);
     (is_lower && report.usage.dataset > room).then(|| {
         let message = format!(

@@ -404,7 +404,7 @@ async fn resources_that_admission_raises_are_reported_and_not_repaired() {
         let image = "/spec/template/spec/containers/0/image";
         let wanted = api.objects()[DEPLOYMENT]["spec"].clone();
         api.edit(DEPLOYMENT, |it| {
-            *it.pointer_mut(image).unwrap() = json!("odd:1")
+            *it.pointer_mut(image).unwrap() = json!("odd:1");
         });
         context.caches = caches(&api);
         settle(&context, &api).await;

@@ -76,7 +76,7 @@ fn merge(spec: &mut PodSpec, mut added: PodSpec) {
         {
             // A probe can have only one handler.
             Some(ours) if container.liveness_probe.as_ref().is_some_and(has_handler) => {
-                ours.liveness_probe = None
+                ours.liveness_probe = None;
             }
             Some(_) => {}
             None => {

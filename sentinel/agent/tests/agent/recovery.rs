@@ -154,10 +154,10 @@ fn damaged_files_are_set_aside_and_the_replica_resyncs() {
         ("aof-zeroes", AOF, ".incr.aof", APPEND_ZEROES),
         ("aof-manifest", AOF, ".manifest", |it| it.fill(0)),
         ("rdb-short", RDB, "dump.rdb", |it| {
-            it.truncate(it.len() - 50)
+            it.truncate(it.len() - 50);
         }),
         ("rdb-checksum", RDB, "dump.rdb", |it| {
-            *it.last_mut().unwrap() ^= 1
+            *it.last_mut().unwrap() ^= 1;
         }),
         ("rdb-zeroes", RDB, "dump.rdb", |it| it.fill(0)),
     ];

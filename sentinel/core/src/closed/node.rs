@@ -254,12 +254,7 @@ impl Node {
 
     /// Takes its answer to INFO.
     fn record_info(&mut self, info: Info, group: Context<'_>) -> Update {
-        let Context {
-            now,
-            master,
-            is_aside,
-            ..
-        } = group;
+        let (now, master, is_aside) = (group.now, group.master, group.is_aside);
         let is_master = master == Some(self.address);
         self.asked = group.asked;
         self.hearsay.record_own_word(&info, group.is_master_up);
