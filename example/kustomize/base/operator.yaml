@@ -673,6 +673,25 @@ spec:
                       rule: >-
                         self.all(line,
                         line.matches(r'(?i)^\s*($|#|(down-after-milliseconds|failover-timeout|parallel-syncs)\s+[0-9]+\s*$)'))
+                  disruptionBudget:
+                    description: The disruption budget of the Duke pods.
+                    properties:
+                      enabled:
+                        default: true
+                        description: |-
+                          Create the budget. Without it, node drains can evict all pods at once, including the last
+                          copy of the data.
+                        type: boolean
+                    type: object
+                  downAfterMilliseconds:
+                    description: |-
+                      Time without a reply until the master counts as down, in milliseconds. Up to a quarter
+                      shorter for a consistently fast master; crashes are detected at once. Defaults to `1000`.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
                   exporter:
                     description: |-
                       A `redis_exporter` sidecar in each Duke pod, for Redis Sentinel dashboards
@@ -680,6 +699,13 @@ spec:
                       `auth.discovery: Password`.
                     nullable: true
                     properties:
+                      args:
+                        description: |-
+                          Exporter arguments. The operator sets addresses and credentials; the exporter's user cannot
+                          read keys.
+                        items:
+                          type: string
+                        type: array
                       disableProbes:
                         description: >-
                           Omit the exporter's liveness probe, which can fail under heavy load. Defaults
@@ -689,6 +715,81 @@ spec:
                         default: false
                         description: Run the exporter.
                         type: boolean
+                      env:
+                        description: Additional environment variables.
+                        items:
+                          properties:
+                            name:
+                              type: string
+                            value:
+                              type: string
+                            valueFrom:
+                              properties:
+                                configMapKeyRef:
+                                  properties:
+                                    key:
+                                      type: string
+                                    name:
+                                      type: string
+                                    optional:
+                                      type: boolean
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                fieldRef:
+                                  properties:
+                                    apiVersion:
+                                      type: string
+                                    fieldPath:
+                                      type: string
+                                  required:
+                                  - fieldPath
+                                  type: object
+                                fileKeyRef:
+                                  properties:
+                                    key:
+                                      type: string
+                                    optional:
+                                      type: boolean
+                                    path:
+                                      type: string
+                                    volumeName:
+                                      type: string
+                                  required:
+                                  - key
+                                  - path
+                                  - volumeName
+                                  type: object
+                                resourceFieldRef:
+                                  properties:
+                                    containerName:
+                                      type: string
+                                    divisor:
+                                      nullable: true
+                                      x-kubernetes-int-or-string: true
+                                    resource:
+                                      type: string
+                                  required:
+                                  - resource
+                                  type: object
+                                secretKeyRef:
+                                  properties:
+                                    key:
+                                      type: string
+                                    name:
+                                      type: string
+                                    optional:
+                                      type: boolean
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                          required:
+                          - name
+                          type: object
+                        type: array
                       image:
                         description: |-
                           Exporter image. Defaults to `docker.io/oliver006/redis_exporter:v1.69.0`, or the operator's
@@ -806,6 +907,13 @@ spec:
                             type: object
                         type: object
                     type: object
+                  failoverTimeoutMilliseconds:
+                    description: Time limit of a failover attempt, in milliseconds. Defaults to `10000`.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
                   hardAntiAffinity:
                     description: Never schedule two Dukes on one node. Defaults to `spec.hardAntiAffinity`.
                     nullable: true
@@ -824,6 +932,77 @@ spec:
                     - Never
                     nullable: true
                     type: string
+                  imagePullSecrets:
+                    description: Pull secrets for all images of the Duke pods.
+                    items:
+                      properties:
+                        name:
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    type: array
+                  masterNames:
+                    description: |-
+                      Names under which Sentinel clients find the master, in addition to `mymaster`. A change
+                      restarts the Dukes one at a time.
+                    items:
+                      pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$
+                      type: string
+                    maxItems: 16
+                    type: array
+                  parallelSyncs:
+                    description: Number of replicas that resynchronize at once after a failover. Defaults to `1`.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  podTemplate:
+                    description: >-
+                      Merged over the generated template of the Duke pods. A change causes a rolling
+                      update.
+                    properties:
+                      fixedIds:
+                        description: |-
+                          Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                          `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                          for new groups on OpenShift.
+                        nullable: true
+                        type: boolean
+                      metadata:
+                        description: Labels and annotations of the pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Additional annotations.
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Additional labels. The operator's own labels cannot be set.
+                            type: object
+                        type: object
+                      spec:
+                        description: |-
+                          A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                          `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                          `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                          group, make the Pipeline `Invalid`.
+                        properties:
+                          hostNetwork:
+                            description: Must be false.
+                            type: boolean
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                        - fieldPath: .hostNetwork
+                          message: >-
+                            the host network is not supported, because each pod needs its own IP address;
+                            remove it
+                          rule: "!has(self.hostNetwork) || !self.hostNetwork"
+                    type: object
                   quorum:
                     description: |-
                       Number of Dukes that must see the master down to start a failover. The election always needs
@@ -983,6 +1162,22 @@ spec:
                   Never schedule two data pods, or two Dukes, on one node. Otherwise separate nodes are only
                   preferred. Defaults to `false`.
                 type: boolean
+              inheritedMetadata:
+                description: |-
+                  Labels and annotations for the pods and every object that the operator creates; not for
+                  PVCs. A change causes a rolling update.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Additional annotations.
+                    type: object
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Additional labels. The operator's own labels cannot be set.
+                    type: object
+                type: object
               monitoring:
                 description: Objects for the Prometheus Operator, which must be installed.
                 properties:
@@ -1023,6 +1218,31 @@ spec:
               networking:
                 description: Network settings.
                 properties:
+                  clusterDomain:
+                    description: |-
+                      The cluster's DNS domain, for the names in generated certificates. Defaults to
+                      `cluster.local`.
+                    maxLength: 100
+                    nullable: true
+                    pattern: ^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\.)*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$
+                    type: string
+                  ipFamilies:
+                    description: |-
+                      IP families of all Services: `IPv4`, `IPv6` or both. Kubernetes cannot change the first
+                      family of an existing Service. Defaults to the cluster's primary family.
+                    items:
+                      maxLength: 4
+                      pattern: ^IPv[46]$
+                      type: string
+                    maxItems: 2
+                    type: array
+                  ipFamilyPolicy:
+                    description: |-
+                      IP family policy of all Services: `SingleStack`, `PreferDualStack` or `RequireDualStack`.
+                      Defaults to `SingleStack`.
+                    maxLength: 16
+                    pattern: ^(SingleStack|PreferDualStack|RequireDualStack)?$
+                    type: string
                   networkPolicy:
                     description: |-
                       Network policies that restrict ingress to the group's pods. The network plugin must enforce
@@ -1139,6 +1359,11 @@ spec:
                         type: boolean
                     type: object
                 type: object
+                x-kubernetes-validations:
+                - message: >-
+                    two ipFamilies must differ, and need ipFamilyPolicy PreferDualStack or
+                    RequireDualStack
+                  rule: "!has(self.ipFamilies) || self.ipFamilies.size() < 2 || (self.ipFamilies[0] != self.ipFamilies[1] && has(self.ipFamilyPolicy) && self.ipFamilyPolicy.endsWith('DualStack'))"
               nodeAffinity:
                 description: >-
                   Node affinity of all pods. `affinity.nodeAffinity` in `pipeline` or `duke`
@@ -1637,6 +1862,21 @@ spec:
                     items:
                       type: string
                     type: array
+                  config:
+                    additionalProperties:
+                      description: >-
+                        IntOrString is a type that can hold an int32 or a string.  When used in JSON or
+                        YAML marshalling and unmarshalling, it produces or consumes the inner type. 
+                        This allows you to have, for example, a JSON field that can accept a name or number.
+                      x-kubernetes-int-or-string: true
+                    description: |-
+                      Directives of redis.conf as a map, which patches can merge. Applied like `customConfig`,
+                      which it must not contradict. Quote `"yes"` and `"no"` in YAML.
+                    maxProperties: 128
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "must not set directives that the operator manages or that would break the group: aclfile, appenddirname, appendfilename, bind, bind-source-addr, daemonize, dbfilename, dir, enable-debug-command, enable-module-command, enable-protected-configs, include, masterauth, masteruser, pidfile, port, primaryauth, primaryuser, protected-mode, rename-command, replica-announce-ip, replica-announce-port, replica-announced, replica-ignore-maxmemory, replica-read-only, replicaof, requirepass, slaveof, supervised, unixsocket, unixsocketperm, user, cluster-*, tls-*"
+                      rule: "!self.exists(key, key in ['aclfile', 'appenddirname', 'appendfilename', 'bind', 'bind-source-addr', 'daemonize', 'dbfilename', 'dir', 'enable-debug-command', 'enable-module-command', 'enable-protected-configs', 'include', 'masterauth', 'masteruser', 'pidfile', 'port', 'primaryauth', 'primaryuser', 'protected-mode', 'rename-command', 'replica-announce-ip', 'replica-announce-port', 'replica-announced', 'replica-ignore-maxmemory', 'replica-read-only', 'replicaof', 'requirepass', 'slaveof', 'supervised', 'unixsocket', 'unixsocketperm', 'user'] || key.startsWith('cluster-') || key.startsWith('tls-'))"
                   customConfig:
                     description: |-
                       Lines of redis.conf, one directive each. Applied with `CONFIG SET` where possible, otherwise
@@ -1655,12 +1895,29 @@ spec:
                       rule: "!self.exists(line, line.matches(r'(?i)^\\s*(aclfile|appenddirname|appendfilename|bind|bind-source-addr|daemonize|dbfilename|dir|enable-debug-command|enable-module-command|enable-protected-configs|include|masterauth|masteruser|pidfile|port|primaryauth|primaryuser|protected-mode|rename-command|replica-announce-ip|replica-announce-port|replica-announced|replica-ignore-maxmemory|replica-read-only|replicaof|requirepass|slaveof|supervised|unixsocket|unixsocketperm|user|cluster-[-a-z0-9]*|tls-[-a-z0-9]*)(\\s|$)'))"
                     - messageExpression: "'spec.pipeline.customConfig: servers cannot read the size in ' + self.filter(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))[0] + '; write kb for Ki, mb for Mi, gb for Gi, as in maxmemory 1gb'"
                       rule: "!self.exists(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))"
+                  disruptionBudget:
+                    description: The disruption budget of the data pods.
+                    properties:
+                      enabled:
+                        default: true
+                        description: |-
+                          Create the budget. Without it, node drains can evict all pods at once, including the last
+                          copy of the data.
+                        type: boolean
+                    type: object
                   exporter:
                     description: >-
                       A `redis_exporter` sidecar in each data pod, on port 9121 of the Service
                       `pipeline-<NAME>`.
                     nullable: true
                     properties:
+                      args:
+                        description: |-
+                          Exporter arguments. The operator sets addresses and credentials; the exporter's user cannot
+                          read keys.
+                        items:
+                          type: string
+                        type: array
                       disableProbes:
                         description: >-
                           Omit the exporter's liveness probe, which can fail under heavy load. Defaults
@@ -1670,6 +1927,81 @@ spec:
                         default: false
                         description: Run the exporter.
                         type: boolean
+                      env:
+                        description: Additional environment variables.
+                        items:
+                          properties:
+                            name:
+                              type: string
+                            value:
+                              type: string
+                            valueFrom:
+                              properties:
+                                configMapKeyRef:
+                                  properties:
+                                    key:
+                                      type: string
+                                    name:
+                                      type: string
+                                    optional:
+                                      type: boolean
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                fieldRef:
+                                  properties:
+                                    apiVersion:
+                                      type: string
+                                    fieldPath:
+                                      type: string
+                                  required:
+                                  - fieldPath
+                                  type: object
+                                fileKeyRef:
+                                  properties:
+                                    key:
+                                      type: string
+                                    optional:
+                                      type: boolean
+                                    path:
+                                      type: string
+                                    volumeName:
+                                      type: string
+                                  required:
+                                  - key
+                                  - path
+                                  - volumeName
+                                  type: object
+                                resourceFieldRef:
+                                  properties:
+                                    containerName:
+                                      type: string
+                                    divisor:
+                                      nullable: true
+                                      x-kubernetes-int-or-string: true
+                                    resource:
+                                      type: string
+                                  required:
+                                  - resource
+                                  type: object
+                                secretKeyRef:
+                                  properties:
+                                    key:
+                                      type: string
+                                    name:
+                                      type: string
+                                    optional:
+                                      type: boolean
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                          required:
+                          - name
+                          type: object
+                        type: array
                       image:
                         description: |-
                           Exporter image. Defaults to `docker.io/oliver006/redis_exporter:v1.69.0`, or the operator's
@@ -1793,8 +2125,8 @@ spec:
                     type: boolean
                   image:
                     description: |-
-                      Server image: Redis 7.0 or later, or Valkey. While this is unset, a group keeps the image it
-                      runs. Defaults to `docker.io/library/redis:7.2.16`, or the operator's `--redis-image`.
+                      Server image: Redis 7.0 or later, or Valkey. A group keeps the default that it was created
+                      with. Defaults to `docker.io/library/redis:7.2.16`, or the operator's `--redis-image`.
                     maxLength: 512
                     minLength: 1
                     nullable: true
@@ -1807,6 +2139,16 @@ spec:
                     - Never
                     nullable: true
                     type: string
+                  imagePullSecrets:
+                    description: Pull secrets for all images of the data pods.
+                    items:
+                      properties:
+                        name:
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    type: array
                   installerResources:
                     description: |-
                       Resources of the `installer` container, which copies the agent and then idles. Set them if a
@@ -1909,6 +2251,96 @@ spec:
                             This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
                           x-kubernetes-int-or-string: true
                         type: object
+                    type: object
+                  memory:
+                    description: |-
+                      How `maxmemory` is derived from the memory limit. A group that ran under a limit before this field existed gets a
+                      derived `maxmemory` only when the field is set.
+                    nullable: true
+                    properties:
+                      maxMemoryPercent:
+                        description: |-
+                          `maxmemory`, in percent of the container's memory limit. The rest is left for forks and replication buffers. 0 sets no
+                          `maxmemory`. A `maxmemory` directive takes precedence. Defaults to 50.
+                        format: int32
+                        maximum: 90.0
+                        minimum: 0.0
+                        nullable: true
+                        type: integer
+                    type: object
+                  modules:
+                    description: Modules that the servers load. A change causes a rolling update.
+                    properties:
+                      bundled:
+                        description: |-
+                          Load the modules bundled with `redis:8` or `valkey-bundle` images, such as JSON and search.
+                          Defaults to `false`.
+                        type: boolean
+                      load:
+                        description: Modules to load, in order, from the image or from a volume in `podTemplate`.
+                        items:
+                          description: A module and its arguments.
+                          properties:
+                            args:
+                              description: Module arguments.
+                              items:
+                                type: string
+                              type: array
+                            path:
+                              description: Absolute path of the shared library.
+                              maxLength: 512
+                              pattern: ^/
+                              type: string
+                          required:
+                          - path
+                          type: object
+                        maxItems: 32
+                        type: array
+                    type: object
+                  podTemplate:
+                    description: >-
+                      Merged over the generated template of the data pods. A change causes a rolling
+                      update.
+                    properties:
+                      fixedIds:
+                        description: |-
+                          Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                          `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                          for new groups on OpenShift.
+                        nullable: true
+                        type: boolean
+                      metadata:
+                        description: Labels and annotations of the pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Additional annotations.
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Additional labels. The operator's own labels cannot be set.
+                            type: object
+                        type: object
+                      spec:
+                        description: |-
+                          A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                          `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                          `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                          group, make the Pipeline `Invalid`.
+                        properties:
+                          hostNetwork:
+                            description: Must be false.
+                            type: boolean
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                        - fieldPath: .hostNetwork
+                          message: >-
+                            the host network is not supported, because each pod needs its own IP address;
+                            remove it
+                          rule: "!has(self.hostNetwork) || !self.hostNetwork"
                     type: object
                   replicas:
                     default: 3
@@ -2242,10 +2674,33 @@ spec:
                           rule: >-
                             has(self.spec.resources) && has(self.spec.resources.requests) && 'storage' in
                             self.spec.resources.requests
+                      size:
+                        description: |-
+                          Size of one PVC per data pod, such as `10Gi`: a shorthand for `persistentVolumeClaim`. It
+                          cannot be added, changed or removed later.
+                        maxLength: 32
+                        nullable: true
+                        pattern: ^[1-9][0-9]*(\.[0-9]+)?[MGTP]i?$
+                        type: string
+                      storageClassName:
+                        description: |-
+                          Storage class of the PVCs that `size` creates. It cannot be changed later. Defaults to the
+                          cluster's default class.
+                        maxLength: 253
+                        nullable: true
+                        type: string
                     type: object
                     x-kubernetes-validations:
                     - message: "spec.pipeline.storage: emptyDir and persistentVolumeClaim are mutually exclusive; remove one"
                       rule: "!(has(self.emptyDir) && has(self.persistentVolumeClaim))"
+                    - message: >-
+                        set only one of size, emptyDir and persistentVolumeClaim; storageClassName
+                        needs size
+                      rule: "has(self.size) ? !has(self.emptyDir) && !has(self.persistentVolumeClaim) : !has(self.storageClassName)"
+                    - message: >-
+                        size and storageClassName cannot be changed; revert them, or create a new
+                        Pipeline and copy the data
+                      rule: "(has(self.size) ? has(oldSelf.size) && self.size == oldSelf.size : !has(oldSelf.size)) && (has(self.storageClassName) ? has(oldSelf.storageClassName) && self.storageClassName == oldSelf.storageClassName : !has(oldSelf.storageClassName))"
                   terminationGracePeriodSeconds:
                     description: |-
                       Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
@@ -2279,10 +2734,108 @@ spec:
                 x-kubernetes-validations:
                 - message: "spec.pipeline.storage: cannot change between emptyDir and PVCs; create a new Pipeline and copy the data"
                   rule: >-
-                    (has(self.storage) && has(self.storage.persistentVolumeClaim)) ==
-                    (has(oldSelf.storage) && has(oldSelf.storage.persistentVolumeClaim))
+                    ((has(self.storage) && has(self.storage.persistentVolumeClaim)) ||
+                    (has(self.storage) && has(self.storage.size))) == ((has(oldSelf.storage) &&
+                    has(oldSelf.storage.persistentVolumeClaim)) || (has(oldSelf.storage) && has(oldSelf.storage.size)))
                 - message: "spec.pipeline.storage.persistentVolumeClaim: cannot be changed; revert it, or create a new Pipeline and copy the data"
                   rule: "!(has(self.storage) && has(self.storage.persistentVolumeClaim)) || !(has(oldSelf.storage) && has(oldSelf.storage.persistentVolumeClaim)) || self.storage.persistentVolumeClaim == oldSelf.storage.persistentVolumeClaim"
+              services:
+                description: Settings of the group's Services, and additional Services.
+                properties:
+                  additional:
+                    description: |-
+                      More ClusterIP Services, for clients that expect another name. Generated certificates
+                      include these names. The operator never takes over an existing Service.
+                    items:
+                      description: An additional Service.
+                      properties:
+                        name:
+                          description: Service name. It must not start with `pipeline-` or `duke-`.
+                          maxLength: 63
+                          pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                          x-kubernetes-validations:
+                          - message: >-
+                              the prefixes pipeline- and duke- are reserved for generated Services; choose
+                              another name
+                            rule: "!self.startsWith('pipeline-') && !self.startsWith('duke-')"
+                        target:
+                          description: The pods that the Service selects. `Discovery` means the Dukes.
+                          enum:
+                          - Master
+                          - Replicas
+                          - Discovery
+                          type: string
+                      required:
+                      - name
+                      - target
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  discovery:
+                    description: The Service `duke-<NAME>`.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Additional annotations.
+                        type: object
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: Additional labels.
+                        type: object
+                      trafficDistribution:
+                        description: |-
+                          `PreferClose`, `PreferSameZone` or `PreferSameNode`, as far as the cluster supports them.
+                          Defaults to no preference.
+                        pattern: ^(PreferClose|PreferSameZone|PreferSameNode)?$
+                        type: string
+                    type: object
+                  master:
+                    description: The Service `pipeline-<NAME>`.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Additional annotations.
+                        type: object
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: Additional labels.
+                        type: object
+                      trafficDistribution:
+                        description: |-
+                          `PreferClose`, `PreferSameZone` or `PreferSameNode`, as far as the cluster supports them.
+                          Defaults to no preference.
+                        pattern: ^(PreferClose|PreferSameZone|PreferSameNode)?$
+                        type: string
+                    type: object
+                  replicas:
+                    description: The Service `pipeline-<NAME>-replicas`.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Additional annotations.
+                        type: object
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: Additional labels.
+                        type: object
+                      trafficDistribution:
+                        description: |-
+                          `PreferClose`, `PreferSameZone` or `PreferSameNode`, as far as the cluster supports them.
+                          Defaults to no preference.
+                        pattern: ^(PreferClose|PreferSameZone|PreferSameNode)?$
+                        type: string
+                    type: object
+                type: object
               tls:
                 description: |-
                   TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
@@ -2552,6 +3105,11 @@ spec:
                   - to
                   type: object
                 type: array
+              generation:
+                description: "Deprecated: use `seedGeneration`."
+                format: int64
+                nullable: true
+                type: integer
               hadData:
                 description: >-
                   Whether the master ever held a key. If so, an empty bootstrap is reported as
@@ -2568,6 +3126,30 @@ spec:
                 description: The image of the master's server.
                 nullable: true
                 type: string
+              lastFailover:
+                description: "Deprecated: use `failovers`."
+                nullable: true
+                properties:
+                  epoch:
+                    description: The epoch of the election.
+                    format: int64
+                    type: integer
+                  from:
+                    default: ""
+                    description: The pod of the former master. Empty if unknown.
+                    type: string
+                  time:
+                    description: When the operator observed the change.
+                    format: date-time
+                    type: string
+                  to:
+                    description: The pod that was promoted.
+                    type: string
+                required:
+                - epoch
+                - time
+                - to
+                type: object
               lastMaster:
                 description: >-
                   The most recent master. Never cleared, so it locates the newest data after a
@@ -2597,6 +3179,26 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              memory:
+                description: The memory and buffer sizes that the operator derived.
+                nullable: true
+                properties:
+                  backlogBytes:
+                    description: "`repl-backlog-size`, in bytes."
+                    format: int64
+                    nullable: true
+                    type: integer
+                  maxMemoryBytes:
+                    description: "`maxmemory`, in bytes."
+                    format: int64
+                    nullable: true
+                    type: integer
+                  replicaBufferBytes:
+                    description: The hard `client-output-buffer-limit` of replicas, in bytes.
+                    format: int64
+                    nullable: true
+                    type: integer
+                type: object
               nodes:
                 default: []
                 description: Last reported state of each server.
@@ -2637,6 +3239,23 @@ spec:
                       description: "`master` or `replica`. Absent while the server is unreachable."
                       nullable: true
                       type: string
+                    sync:
+                      description: The progress of a running full sync, or of loading data from disk.
+                      nullable: true
+                      properties:
+                        percent:
+                          description: >-
+                            Progress of the stage in percent, in steps of 10. Absent if the server does not
+                            report it.
+                          format: int32
+                          nullable: true
+                          type: integer
+                        stage:
+                          description: "`Transferring` or `Loading`."
+                          type: string
+                      required:
+                      - stage
+                      type: object
                     version:
                       description: Server version.
                       nullable: true
@@ -2707,6 +3326,16 @@ spec:
                 description: Target pod of a pending switchover request.
                 nullable: true
                 type: string
+              totalDukes:
+                description: "Deprecated: use `dukes`."
+                format: int32
+                nullable: true
+                type: integer
+              totalReplicas:
+                description: "Deprecated: use `replicas`."
+                format: int32
+                nullable: true
+                type: integer
               waitingFor:
                 default: []
                 description: What blocks the operator's next steps.
@@ -2849,6 +3478,35 @@ subjects:
   - kind: ServiceAccount
     name: pipelineoperator
     namespace: default
+---
+# Lets the built-in view, edit and admin roles read Pipelines.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: pipelineoperator-view
+  labels:
+    app.kubernetes.io/name: pipelineoperator
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+  - apiGroups: [kubernetes.lol]
+    resources: [pipeline, pipeline/scale, pipeline/status]
+    verbs: [get, list, watch]
+---
+# Lets the built-in edit and admin roles manage Pipelines.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: pipelineoperator-edit
+  labels:
+    app.kubernetes.io/name: pipelineoperator
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+  - apiGroups: [kubernetes.lol]
+    resources: [pipeline, pipeline/scale]
+    verbs: [create, update, patch, delete, deletecollection]
 ---
 # Lets Service Binding controllers (https://servicebinding.io) find a Pipeline's Secret.
 apiVersion: rbac.authorization.k8s.io/v1
