@@ -102,7 +102,11 @@ impl DesiredState {
     ) -> Result<Self, Box<InvalidSpec>> {
         let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
         let names = pipeline.names();
-        let own_secret = |name: String| own_secret(pipeline, caches, &name);
+        let owner = owner_of(pipeline);
+        let is_ours = |secret: &Arc<Secret>| {
+            !matches!(owner.ownership(&secret.metadata), Ownership::Foreign(_))
+        };
+        let own_secret = |name: String| caches.secrets.get(namespace, &name).filter(is_ours);
         let users = own_secret(names.users_secret());
         let client = own_secret(names.auth_secret());
         let (passwords, status) = KnownPasswords::settle(kept, users.as_ref(), client.as_deref());
@@ -224,17 +228,11 @@ fn group_defaults(
     defaults.for_group(pipeline, live.as_deref())
 }
 
-/// A Secret of the Pipeline's namespace, unless it has another owner.
-fn own_secret(pipeline: &Pipeline, caches: &Caches, name: &str) -> Option<Arc<Secret>> {
-    let meta = &pipeline.metadata;
-    let owner = Owner {
-        pipeline: meta.name.as_deref().unwrap_or_default(),
-        uid: meta.uid.as_deref().unwrap_or_default(),
-    };
-    let secret = caches
-        .secrets
-        .get(meta.namespace.as_deref().unwrap_or_default(), name);
-    secret.filter(|secret| !matches!(owner.ownership(&secret.metadata), Ownership::Foreign(_)))
+fn owner_of(pipeline: &Pipeline) -> Owner<'_> {
+    Owner {
+        pipeline: pipeline.metadata.name.as_deref().unwrap_or_default(),
+        uid: pipeline.metadata.uid.as_deref().unwrap_or_default(),
+    }
 }
 
 /// The directives that running servers were given last, as their ConfigMap lists them.
