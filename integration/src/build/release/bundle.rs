@@ -67,21 +67,22 @@ pub fn write(source: &Path, output: &Path) -> Result<()> {
     for file in EXAMPLES {
         examples.extend(read(file)?);
     }
-    let binding = named(&objects, "ClusterRole", &format!("{NAME}-binding"))?;
     let manifests = place::folder(output.join("manifests"))?;
     let metadata = place::folder(output.join("metadata"))?;
     let version = service_version(&objects, &examples)?;
     let annotations: BTreeMap<&str, &str> = ANNOTATIONS.iter().copied().collect();
+    for suffix in ["binding", "edit", "view"] {
+        let role = named(&objects, "ClusterRole", &format!("{NAME}-{suffix}"))?;
+        let path = manifests.join(format!("{suffix}.clusterrole.yaml"));
+        fs::write(&path, serde_saphyr::to_string(role)?)
+            .with_context(|| format!("writing {}", path.display()))?;
+    }
     for (path, text) in [
         (
             manifests.join(format!("{NAME}.clusterserviceversion.yaml")),
             serde_saphyr::to_string(&version)?,
         ),
         (manifests.join("pipeline.crd.yaml"), crd_yaml()),
-        (
-            manifests.join("binding.clusterrole.yaml"),
-            serde_saphyr::to_string(binding)?,
-        ),
         (
             metadata.join("annotations.yaml"),
             serde_saphyr::to_string(&json!({ "annotations": annotations }))?,
