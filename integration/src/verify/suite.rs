@@ -22,8 +22,10 @@ pub(super) struct Suite {
     /// Whether it runs at idle priority while the suites after it wait for servers. It ends before a cluster or a long suite
     /// starts, and its time limit counts from when it has the machine to itself. Its outcome must not depend on the clock.
     pub(super) is_aside: bool,
-    /// What precedes each of [`default_cluster_tests`] on the command line, if they are listed.
-    selector: Option<&'static str>,
+    /// The only tests to run, one filter per line.
+    only: &'static str,
+    /// The tests to skip, one filter per line.
+    skip: &'static str,
 }
 
 /// How much `cargo verify` runs. Each tier covers the ones before it.
@@ -47,10 +49,26 @@ impl Tier {
     }
 }
 
+/// The cluster tests of the default tier.
+const DEFAULT_CLUSTER_TESTS: &str = include_str!("../../tests/cluster/default-tier.txt");
+/// Tests that search large state spaces, which only the full tier runs.
+const EXHAUSTIVE_TESTS: &str = "
+lease::tests::partitions::
+story::interrupted::
+story::mishap::
+every_broken_rule_of_
+every_schedule_of_a_small_world_passes
+few_deviations_show_broken_rules
+";
+
 /// The names of the cluster tests in the default tier.
 pub fn default_cluster_tests() -> impl Iterator<Item = &'static str> {
-    let lines = include_str!("../../tests/cluster/default-tier.txt").lines();
-    lines.filter(|line| !line.is_empty() && !line.starts_with('#'))
+    filters(DEFAULT_CLUSTER_TESTS)
+}
+
+fn filters(list: &str) -> impl Iterator<Item = &str> {
+    list.lines()
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
 impl Suite {
@@ -89,11 +107,12 @@ impl Suite {
         }
     }
 
-    const fn selecting(self, selector: &'static str) -> Self {
-        Self {
-            selector: Some(selector),
-            ..self
-        }
+    const fn only(self, only: &'static str) -> Self {
+        Self { only, ..self }
+    }
+
+    const fn skip(self, skip: &'static str) -> Self {
+        Self { skip, ..self }
     }
 
     /// Whether `tier` runs it.
@@ -121,11 +140,11 @@ impl Suite {
         } else {
             "cargo"
         };
-        let select = |selector| default_cluster_tests().flat_map(move |test| [selector, test]);
         [program, self.runner, self.arguments]
             .into_iter()
-            .chain(self.selector.into_iter().flat_map(select))
             .flat_map(str::split_whitespace)
+            .chain(filters(self.only))
+            .chain(filters(self.skip).flat_map(|test| ["--skip", test]))
     }
 }
 
@@ -141,7 +160,8 @@ const fn check(name: &'static str, longest_minutes: u64, arguments: &'static str
         tier: Tier::Default,
         is_subset: false,
         is_aside: false,
-        selector: None,
+        only: "",
+        skip: "",
     }
 }
 
@@ -205,21 +225,70 @@ pub(super) const SUITES: &[Suite] = &[
     check("packages", 20, "testbed packages"),
     check("format", 10, "fmt --all --check").quick(),
     check("lint", 45, "lint").quick(),
-    tests("unit", 60, "test --workspace --locked --no-fail-fast --lib --test tidy --test generated --test compatibility").quick().subset(),
-    tests("test", 60, "test --workspace --locked --no-fail-fast"),
+    tests(
+        "unit",
+        60,
+        "test --workspace --locked --no-fail-fast --lib \
+         --test tidy --test generated --test compatibility --",
+    )
+    .quick()
+    .skip(EXHAUSTIVE_TESTS)
+    .subset(),
+    tests("test", 60, "test --workspace --locked --no-fail-fast --").skip(EXHAUSTIVE_TESTS),
+    tests(
+        "test-full",
+        60,
+        "test --workspace --locked --no-fail-fast --",
+    )
+    .only(EXHAUSTIVE_TESTS)
+    .full(),
     check("document", 30, "doc --workspace --no-deps --locked --quiet")
-        .with(&[("RUSTDOCFLAGS", "-D warnings")]).full(),
+        .with(&[("RUSTDOCFLAGS", "-D warnings")])
+        .full(),
     check("dependencies", 30, "testbed policy").full(),
     check("build", 90, "testbed build"),
-    check("cluster-build", 30, "test --package integration --locked --test cluster --no-run"),
-    check("simulator-build", 30, "build --release --package duke-sim --locked").full(),
-    tests("simulate", 30, "testbed simulate swarm --from 2000000 --seeds 1500").aside(),
-    tests("simulate-open", 30, "testbed simulate swarm --open --from 2000000 --seeds 500").aside(),
-    simulate("simulate-full", 45, "swarm --from 2001500 --seeds 8500").full().aside(),
+    check(
+        "cluster-build",
+        30,
+        "test --package integration --locked --test cluster --no-run",
+    ),
+    check(
+        "simulator-build",
+        30,
+        "build --release --package duke-sim --locked",
+    )
+    .full(),
+    tests(
+        "simulate",
+        30,
+        "testbed simulate swarm --from 2000000 --seeds 1500",
+    )
+    .aside(),
+    tests(
+        "simulate-open",
+        30,
+        "testbed simulate swarm --open --from 2000000 --seeds 500",
+    )
+    .aside(),
+    simulate("simulate-full", 45, "swarm --from 2001500 --seeds 8500")
+        .full()
+        .aside(),
     // Not last, since it uses one core only: what is left when the others are done is to use all.
     simulate("endure", 30, "endure --hours 24").full().aside(),
-    simulate("simulate-open-full", 30, "swarm --open --from 2000500 --seeds 4500").full().aside(),
-    simulate("enumerate", 30, "enumerate --deviations 2 --points 36 --reach 1").full().aside(),
+    simulate(
+        "simulate-open-full",
+        30,
+        "swarm --open --from 2000500 --seeds 4500",
+    )
+    .full()
+    .aside(),
+    simulate(
+        "enumerate",
+        30,
+        "enumerate --deviations 2 --points 36 --reach 1",
+    )
+    .full()
+    .aside(),
     simulate(
         "simulate-long",
         300,
@@ -267,7 +336,12 @@ pub(super) const SUITES: &[Suite] = &[
     .long()
     .with(&[("EMPTY_RESTARTS", "100")]),
     tests("upstream", 30, "testbed upstream redis-8.0"),
-tests("upstream-full", 30, "testbed upstream valkey-8.1 valkey-9.1").full(),
+    tests(
+        "upstream-full",
+        30,
+        "testbed upstream valkey-8.1 valkey-9.1",
+    )
+    .full(),
     tests("upstream-often", 20, "testbed upstream --times 3").long(),
     tests(
         "upstream-isolated",
@@ -320,9 +394,12 @@ tests("upstream-full", 30, "testbed upstream valkey-8.1 valkey-9.1").full(),
         20,
         "scale --seconds 0 --starved 10 --patience 20 --rounds 3 --only duke",
     ),
+    check("fleet", 120, "testbed fleet").long(),
     check("release", 90, "testbed release --twice").long(),
-    cluster("cluster", 60, "--test-threads=2 --exact").selecting(""),
-    cluster("cluster-full", 180, "--test-threads=2 --exact").selecting("--skip").full(),
+    cluster("cluster", 60, "--test-threads=2 --exact").only(DEFAULT_CLUSTER_TESTS),
+    cluster("cluster-full", 180, "--test-threads=2 --exact")
+        .skip(DEFAULT_CLUSTER_TESTS)
+        .full(),
     long_stories(
         "stories-long",
         240,
