@@ -104,7 +104,7 @@ async fn a_promoted_replica_goes_on_from_the_history_of_its_lost_master() {
     let refused = replica.promote(&expected(&linked)).await.unwrap_err();
     assert_eq!(refused.reason(), "Changed");
     assert!(
-        refused.to_string().contains("in touch with a master"),
+        refused.to_string().contains("replicating from"),
         "{refused}"
     );
 
@@ -134,6 +134,6 @@ async fn a_server_that_is_not_what_was_chosen_is_left_alone() {
     server.kill();
     server.start_again().await;
     let refused = server.promote(&chosen).await.unwrap_err();
-    assert!(refused.to_string().contains("started anew"), "{refused}");
+    assert!(refused.to_string().contains("restarted"), "{refused}");
     assert!(server.look().await.unwrap().is_blank());
 }

@@ -102,18 +102,13 @@ async fn a_killed_master_process_is_replaced_and_comes_back_as_a_replica() -> Re
         bed.kill_server(&scene, &master).await?;
         replaced(&scene, &master).await?;
         // By its agent's report or by refused connections, whichever came first.
-        told(
-            &scene,
-            "Outage",
-            Some("its replicas had lost touch with it"),
-        )
-        .await?;
+        told(&scene, "Outage", Some("replication had stopped")).await?;
         let log = bed
             .kubectl(&["-n", &scene.namespace, "logs", &master])
             .await?;
         let mut reports = log
             .lines()
-            .filter(|line| line.contains("reported the master's end"));
+            .filter(|line| line.contains("reported the master's exit"));
         ensure!(reports.any(|line| line.contains("\"dukes\":3")), "{log}");
         let now = scene.settled("demo", 3, SETTLE).await?;
         ensure!(now.name != master, "the killed process became master again");

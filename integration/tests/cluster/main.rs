@@ -15,6 +15,7 @@ mod field;
 mod kustomize;
 mod monitoring;
 mod packaging;
+mod pod_template;
 mod quickstart;
 mod recovery;
 mod rest;

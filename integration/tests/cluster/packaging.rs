@@ -21,7 +21,7 @@ use crate::{
 const TOGETHER: usize = 4;
 
 /// Examples that only the long form starts, since other tests start groups with what they show. The short one validates them.
-const SHOWN_ELSEWHERE: [&str; 12] = [
+const SHOWN_ELSEWHERE: [&str; 13] = [
     "confirmed.yaml",
     "custom-config.yaml",
     "exporter.yaml",
@@ -29,6 +29,7 @@ const SHOWN_ELSEWHERE: [&str; 12] = [
     "network.yaml",
     "password.yaml",
     "pipeline.yaml",
+    "pod-template.yaml",
     "single.yaml",
     "storage.yaml",
     "tls.yaml",

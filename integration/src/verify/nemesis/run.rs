@@ -58,7 +58,7 @@ const STEADY_PERIOD: &str = "100";
 const SERIES_PERIOD: &str = "1";
 
 /// What an agent logs when its lease has run out.
-const HOLD: &str = "clients' writes wait";
+const HOLD: &str = "pausing writes";
 
 /// What a run is told.
 #[derive(Debug, Clone, Args)]

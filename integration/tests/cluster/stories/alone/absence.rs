@@ -112,7 +112,7 @@ async fn a_master_whose_kubelet_is_dead_makes_way_for_one_that_its_service_leads
         group.has_another_master(&master.name).await?;
         is_served(&group).await?;
         group
-            .says(&["the kubelet of its node does not report"], SETTLE)
+            .says(&["the kubelet on its node has stopped reporting"], SETTLE)
             .await
     })
     .await?;

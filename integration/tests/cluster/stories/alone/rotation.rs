@@ -41,7 +41,7 @@ async fn a_change_of_passwords_outlives_operators_and_waits_for_who_is_cut_off()
     order(&group).await?;
     bed.cut(&replica.node).await?;
     let waits = async {
-        group.says(&["new passwords", "waited for"], SETTLE).await?;
+        group.says(&["new passwords", "to respond"], SETTLE).await?;
         bed.window().await?;
         ensure!(
             is_under_way(&group).await?,

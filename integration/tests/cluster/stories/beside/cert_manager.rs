@@ -73,8 +73,8 @@ async fn cert_manager_issues_and_renews_a_groups_certificate() -> Result<()> {
     group
         .says(
             &[
-                "Certificate/pipeline-demo cannot be made",
-                "does not know the kind",
+                "cannot create Certificate/pipeline-demo",
+                "CRD is not installed",
             ],
             SETTLE,
         )

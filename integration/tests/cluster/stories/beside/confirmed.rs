@@ -61,7 +61,7 @@ async fn a_person_decides_when_too_few_are_left_that_confirmed_writes() -> Resul
     bed.kill_server(&group.scene, &master.name).await?;
     let asked = [
         "NeedsDecision",
-        "too few data nodes are left",
+        "too few servers still have",
         &survivor.name,
     ];
     group.says(&asked, SETTLE).await?;

@@ -104,6 +104,9 @@ async fn kept(group: &Group<'_>, folder: &Path, typed: &str) -> Result<String> {
         ["report", ..] => {
             let said = said.await?;
             let files = said.lines().filter(|line| line.starts_with("  "));
+            // These appear only after another test has installed their CRDs.
+            let optional = ["certificates", "podmonitors", "prometheusrules"];
+            let files = files.filter(|line| !optional.iter().any(|kind| line.contains(kind)));
             let files = names(&files.collect::<Vec<_>>().join("\n"));
             format!("{files}\n{}", last_line(&said))
         }
@@ -193,14 +196,17 @@ async fn a_person_looks_at_a_group_moves_its_master_and_has_it_restarted() -> Re
     ensure!(again.name == master.name, "{} is master", again.name);
     let refusal = refused(&["switchover", "demo", "--to", "pipeline-demo-7"]).await;
     ensure!(
-        refusal.contains("no data pod of this Pipeline"),
+        refusal.contains("not a data pod of this Pipeline"),
         "{refusal}"
     );
 
     let said = ask(&["history"]).await?;
     let orders = said.lines().filter(|line| line.contains("  Order  "));
     ensure!(orders.count() == 2, "{said}");
-    ensure!(said.contains("switchover-to asks for it"), "{said}");
+    ensure!(
+        said.contains("requested by kubernetes.lol/switchover-to"),
+        "{said}"
+    );
 
     let file = std::env::temp_dir().join(format!("report-{}.tar.gz", std::process::id()));
     let said = ask(&["report", "--file", &file.to_string_lossy()]).await?;
@@ -218,7 +224,7 @@ async fn a_person_looks_at_a_group_moves_its_master_and_has_it_restarted() -> Re
     .await?;
     group.settled().await?;
     let said = ask(&["history"]).await?;
-    ensure!(said.contains("a restart was ordered at"), "{said}");
+    ensure!(said.contains("rolling restart, requested at"), "{said}");
     group.end().await
 }
 

@@ -70,7 +70,7 @@ async fn is_logged(group: &Group<'_>, duke: &PodView, why: &str) -> Result<()> {
         let log = group.bed.kubectl(&words).await?;
         let mut lines = log.lines();
         let is_told = lines.any(|line| {
-            ["refused a stranger", &from, why]
+            ["rejected an unauthenticated client", &from, why]
                 .iter()
                 .all(|part| line.contains(part))
         });
