@@ -18,7 +18,7 @@ use duke_core::settings::Durability;
 
 use super::{settings::outcome::Settings, situation::Situation};
 use crate::{
-    api::condition::Reason,
+    api::{condition::Reason, directive::value::OURS},
     controller::observe::{DataPod, MainContainer},
     kubernetes::kind::{Kind, ObjectId},
     redis_client::node::{NodeReport, WriteLog},
@@ -322,7 +322,8 @@ fn outdated(now: &Situation<'_>, before: &Files, after: &Files) -> BTreeSet<Stri
         let name = &pod.facts.name;
         let (before, after) = (before.text_of(name), after.text_of(name));
         // Who has read the line for TLS in vain may as well have it.
-        before != after && before != with_tls(after)
+        let differs = |after: &str| risky_lines(before).ne(risky_lines(after));
+        differs(after) && differs(&with_tls(after))
     };
     let changed: Vec<&DataPod> = silent(now).filter(|pod| is_changed(pod)).collect();
     if changed.is_empty() {
@@ -337,6 +338,15 @@ fn outdated(now: &Situation<'_>, before: &Files, after: &Files) -> BTreeSet<Stri
         })
         .cloned()
         .collect()
+}
+
+/// The lines that may keep a server from starting: all but comments and the values that the operator chooses.
+fn risky_lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().filter(|line| {
+        let (name, value) = line.split_once(' ').unwrap_or_default();
+        let is_derived = name == "maxmemory" && value.parse::<u64>().is_ok();
+        !(line.starts_with('#') || is_derived || OURS.contains(&(name, value)))
+    })
 }
 
 /// What is to be said of a text that is being tried, or that pods wait for.

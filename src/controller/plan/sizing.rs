@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 pub(crate) use self::request::{DERIVED, Request};
 use self::{
-    budget::{Budget, MIB},
+    budget::{BUFFER_DEFAULT, Budget, MIB},
     request::{BACKLOG, BUFFERS, MAX_MEMORY, SYNC_DELAY, is_replica_class},
 };
 use crate::{
@@ -22,7 +22,7 @@ use crate::{
             step::{Action, Step},
         },
     },
-    redis_client::node::{NodeReport, Role},
+    redis_client::node::{NodeReport, Role, Usage},
 };
 
 mod budget;
@@ -42,6 +42,8 @@ pub(crate) struct Sizing {
     max_memory: Option<u64>,
     backlog: Option<u64>,
     replica_buffer: Option<u64>,
+    /// The derived `maxmemory`, if it is not applied because the data does not fit into it.
+    pub(crate) withheld: Option<u64>,
     /// Why the StatefulSet must not be updated, with the remedy.
     pub(crate) blocker: Option<(Reason, String)>,
 }
@@ -61,12 +63,21 @@ impl Sizing {
         let is_managed = is_managed(now, request);
         let too_small = too_small(now, request, is_managed);
         let usage = fullest(now).map(|(_, report)| &report.usage);
-        // A cache shrinks to a lower limit by eviction. Any other server would refuse writes.
-        let may_shrink = usage.is_none_or(|it| too_small.is_none() || it.evicts_any_key());
-        let limit = pod_limits(now)
-            .chain(request.limit.filter(|_| may_shrink))
-            .min();
-        let max_memory = max_memory(now, request, limit).filter(|_| is_managed);
+        let blocker = match usage {
+            Some(_) => incompatible_image(now, request).or(too_small),
+            None => recorded_blocker(now),
+        };
+        let limit = pod_limits(now).chain(request.limit).min();
+        let derived = limit
+            .and_then(|limit| request.max_memory(limit))
+            .filter(|_| is_managed);
+        let max_memory = derived.and_then(|derived| safe_max_memory(now, request, derived));
+        // The pods keep their limit while a change is blocked.
+        let limit = if blocker.is_some() {
+            pod_limits(now).min()
+        } else {
+            limit
+        };
         let budget = Budget {
             limit: limit.map(|limit| request.usable(limit)),
             max_memory: max_memory.or_else(|| Some(usage?.max_memory).filter(|it| *it > 0)),
@@ -77,12 +88,20 @@ impl Sizing {
         let backlog = budget.backlog(positive(before.backlog_bytes));
         let buffer = positive(before.replica_buffer_bytes);
         let buffer = budget.replica_buffer(buffer, has_overrun(now, memory));
+        // An upgrade must not break syncs that worked with the default.
+        let buffer = if is_managed {
+            buffer
+        } else {
+            buffer.max(BUFFER_DEFAULT)
+        };
         Self {
             is_managed,
             max_memory,
             backlog: (is_managed && request.leaves(BACKLOG)).then_some(backlog),
             replica_buffer: request.leaves(BUFFERS).then_some(buffer),
-            blocker: incompatible_image(now, request).or(too_small),
+            withheld: derived
+                .filter(|_| max_memory != derived && usage.is_some() && blocker.is_none()),
+            blocker,
         }
     }
 
@@ -188,7 +207,7 @@ fn fullest<'a>(now: &Situation<'a>) -> Option<(&'a DataPod, &'a NodeReport)> {
     now.master.zip(master(now)).or_else(|| {
         let pods = now.seen.data.iter();
         let answers = pods.filter_map(|pod| Some((pod, pod.answer.given()?)));
-        let holders = answers.filter(|(_, report)| report.keys > 0);
+        let holders = answers.filter(|(_, report)| report.keys > 0 && !report.loading);
         holders.max_by_key(|(_, report)| report.keys)
     })
 }
@@ -213,21 +232,53 @@ fn is_managed(now: &Situation<'_>, request: &Request) -> bool {
     is_marked || was_managed || is_unlimited || request.percent.is_some()
 }
 
-/// `maxmemory` for the smallest limit. It falls before pods get a lower limit, and rises when all run with a higher one.
-fn max_memory(now: &Situation<'_>, request: &Request, limit: Option<u64>) -> Option<u64> {
-    let derived = request.max_memory(limit?)?;
-    let before = now.seen.status.memory.and_then(|it| it.max_memory_bytes);
-    // A changed file would restart the last pod of a rolling update once more.
-    let is_starting = |pod: &DataPod| {
-        pod.facts.role.is_none() && pod.facts.trouble.is_none() && pod.answer.given().is_none()
+/// The derived `maxmemory` if it costs neither writes nor keys, and else the present one.
+///
+/// The one exception is a cache whose spec asks for less memory: it shrinks by eviction.
+fn safe_max_memory(now: &Situation<'_>, request: &Request, derived: u64) -> Option<u64> {
+    let Some((_, NodeReport { usage, .. })) = fullest(now) else {
+        let may_hold_data = now.seen.status.last_master.is_some()
+            || now.seen.claims.values().any(|claim| claim.inherited);
+        return if may_hold_data {
+            configured_max_memory(now)
+        } else {
+            Some(derived)
+        };
     };
-    let pods = &now.seen.data;
-    let waits = pods.len() < usize::from(now.wanted.data)
-        || pods
-            .iter()
-            .any(|pod| is_starting(pod) || pod.facts.is_over());
-    let held = before.filter(|_| waits).map(i64::unsigned_abs);
-    Some(held.map_or(derived, |held| held.min(derived)))
+    let is_requested = request.limit.and_then(|it| request.max_memory(it)) == Some(derived);
+    let is_safe = (1..=derived).contains(&usage.max_memory)
+        || fits(usage, derived)
+        || (is_requested && usage.evicts_any_key());
+    let size = if is_safe { derived } else { usage.max_memory };
+    (size > 0).then_some(size)
+}
+
+/// The `maxmemory` that the operator wrote into the configuration file.
+fn configured_max_memory(now: &Situation<'_>) -> Option<u64> {
+    let text = config_file::present_or_orphaned(now)?.proven;
+    let line = text.split_once(MANAGED)?.1.lines().next()?;
+    line.strip_prefix(MAX_MEMORY)?.trim().parse().ok()
+}
+
+/// Whether a server's data and backlog fit into a `maxmemory`.
+fn fits(usage: &Usage, max_memory: u64) -> bool {
+    if (1..=max_memory).contains(&usage.max_memory) {
+        // A full server hovers around its `maxmemory`.
+        return usage.dataset <= max_memory + max_memory / 50;
+    }
+    let backlog = usage.counted.saturating_sub(usage.dataset);
+    usage.dataset + backlog.min(max_memory / 8) <= max_memory
+}
+
+/// The blocker that the status has for this spec. It stands while no server can be asked.
+fn recorded_blocker(now: &Situation<'_>) -> Option<(Reason, String)> {
+    let conditions = now.seen.status.conditions.iter();
+    let mut current = conditions.filter(|it| it.observed_generation == now.seen.spec_generation);
+    current.find_map(|known| {
+        let mut reasons = [Reason::IncompatibleImage, Reason::MemoryLimitTooLow].into_iter();
+        let reason = reasons.find(|reason| reason.as_str() == known.reason)?;
+        Some((reason, known.message.clone()))
+    })
 }
 
 fn has_overrun(now: &Situation<'_>, memory: &Memory) -> bool {
@@ -240,14 +291,13 @@ fn has_overrun(now: &Situation<'_>, memory: &Memory) -> bool {
 fn too_small(now: &Situation<'_>, request: &Request, is_managed: bool) -> Option<(Reason, String)> {
     let ((pod, report), limit) = (fullest(now)?, request.limit?);
     let derived = request.max_memory(limit).filter(|_| is_managed);
-    // A server that evicts hovers around its `maxmemory`.
-    let room = derived.map_or_else(|| request.usable(limit) / 10 * 9, |size| size + size / 50);
+    let room = derived.unwrap_or_else(|| request.usable(limit) / 10 * 9);
     let is_lower = pod.facts.memory_limit.is_none_or(|present| limit < present);
-    (is_lower && report.usage.dataset > room).then(|| {
+    (is_lower && !fits(&report.usage, room)).then(|| {
         let message = format!(
             "the data does not fit into the {} that a memory limit of {} leaves for it, so the operator does not update the \
              data pods; raise spec.pipeline.resources.limits.memory or delete keys",
-            mebibytes(derived.unwrap_or(room)),
+            mebibytes(room),
             mebibytes(limit),
         );
         (Reason::MemoryLimitTooLow, message)

@@ -9,7 +9,7 @@ const BACKLOG_MIN: u64 = 16 * MIB;
 /// How many seconds of writes a replica's buffer should hold: enough for a full sync of several gigabytes.
 const BUFFER_SECONDS: u64 = 120;
 /// The servers' own hard limit for a replica's buffer.
-const BUFFER_DEFAULT: u64 = 256 * MIB;
+pub(super) const BUFFER_DEFAULT: u64 = 256 * MIB;
 /// How far a replica's buffer may grow without a memory limit, however small the data is.
 const BUFFER_UNLIMITED: u64 = 1024 * MIB;
 

@@ -123,13 +123,21 @@ pub(super) fn oom_age(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Op
 }
 
 fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {
+    if let Some(derived) = sizing.withheld {
+        let message = format!(
+            "the data does not fit into the maxmemory of {} that the smallest memory limit among the data pods allows, so \
+             the operator does not apply it yet; raise {LIMIT} or delete keys",
+            mebibytes(derived)
+        );
+        return Some((Reason::NoHeadroom, message));
+    }
     let master = now.master.filter(|_| !sizing.derives_max_memory())?;
     let usage = &master.answer.given()?.usage;
     let Some(limit) = master.facts.memory_limit else {
         let (reason, reserved) = (Reason::AboveRequest, now.wanted.sizing.as_ref()?.reserved?);
         let message = format!(
             "the data has outgrown the memory request of {}, so nodes that run short of memory may evict all copies at once; \
-             set a memory request and limit of twice the data size in spec.pipeline.resources",
+             set a memory request and limit of 2.5 times the data size in spec.pipeline.resources",
             mebibytes(reserved)
         );
         let is_above = usage.dataset >= reserved / 100 * threshold(now, reason);
@@ -138,7 +146,7 @@ fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {
     if usage.max_memory == 0 {
         let message = format!(
             "the servers have a memory limit of {} and no maxmemory, so growing data gets all of them OOM-killed at once; set \
-             spec.pipeline.memory.maxMemoryPercent to 50, after raising the limit to twice the data size",
+             spec.pipeline.memory.maxMemoryPercent to 50, after raising the limit to 2.5 times the data size",
             mebibytes(limit)
         );
         return Some((Reason::NoMaxMemory, message));

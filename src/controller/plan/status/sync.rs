@@ -68,14 +68,14 @@ fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memo
     let age = |pod, kind| memory.incidents.age(pod, kind, now.seen.at);
     let sizes = now.seen.status.memory.unwrap_or_default();
     let overrun = if sizes.replica_buffer_bytes.is_some() {
-        "the writes during a sync overflow the replica's output buffer; raise spec.pipeline.resources.limits.memory or reduce \
-         the write rate"
+        "the writes during a sync overflow the replica's output buffer; reduce the write rate until the sync has \
+         finished, then raise spec.pipeline.resources.limits.memory"
     } else {
         "the writes during a sync overflow the replica's output buffer; raise the replica class of client-output-buffer-limit, \
          or remove it so that the operator sizes the buffer"
     };
-    let no_memory = "a server runs out of memory during the sync; raise spec.pipeline.resources.limits.memory, or lower \
-         maxmemory or the write rate";
+    let no_memory = "a server runs out of memory during the sync; reduce the write rate or delete keys until the sync has \
+         finished, then raise spec.pipeline.resources.limits.memory";
     let suspects = [
         (
             age(replica, Incident::UnreadableFormat),

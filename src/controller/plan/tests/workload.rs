@@ -213,6 +213,58 @@ fn a_limit_below_the_data_replaces_no_pod_until_the_data_fits() {
 }
 
 #[test]
+fn opting_in_with_a_higher_limit_costs_no_write_or_key_during_the_update() {
+    for policy in ["noeviction", "allkeys-lru"] {
+        let mut scene = inherited();
+        server(&mut scene, 0).usage.dataset = 800 * MIB;
+        server(&mut scene, 0).usage.policy = policy.into();
+        request(&mut scene).percent = Some(50);
+        request(&mut scene).limit = Some(2048 * MIB);
+        for ordinal in [2, 1, 0] {
+            assert_eq!(max_memory(&mut scene), 0);
+            scene.pod(ordinal).facts.memory_limit = Some(2048 * MIB);
+        }
+        assert_eq!(max_memory(&mut scene), 1024);
+    }
+}
+
+#[test]
+fn a_small_limit_injected_into_one_pod_does_not_shrink_the_master() {
+    let mut scene = managed();
+    server(&mut scene, 0).usage.dataset = 120 * MIB;
+    server(&mut scene, 0).usage.counted = 150 * MIB;
+    scene.pod(2).facts.memory_limit = Some(256 * MIB);
+    assert_eq!(max_memory(&mut scene), 512);
+    assert_eq!(scene.said(ConditionType::MemorySafe).0, "NoHeadroom");
+}
+
+#[test]
+fn a_blocked_change_stays_blocked_while_no_server_answers() {
+    let mut scene = managed();
+    server(&mut scene, 0).usage.dataset = 300 * MIB;
+    request(&mut scene).limit = Some(256 * MIB);
+    reconcile(&mut scene);
+    for ordinal in 0..3 {
+        scene.mute_data(ordinal);
+    }
+    let decided = sizing(&mut scene);
+    assert!(decided.blocker.is_some());
+    assert_eq!(decided.status().unwrap().max_memory_bytes, Some(512 << 20));
+    scene.seen.spec_generation = Some(2);
+    assert_eq!(sizing(&mut scene).blocker, None);
+}
+
+#[test]
+fn a_derived_maxmemory_restarts_no_pod_that_is_starting() {
+    let mut scene = inherited();
+    scene.strand(2);
+    request(&mut scene).percent = Some(50);
+    reconcile(&mut scene);
+    assert!(scene.files().proven.contains("maxmemory"));
+    assert!(scene.files().outdated.is_empty());
+}
+
+#[test]
 fn an_image_that_cannot_read_the_data_replaces_no_pod() {
     for (product, version, image, is_blocked) in [
         (Product::Redis, "8.0.2", "docker.io/library/redis:7.0", true),
