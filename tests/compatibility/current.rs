@@ -1,0 +1,294 @@
+//! Collects the public surface of the working tree by running its code.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use clap::CommandFactory as _;
+use duke_core::{Engine, Secrets, Time, settings};
+use jiff::Timestamp;
+use kube::ResourceExt as _;
+use pipeline_operator::{
+    api::{
+        PipelineStatus, VERSION,
+        access::ClientAccess,
+        condition::{ConditionType, Reason},
+        crd, label,
+        resolved::Resolved,
+    },
+    cli,
+    controller::{
+        plan::{order::OrderAnswer, status::figures::Figures},
+        report::event,
+    },
+    metrics::{Metrics, Outcome},
+    plugin,
+    render::{self, AddressFamily, Known, Objects, Passwords, RANDOM_BYTES},
+};
+use serde_json::{Value, json};
+
+use crate::{
+    RELEASES, examples, read, resolved,
+    surface::{Surface, fields, items, word},
+};
+
+/// The released condition reasons. Extend this list and the next before recording a release.
+const REASONS: &[Reason] = &[
+    Reason::Accepted,
+    Reason::AsWanted,
+    Reason::Blocked,
+    Reason::CertificateUnusable,
+    Reason::Contested,
+    Reason::CredentialsRefused,
+    Reason::DirectiveRefused,
+    Reason::Disagreement,
+    Reason::FailingOver,
+    Reason::ForeignObject,
+    Reason::InvalidSpec,
+    Reason::MasterUnreachable,
+    Reason::NeedsDecision,
+    Reason::NoMajority,
+    Reason::NoMaster,
+    Reason::NoMemory,
+    Reason::NodeCrowded,
+    Reason::NotYet,
+    Reason::PasswordOverwritten,
+    Reason::PasswordUnusable,
+    Reason::PodsStarting,
+    Reason::PodsStuck,
+    Reason::PutBack,
+    Reason::RestartNeeded,
+    Reason::RestartPending,
+    Reason::RollingUpdate,
+    Reason::Scaling,
+    Reason::SecretChanged,
+    Reason::SecretLost,
+    Reason::SeededWithLess,
+    Reason::Seeding,
+    Reason::Syncing,
+    Reason::TooFewReplicas,
+    Reason::Unobserved,
+    Reason::UpdateAvailable,
+    Reason::UserRefused,
+];
+
+/// The released label keys, role values and annotation keys.
+const LABELS: &[&str] = &[
+    label::ACCEPT_DATA_LOSS,
+    label::CANDIDATE,
+    label::CLOSED_BECAUSE,
+    label::COMPONENT,
+    label::FILES_REQUESTED,
+    label::HASH,
+    label::LIVE_DIRECTIVES,
+    label::MADE_FOR,
+    label::OUTDATED,
+    label::PIPELINE,
+    label::RESTARTED_AT,
+    label::ROLE,
+    label::ROLE_DUKE,
+    label::ROLE_MASTER,
+    label::ROLE_OUT_OF_SYNC,
+    label::ROLE_REPLICA,
+    label::ROTATE_PASSWORDS,
+    label::SWITCHOVER_TO,
+    label::TEMPLATE,
+];
+
+pub(crate) fn surface() -> Surface {
+    let mut surface = Surface::default();
+    add_crd(&mut surface);
+    add_objects(&mut surface);
+    add_template_hashes(&mut surface);
+    surface.add("labels and annotations", LABELS);
+    surface.add("conditions", condition_types());
+    surface.add("condition reasons", REASONS.iter().map(|it| it.as_str()));
+    surface.add("event reasons", event_reasons());
+    surface.add_metrics(&metrics());
+    surface.add_command("command pipeline-operator", &cli::Arguments::command());
+    surface.add_command("command kubectl pipeline", &plugin::Arguments::command());
+    let chart = serde_json::from_str(&read("charts/pipelineoperator/values.schema.json"));
+    surface.add_schema("chart values", &chart.expect("the schema is JSON"));
+    surface
+}
+
+/// The served version of the CRD.
+pub(crate) fn crd_version() -> Value {
+    let mut versions = crd::definition().spec.versions.into_iter();
+    json!(versions.find(|it| it.name == VERSION && it.served))
+}
+
+fn add_crd(surface: &mut Surface) {
+    let (crd, version) = (crd::definition(), crd_version());
+    let subject = format!("crd {}/{VERSION}", crd.name_any());
+    let names = crd.spec.names;
+    let aliases = [names.short_names, names.categories].into_iter().flatten();
+    surface.add(&subject, aliases.flatten().chain([names.kind]));
+    let subresources = fields(&version["subresources"]);
+    surface.add(&subject, subresources.map(|(name, _)| format!("/{name}")));
+    let columns = items(&version["additionalPrinterColumns"]);
+    surface.add("crd columns", columns.map(|column| word(&column["name"])));
+    surface.add_schema("Pipeline", &version["schema"]["openAPIV3Schema"]);
+}
+
+fn objects(pipeline: &Resolved) -> Objects {
+    let passwords = Passwords::complete(Known::default(), &[7; RANDOM_BYTES]);
+    render::objects(pipeline, &passwords, &ClientAccess::Open, &BTreeMap::new())
+}
+
+/// Adds the objects of a Pipeline that has every feature enabled.
+fn add_objects(surface: &mut Surface) {
+    let enabled = json!({ "enabled": true });
+    let pipeline = resolved(&json!({
+        "metadata": { "name": "demo" },
+        "spec": {
+            "auth": {}, "tls": {}, "networking": { "networkPolicy": enabled },
+            "monitoring": { "podMonitor": enabled, "prometheusRule": enabled },
+            "pipeline": { "exporter": enabled, "storage": { "persistentVolumeClaim": { "spec": {
+                "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } },
+            } } } },
+        },
+    }));
+    let all = objects(&pipeline);
+    let slices = render::slices(&pipeline, AddressFamily::V4, None, &[], &[]);
+    let issuer = serde_json::from_value(json!({ "name": "ca" })).expect("the issuer is valid");
+    let rendered = json!([
+        all.users,
+        all.client,
+        all.data_config,
+        all.duke_config,
+        all.data_service,
+        all.replicas_service,
+        all.pods_service,
+        all.duke_service,
+        all.data_budget,
+        all.duke_budget,
+        all.data_policy,
+        all.duke_policy,
+        all.stateful_set,
+        all.deployment,
+        all.pod_monitor,
+        all.prometheus_rule,
+        slices.redis,
+        slices.duke,
+        slices.metrics,
+        render::binding::secret(&pipeline, Some(b"password"), None),
+        render::tls::certificate::wanted(&pipeline, &issuer),
+    ]);
+    for object in items(&rendered) {
+        let (kind, name) = (word(&object["kind"]), word(&object["metadata"]["name"]));
+        let (subject, spec) = (format!("object {kind}/{name}"), &object["spec"]);
+        surface.add(&subject, metadata(object));
+        surface.add(&subject, fields(&object["data"]).map(|(key, _)| key));
+        let port = |it: &Value| format!("{}:{}", word(&it["name"]), it["port"]);
+        surface.add(&subject, items(&spec["ports"]).map(port));
+        if let Some(pod) = spec.get("template") {
+            let subject = format!("{subject} pods");
+            surface.add(&subject, metadata(pod));
+            let containers = ["containers", "initContainers"].map(|key| items(&pod["spec"][key]));
+            let containers = containers.into_iter().flatten();
+            surface.add(&subject, containers.map(|it| word(&it["name"])));
+            let claims = items(&spec["volumeClaimTemplates"]);
+            surface.add(&subject, claims.map(|it| word(&it["metadata"]["name"])));
+        }
+    }
+    let names = &pipeline.names;
+    let secrets = [names.ca_secret(), names.tls_secret(), names.issued_secret()];
+    surface.add("tls secrets", secrets);
+}
+
+/// Labels as `key=value`, and annotation keys as `@key`.
+fn metadata(object: &Value) -> impl Iterator<Item = String> {
+    let labels = fields(&object["metadata"]["labels"]);
+    let labels = labels.map(|(key, value)| format!("{key}={}", word(value)));
+    labels.chain(fields(&object["metadata"]["annotations"]).map(|(key, _)| format!("@{key}")))
+}
+
+/// If one of these hashes changes, an operator upgrade restarts the pods of that example.
+fn add_template_hashes(surface: &mut Surface) {
+    for example in RELEASES.into_iter().flat_map(examples) {
+        let pipeline = resolved(&example);
+        let all = objects(&pipeline);
+        let annotations = [all.stateful_set.annotations(), all.deployment.annotations()];
+        let subject = format!("pod template hashes of example {}", pipeline.name);
+        surface.add(&subject, annotations.map(|it| &it[label::MADE_FOR]));
+    }
+}
+
+fn condition_types() -> impl Iterator<Item = &'static str> {
+    let all = ConditionType::ALL.into_iter();
+    all.chain([ConditionType::DataLost])
+        .map(ConditionType::as_str)
+}
+
+/// The status of a group after a failover, with one condition.
+fn status(phase: &str, (kind, holds, reason): (&str, &str, Reason)) -> PipelineStatus {
+    let (pod, time) = ("pipeline-demo-1", "2026-12-20T20:00:00Z");
+    let status = json!({
+        "phase": phase, "master": pod, "lastMaster": { "pod": pod, "address": "10.0.0.1:6379" },
+        "conditions": [{ "type": kind, "status": holds, "reason": reason.as_str(), "message": "", "lastTransitionTime": time }],
+        "failovers": [{
+            "to": pod, "epoch": 2, "kind": "Outage", "time": time, "timings": { "election": 5, "selection": 2, "promotion": 3 },
+        }],
+        "nodes": [{ "pod": pod, "lagBytes": 0, "revision": "" }],
+    });
+    serde_json::from_value(status).expect("the status loads")
+}
+
+/// The reasons of the events for steps, for annotations, and for each condition as it fails and recovers.
+fn event_reasons() -> impl Iterator<Item = String> {
+    let mut events = vec![event::of_unreadable("")];
+    for annotation in [
+        label::ACCEPT_DATA_LOSS,
+        label::ROTATE_PASSWORDS,
+        label::SWITCHOVER_TO,
+    ] {
+        events.extend([true, false].map(|granted| {
+            event::of_answer(&OrderAnswer {
+                annotation,
+                order: String::new(),
+                granted,
+                note: String::new(),
+            })
+        }));
+    }
+    let masterless = [
+        Reason::MasterUnreachable,
+        Reason::NoMajority,
+        Reason::NoMaster,
+        Reason::TooFewReplicas,
+    ];
+    for kind in condition_types() {
+        let is_master = kind == ConditionType::MasterAvailable.as_str();
+        let healthy = status("Ready", (kind, "True", Reason::AsWanted));
+        events.extend(event::of_change(&PipelineStatus::default(), &healthy));
+        for reason in if is_master { &masterless } else { REASONS } {
+            let mut failing = status("Degraded", (kind, "False", *reason));
+            failing.master = None;
+            events.extend(event::of_change(&healthy, &failing));
+            events.extend(event::of_change(&failing, &healthy));
+        }
+    }
+    let reasons = events.into_iter().map(|event| event.reason);
+    reasons.chain(event::OF_STEPS.map(str::to_owned))
+}
+
+/// The metrics pages of the operator, a Duke and an agent.
+pub(crate) fn metrics() -> String {
+    let operator = Metrics::new();
+    operator.lead(true);
+    operator.api_answered(Some(200));
+    operator.reconciled(Outcome::Success, Duration::ZERO);
+    operator.stepped("SeedDuke", Outcome::Error);
+    operator.announced(Duration::ZERO);
+    let figures = Figures {
+        certificate_expiry: Some(Timestamp::UNIX_EPOCH),
+        ..Figures::default()
+    };
+    let status = status("Ready", ("Ready", "True", Reason::AsWanted));
+    operator.show("shop", "demo", &status, Some(figures));
+    let settings = settings::parse("duke group mymaster\nduke state duke.state\n");
+    let settings = settings.expect("the configuration is valid");
+    let duke = Engine::new(settings, Secrets::default(), None, 1, Time::default());
+    let duke = duke.metrics().expect("a managed Duke has metrics");
+    let agent = duke_agent::metrics::Metrics::new().text(true);
+    [operator.text(), duke, agent].concat()
+}
