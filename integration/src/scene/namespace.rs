@@ -58,7 +58,7 @@ impl Scene {
         };
         match self.pipelines().delete_collection(&deletion, &all).await {
             // There is no such kind while no operator is installed.
-            Err(kube::Error::Api(refusal)) if refusal.is_not_found() => {}
+            Err(kube::Error::Api(refusal)) if refusal.code == 404 => {}
             other => drop(other?),
         }
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
