@@ -227,6 +227,8 @@ fn unknown_fields(path: &str, value: &Value, schema: &JSONSchemaProps) -> Vec<St
             let path = format!("{path}.{name}");
             match known.get(name) {
                 Some(schema) => unknown_fields(&path, value, schema),
+                // The operator validates these fields when it resolves the spec.
+                None if schema.x_kubernetes_preserve_unknown_fields == Some(true) => Vec::new(),
                 None => vec![path],
             }
         });
