@@ -1,5 +1,5 @@
 # Made by `UPDATE=1 cargo test --test generated`; do not edit.
-# What people are told of Pipelines. A page in docs/runbooks says of each alert what it means and what to do.
+# Prometheus alerts for Pipelines. Each has a runbook in docs/runbooks.
 groups:
   - name: pipelineoperator
     rules:
@@ -9,7 +9,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} takes no writes, since none of its pods is master.
+          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} has no master and cannot accept writes.
           runbook_url: docs/runbooks/PipelineHasNoMaster.md
       - alert: PipelineHoldsWrites
         expr: max by (namespace, pipeline) (duke_agent_writes_waiting) == 1
@@ -17,14 +17,14 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A master of Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} lets its clients' writes wait, since neither Dukes nor replicas stand by it.
+          summary: A master of Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} has paused writes because it lost a majority of the Dukes and a replica.
           runbook_url: docs/runbooks/PipelineHoldsWrites.md
       - alert: PipelineLostData
         expr: max by (namespace, pipeline) (pipeline_operator_pipeline_condition{condition="DataLost"}) == 1
         labels:
           severity: critical
         annotations:
-          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} goes on with less data than it had, and nobody has accepted that yet.
+          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} lost data, and the loss has not been acknowledged.
           runbook_url: docs/runbooks/PipelineLostData.md
       - alert: PipelineDukesHaveNoMajority
         expr: |
@@ -34,7 +34,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: If the master of Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} fails now, nobody replaces it, since too few of its Dukes agree.
+          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} cannot fail over because its Dukes have no majority.
           runbook_url: docs/runbooks/PipelineDukesHaveNoMajority.md
       - alert: PipelineIsUnattended
         expr: |
@@ -47,15 +47,30 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Neither a Duke nor the operator looks after Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }}, which had Dukes within the last hour.
+          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} has no working Duke, and the operator is down.
           runbook_url: docs/runbooks/PipelineIsUnattended.md
+      - alert: PipelineResourcesExhausted
+        expr: max by (namespace, pipeline, reason) (pipeline_operator_pipeline_condition_reason{condition="ResourcesAvailable"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A server of Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} is out of memory, connections or disk space ({{ $labels.reason }}).
+          runbook_url: docs/runbooks/PipelineResourcesExhausted.md
+      - alert: PipelineServerOOMKilled
+        expr: max by (namespace, pipeline) (pipeline_operator_pipeline_condition_reason{reason="OOMKilled"}) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: A server of Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} was OOM-killed in the last hour.
+          runbook_url: docs/runbooks/PipelineServerOOMKilled.md
       - alert: PipelineIsDegraded
         expr: max by (namespace, pipeline, phase) (pipeline_operator_pipeline_phase{phase=~"Degraded|Invalid"}) == 1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} has been {{ $labels.phase }} for ten minutes and needs a person.
+          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} has been {{ $labels.phase }} for ten minutes.
           runbook_url: docs/runbooks/PipelineIsDegraded.md
       - alert: PipelineReplicasAreBehind
         expr: |
@@ -65,22 +80,30 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Fewer replicas of Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} than wanted have the master's data, {{ $value }} in all.
+          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} has too few replicas in sync ({{ $value }}).
           runbook_url: docs/runbooks/PipelineReplicasAreBehind.md
       - alert: PipelineChangesMasterOften
         expr: sum by (namespace, pipeline) (increase(pipeline_operator_master_changes_total[1h])) > 3
         labels:
           severity: warning
         annotations:
-          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} has changed its master {{ $value | printf "%.0f" }} times within an hour.
+          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} changed its master {{ $value | printf "%.0f" }} times in the last hour.
           runbook_url: docs/runbooks/PipelineChangesMasterOften.md
       - alert: PipelineServerCrashes
         expr: sum by (namespace, pipeline, pod) (increase(duke_agent_server_restarts_total[1h])) > 2.5
         labels:
           severity: warning
         annotations:
-          summary: The server in {{ $labels.namespace }}/{{ $labels.pod }} has ended {{ $value | printf "%.0f" }} times within an hour.
+          summary: The server in pod {{ $labels.namespace }}/{{ $labels.pod }} restarted {{ $value | printf "%.0f" }} times in the last hour.
           runbook_url: docs/runbooks/PipelineServerCrashes.md
+      - alert: PipelineIsNotSpread
+        expr: max by (namespace, pipeline) (pipeline_operator_pipeline_condition{condition="Spread"}) == 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Pipeline {{ $labels.namespace }}/{{ $labels.pipeline }} depends on a single node or zone.
+          runbook_url: docs/runbooks/PipelineIsNotSpread.md
       - alert: PipelineCertificateExpires
         expr: max by (namespace, pipeline) (pipeline_operator_pipeline_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
         for: 5m
@@ -95,5 +118,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: No replica of the pipeline-operator works, so that masters are still replaced but nothing else is done.
+          summary: The Pipeline operator has no leader. Failover still works, but Services and status are not updated.
           runbook_url: docs/runbooks/PipelineOperatorIsAbsent.md
