@@ -108,7 +108,8 @@ pub fn messages(subjects: &[(String, String)], known: &BTreeMap<String, Warning>
 /// The last warning about an object.
 async fn last_warning(client: &Client, namespace: &str, uid: &str) -> Option<String> {
     let events = Api::<Event>::namespaced(client.clone(), namespace);
-    let fields = format!("involvedObject.uid={uid},type=Warning");
+    // Only scheduled pods are asked about, so the scheduler's warnings are out of date.
+    let fields = format!("involvedObject.uid={uid},type=Warning,reason!=FailedScheduling");
     let parameters = ListParams::default().fields(&fields).limit(50);
     let listed = tokio::time::timeout(LIMIT, events.list(&parameters)).await;
     match listed {
