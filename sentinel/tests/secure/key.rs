@@ -88,7 +88,7 @@ fn a_key_that_cannot_be_opened_ends_the_start_and_tells_no_phrase() {
             "none",
             &locked,
             "",
-            "say its pass phrase with tls-key-file-pass",
+            "set its pass phrase with tls-key-file-pass",
         ),
         (
             "wrong",
