@@ -7,8 +7,16 @@ import jobs
 
 scheme = "sentinel" if jobs.USES_SENTINEL else "redis"
 app = Celery(broker=f"{scheme}://{jobs.HOST}:{jobs.PORT}/{jobs.DATABASE}")
+app.conf.broker_transport_options = {
+    # A worker pops a job and then records it as unacknowledged. Without a retry it
+    # drops the job if the connection closes in between, as in any change of master.
+    "retry_on_timeout": True,
+    # Unacknowledged jobs are redelivered after an hour by default: too late for a test.
+    "visibility_timeout": 10,
+    "unacked_restore_throttle": 1,
+}
 if jobs.USES_SENTINEL:
-    app.conf.broker_transport_options = {"master_name": "mymaster"}
+    app.conf.broker_transport_options["master_name"] = "mymaster"
 complete = app.task(jobs.complete)
 
 if __name__ == "__main__":

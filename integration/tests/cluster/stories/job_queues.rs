@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use integration::{debian::package, place, process, scene::patiently};
+use pipeline_operator::api::label::SWITCHOVER_TO;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::{
@@ -56,7 +57,7 @@ async fn a_switchover_closes_connections_without_an_error_reply() -> Result<()> 
         let commands = ["BRPOP list 0", "XREAD BLOCK 0 STREAMS stream $"];
         let clients = commands.map(|command| group.spawn("redis-cli", command));
         group.info_reaches(&master, "blocked_clients", 2).await?;
-        change.move_master(&group, &master).await?;
+        move_master(&group, change).await?;
         for client in clients {
             let output = timeout(SETTLE, client?.wait_with_output()).await??;
             // redis-cli prints replies, including errors, to standard output.
@@ -88,8 +89,7 @@ async fn celery_rq_and_bullmq_lose_no_worker_and_no_job() -> Result<()> {
     catch_up(&mut queues).await.context("at the start")?;
     let changes = [&[Blow::Order; 10][..], &[Blow::Deletion; 3], &[Blow::Roll]].concat();
     for (number, change) in changes.into_iter().enumerate() {
-        let master = group.settled().await?.name;
-        change.move_master(&group, &master).await?;
+        move_master(&group, change).await?;
         let result = catch_up(&mut queues).await;
         result.with_context(|| format!("after change {number}, {change:?}"))?;
     }
@@ -98,6 +98,20 @@ async fn celery_rq_and_bullmq_lose_no_worker_and_no_job() -> Result<()> {
         figure(&format!("{}: jobs", queue.name), completed);
     }
     group.end().await
+}
+
+/// Requests switchovers through the operator, as users do, and not directly from a Duke.
+async fn move_master(group: &Group<'_>, change: Blow) -> Result<()> {
+    let master = group.settled().await?.name;
+    if change != Blow::Order {
+        return change.move_master(group, &master).await;
+    }
+    let request = format!("{SWITCHOVER_TO}={}", group.replica().await?);
+    let (namespace, object) = (group.scene.namespace.as_str(), "pipeline/demo");
+    let words = ["-n", namespace, "annotate", "--overwrite", object, &request];
+    group.bed.kubectl(&words).await?;
+    group.has_another_master(&master).await?;
+    group.settled().await.map(drop)
 }
 
 /// Returns a directory with the applications and their libraries.
