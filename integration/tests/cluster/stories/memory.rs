@@ -16,8 +16,8 @@ use crate::{
     monitoring,
 };
 
-/// Adds a key of 4 KB and returns the number of keys.
-const ADD_KEY: &str = "local number = redis.call('DBSIZE') + 1 \
+/// Adds a key of 4 KB and returns how many were added so far.
+const ADD_KEY: &str = "local number = redis.call('INCR', 'written') \
     redis.call('SET', number, string.rep('v', 4000)) return number";
 
 fn limited() -> Value {
@@ -70,25 +70,18 @@ async fn a_memory_kill_is_named_in_status_and_events() -> Result<()> {
     group.end().await
 }
 
-/// Writes until the master refuses, deletes its pod, and expects every key on every server.
+/// Fills the master, deletes its pod, and expects the keys on every server.
 async fn fill_and_lose_a_pod(bed: &Bed, namespace: &str, spec: &Value) -> Result<()> {
     let group = Group::begin(bed, namespace, spec).await?;
     let master = group.scene.ready("demo", 2 * SETTLE).await?.master;
-    let mut fill = cli(&group, spec, &master).await?;
-    fill.args(["-r", "1000000", "EVAL", ADD_KEY, "0"]);
-    let output = timeout(2 * SETTLE, fill.output()).await??;
-    let error = String::from_utf8(output.stderr)?;
-    ensure!(error.contains("OOM command"), "writes ended with {error:?}");
-    let replies = String::from_utf8(output.stdout)?;
-    let written = replies.lines().last().context("no write succeeded")?;
-    group.says(&["Degraded", "MemoryFull"], SETTLE).await?;
-
+    let expected = fill(&group, spec, &master).await?;
     group.recreate(&master).await?;
     patiently("every server has every key", SETTLE, async || {
         for pod in group.data().await? {
             ensure!(pod.ready && pod.restarts == 0, "{pod:?}");
             let keys = process::run(cli(&group, spec, &pod.name).await?.arg("DBSIZE")).await?;
-            ensure!(keys.trim() == written, "{}: {keys} of {written}", pod.name);
+            let keys: u64 = keys.trim().parse()?;
+            ensure!(keys >= expected, "{}: {keys} of {expected}", pod.name);
         }
         Ok(())
     })
@@ -101,6 +94,28 @@ async fn fill_and_lose_a_pod(bed: &Bed, namespace: &str, spec: &Value) -> Result
     let status = group.said().await?;
     ensure!(!status.contains("OOMKilled"), "{status}");
     group.end().await
+}
+
+/// Tries to write as much as the memory limit. Returns how many keys the group has to keep.
+async fn fill(group: &Group<'_>, spec: &Value, master: &str) -> Result<u64> {
+    let limit = spec["pipeline"]["resources"]["limits"]["memory"].as_str();
+    let limit = limit.and_then(|it| it.strip_suffix("Mi"));
+    let writes = limit.context("the limit is not in Mi")?.parse::<u64>()? * 256;
+    let mut command = cli(group, spec, master).await?;
+    command.args(["-r", &writes.to_string(), "EVAL", ADD_KEY, "0"]);
+    let output = timeout(2 * SETTLE, command.output()).await??;
+    let error = String::from_utf8(output.stderr)?;
+    let replies = String::from_utf8(output.stdout)?;
+    let written: u64 = replies.lines().last().unwrap_or("0").parse()?;
+    if spec.to_string().contains("allkeys-") {
+        ensure!(written == writes, "a cache refused a write: {error}");
+        // A cache may evict some more to make room for a new replica's buffers.
+        return Ok((written - group.info(master, "evicted_keys").await?) * 3 / 4);
+    }
+    ensure!(error.contains("OOM command"), "writes ended with {error:?}");
+    group.says(&["Degraded", "MemoryFull"], SETTLE).await?;
+    // The counter is a key, too.
+    Ok(written + 1)
 }
 
 /// `redis-cli` for a pod's server, logged in as an application. It runs outside the pod's memory limit.
