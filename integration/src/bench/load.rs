@@ -84,8 +84,8 @@ impl Event {
         }
     }
 
-    fn applies_to(self, side: Side, size: usize) -> bool {
-        (self == Self::FullSync) == (side == Side::Tuned) && (size > 0 || self == Self::Kill)
+    fn applies_to(self, subject: Side, size: usize) -> bool {
+        (self == Self::FullSync) == (subject == Side::Tuned) && (size > 0 || self == Self::Kill)
     }
 }
 
@@ -100,12 +100,15 @@ struct Row {
 }
 
 /// Brings the cluster `name` up and prints each row as soon as it is measured.
+/// With `TESTBED_REUSE` set, it measures the operator that is already installed there.
 ///
 /// # Errors
 /// When a Pipeline does not return to `Ready` under load, or loses a write in a planned change.
 pub async fn run(name: &str, plan: &Plan) -> Result<()> {
-    let cluster = Cluster::up(&Settings::new(name)?).await?;
-    operator::install(&cluster).await?;
+    if std::env::var_os("TESTBED_REUSE").is_none() {
+        operator::install(&Cluster::up(&Settings::new(name)?).await?).await?;
+    }
+    let cluster = Cluster::open(name).await?;
     progress::print(HEAD);
     let (mut notes, mut failed) = (Vec::new(), Vec::new());
     for &size in &plan.size {

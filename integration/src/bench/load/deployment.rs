@@ -35,15 +35,15 @@ pub(super) struct Deployment<'a> {
 
 impl<'a> Deployment<'a> {
     /// Deploys one side with `size` MB of values, and waits until its replicas have them.
-    pub(super) async fn create(cluster: &'a Cluster, side: Side, size: usize) -> Result<Self> {
+    pub(super) async fn create(cluster: &'a Cluster, subject: Side, size: usize) -> Result<Self> {
         let deployment = Self {
             cluster,
             scene: Scene::open(cluster, "bench-load").await?,
             keys: size.max(1) * 1000,
-            side,
+            side: subject,
         };
         let scene = &deployment.scene;
-        let (master, replicas) = match side {
+        let (master, replicas) = match subject {
             Side::Pipeline => {
                 let limits = json!({ "memory": format!("{}M", size * 5 / 2 + 500) });
                 let spec = json!({ "pipeline": { "resources": { "limits": limits } } });
