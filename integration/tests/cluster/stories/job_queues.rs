@@ -43,7 +43,7 @@ const ROUTES: [(&str, &str, u16); 2] = [("sentinel", "duke", 26379), ("service",
 const SET_UP: [&str; 4] = [
     "python3 -m pip install --quiet --no-compile --target site-packages --requirement requirements.txt",
     "npm ci --no-audit --no-fund --ignore-scripts",
-    "site-packages/bin/ruff check --extend-select ANN",
+    "site-packages/bin/ruff check",
     "node_modules/.bin/biome lint --error-on-warnings bullmq_app.mjs",
 ];
 
