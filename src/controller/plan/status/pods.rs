@@ -13,7 +13,7 @@ use crate::{
         label,
     },
     controller::{
-        observe::{DataPod, PodFacts},
+        observe::{DataPod, MainContainer, PodFacts},
         plan::{membership, roll::Roll, situation::Situation},
     },
     kubernetes::kind::Kind,
@@ -85,7 +85,9 @@ fn pods<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a PodFacts> {
 /// What keeps a pod from being made, from starting or from running on, if anything is known to.
 pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> Option<String> {
     let of_pod = |facts: &PodFacts| {
-        let is_stuck = !facts.ready && !is_volume_under_way(now, facts);
+        // A large server may be killed at the end of its grace period, while it saves.
+        let has_left = facts.terminating && facts.main == MainContainer::Stopped;
+        let is_stuck = !facts.ready && !has_left && !is_volume_under_way(now, facts);
         let trouble = facts.trouble.as_ref().filter(|_| is_stuck)?;
         Some(format!("{} is not ready: {trouble}", facts.name))
     };

@@ -347,6 +347,15 @@ fn a_changed_spec_ends_the_back_off() {
 }
 
 #[test]
+fn a_deleted_pod_that_is_killed_while_saving_is_not_stuck() {
+    let mut scene = managed();
+    scene.crash(2);
+    assert_eq!(scene.said(ConditionType::Updated).0, "PodsStuck");
+    scene.pod(2).facts.terminating = true;
+    assert_ne!(scene.said(ConditionType::Updated).0, "PodsStuck");
+}
+
+#[test]
 fn a_running_sync_shows_its_progress() {
     let mut scene = managed();
     scene.data(2, syncing(0));
