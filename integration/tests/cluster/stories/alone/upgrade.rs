@@ -16,6 +16,8 @@ use crate::{
     },
 };
 
+mod released;
+
 /// A default image that an older operator did not know.
 const NEWER: &str = "docker.io/pipelineoperator/pipelineoperator:newer";
 /// The last commit that knew neither passwords for clients nor TLS.
