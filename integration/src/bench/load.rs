@@ -42,7 +42,7 @@ pub struct Plan {
     #[arg(long, default_value_t = 10_000)]
     rate: u32,
     /// Seconds to wait for full redundancy, per replaced pod.
-    #[arg(long, default_value_t = 60)]
+    #[arg(long, default_value_t = 180)]
     timeout: u64,
     /// Use a client that ignores +switch-master and reconnects only after an error.
     #[arg(long)]
