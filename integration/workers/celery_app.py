@@ -11,6 +11,9 @@ app.conf.broker_transport_options = {
     # A worker pops a job and then records it as unacknowledged. Without a retry it
     # drops the job if the connection closes in between, as in any change of master.
     "retry_on_timeout": True,
+    # By default a worker waits for ever on a connection to a pod that is gone.
+    "socket_timeout": 5,
+    "socket_connect_timeout": 5,
     # Unacknowledged jobs are redelivered after an hour by default: too late for a test.
     "visibility_timeout": 10,
     "unacked_restore_throttle": 1,
