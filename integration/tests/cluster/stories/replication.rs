@@ -43,6 +43,14 @@ async fn a_replica_with_a_damaged_aof_resyncs() -> Result<()> {
     let group = Group::whole(&bed, "damaged-aof", &spec).await?;
     group.fill(SOME).await?;
     let (scene, replica) = (&group.scene, group.replica().await?);
+    // The agent repairs only files whose replication ID it has recorded, which takes a moment in a new pod.
+    integration::scene::patiently("the agent records the lineage", SETTLE, async || {
+        let recorded = ["sh", "-c", "test -s /data/lineage && echo recorded"];
+        let output = scene.exec(&replica, "pipeline", &recorded).await?;
+        ensure!(output.contains("recorded"), "{replica} has no lineage file");
+        Ok(())
+    })
+    .await?;
     // A power failure can leave zeroes at the end of a file.
     let damage = "for aof in /data/appendonlydir/*.incr.aof; do head -c 512 /dev/zero >>$aof; done";
     scene
