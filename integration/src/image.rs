@@ -50,6 +50,10 @@ const SHELL_PACKAGES: &[&str] = &[
     "util-linux",
 ];
 
+/// The one library of the mover's development build that conda-forge's servers do not load. It comes from the host, which links
+/// that build. Released movers are static.
+const MOVER_LIBRARY: &str = "usr/lib/x86_64-linux-gnu/libgcc_s.so.1";
+
 /// A server without a shell or any other tool but its client, as hardened images are.
 pub const WITHOUT_SHELL: &str = "localhost/redis-without-shell:7.0";
 
@@ -135,7 +139,8 @@ async fn data_server(server: &Server) -> Result<Archive> {
     let mut packages = SHELL_PACKAGES.to_vec();
     packages.extend(conda.is_none().then_some(server_program.as_str()));
     let shell = SHELL.join(" ");
-    let parts = [server.suite, conda.unwrap_or_default(), &script, &shell];
+    let added = conda.map_or_else(String::new, |package| format!("{package} {MOVER_LIBRARY}"));
+    let parts = [server.suite, &added, &script, &shell];
     let archive = located(server.image, &parts.map(str::as_bytes))?;
     if archive.path.exists() {
         return Ok(archive);
@@ -155,32 +160,16 @@ async fn data_server(server: &Server) -> Result<Archive> {
         let mut layer = pick::layer(&selection).await?;
         layer.merged_usr();
         layer.accounts(family);
+        if conda.is_some() {
+            let library = fs::read(format!("/{MOVER_LIBRARY}")).context(MOVER_LIBRARY)?;
+            layer.file(MOVER_LIBRARY, 0o755, library);
+        }
         layer.file(
             "usr/local/bin/docker-entrypoint.sh",
             0o755,
             script.into_bytes(),
         );
-        for part in ["sentinel", "check-aof", "check-rdb"] {
-            layer.link(
-                &format!("usr/local/bin/{family}-{part}"),
-                &format!("{family}-server"),
-            );
-        }
-        if family == "valkey" {
-            for part in [
-                "server",
-                "cli",
-                "benchmark",
-                "sentinel",
-                "check-aof",
-                "check-rdb",
-            ] {
-                layer.link(
-                    &format!("usr/local/bin/redis-{part}"),
-                    &format!("valkey-{part}"),
-                );
-            }
-        }
+        link_programs(&mut layer, family);
         layer.folder("data", 0o755, 999);
         layer.folder("tmp", 0o1777, 0);
         let config = Config {
@@ -195,6 +184,31 @@ async fn data_server(server: &Server) -> Result<Archive> {
     })
     .await?;
     Ok(archive)
+}
+
+/// Adds the other names that the official images give the server's programs.
+fn link_programs(layer: &mut Layer, family: &str) {
+    for part in ["sentinel", "check-aof", "check-rdb"] {
+        layer.link(
+            &format!("usr/local/bin/{family}-{part}"),
+            &format!("{family}-server"),
+        );
+    }
+    if family == "valkey" {
+        for part in [
+            "server",
+            "cli",
+            "benchmark",
+            "sentinel",
+            "check-aof",
+            "check-rdb",
+        ] {
+            layer.link(
+                &format!("usr/local/bin/redis-{part}"),
+                &format!("valkey-{part}"),
+            );
+        }
+    }
 }
 
 async fn server_without_shell() -> Result<Archive> {

@@ -1,7 +1,8 @@
-//! The project's own image: `/pipeline-operator`, `/duke` and `/duke-agent`.
+//! The project's own image: `/pipeline-operator`, `/pipeline-mover`, `/duke` and `/duke-agent`.
 //!
 //! Duke and its agent are measured, so they are optimised and static, and built in a target folder of their own. The operator
 //! waits for servers all its life: unless it is to be measured, it is the one that cargo has built for the tests anyway.
+//! The mover is built with it. That build is dynamically linked, so the testbed's server images include its libraries.
 
 use std::{
     fs,
@@ -25,7 +26,8 @@ use crate::{
 };
 
 const OPERATOR_PROGRAM: &str = "pipeline-operator";
-const PROGRAMS: &[&str] = &[OPERATOR_PROGRAM, "duke", "duke-agent"];
+const MOVER_PROGRAM: &str = "pipeline-mover";
+const PROGRAMS: &[&str] = &[OPERATOR_PROGRAM, MOVER_PROGRAM, "duke", "duke-agent"];
 
 /// Executable files, each with its path in the image.
 type Files = Vec<(String, Vec<u8>)>;
@@ -44,17 +46,20 @@ pub enum Build {
 /// # Errors
 /// When they do not compile.
 pub async fn ensure() -> Result<Archive> {
-    let operator = operator().await?.join(OPERATOR_PROGRAM);
+    let folder = operator().await?;
     let mut files = read(&programs().await?, STATIC_PROGRAMS)?;
-    let stripped = tempfile::NamedTempFile::new()?;
-    let mut strip = Command::new("strip");
-    strip.arg("--strip-debug").arg(&operator);
-    process::run(strip.arg("-o").arg(stripped.path())).await?;
-    files.push((OPERATOR_PROGRAM.to_owned(), fs::read(&stripped)?));
-    let linked = process::run(Command::new("ldd").arg(&operator)).await?;
-    let paths = linked.split_whitespace();
-    let libraries: Vec<&str> = paths.filter_map(|it| it.strip_prefix('/')).collect();
-    files.extend(read(Path::new("/"), &libraries)?);
+    for name in [OPERATOR_PROGRAM, MOVER_PROGRAM] {
+        let program = folder.join(name);
+        let stripped = tempfile::NamedTempFile::new()?;
+        let mut strip = Command::new("strip");
+        strip.arg("--strip-debug").arg(&program);
+        process::run(strip.arg("-o").arg(stripped.path())).await?;
+        files.push((name.to_owned(), fs::read(&stripped)?));
+        let linked = process::run(Command::new("ldd").arg(&program)).await?;
+        let paths = linked.split_whitespace();
+        let libraries: Vec<&str> = paths.filter_map(|it| it.strip_prefix('/')).collect();
+        files.extend(read(Path::new("/"), &libraries)?);
+    }
     pack(OPERATOR, files)
 }
 
@@ -149,7 +154,7 @@ pub async fn programs() -> Result<PathBuf> {
     built.await.cloned()
 }
 
-/// The same for the operator and `kubectl-pipeline`.
+/// The same for the operator, the mover and `kubectl-pipeline`.
 ///
 /// # Errors
 /// When they do not compile.
@@ -162,6 +167,7 @@ pub async fn operator() -> Result<PathBuf> {
             // With the testbed's package, libraries have the features that they are built with already.
             .args(["build", "--locked", "--package", "integration"])
             .args(["--package", OPERATOR_PROGRAM, "--bin", OPERATOR_PROGRAM])
+            .args(["--package", MOVER_PROGRAM, "--bin", MOVER_PROGRAM])
             .args(["--bin", "kubectl-pipeline"]);
         progress::step("building the operator", process::run(&mut command)).await?;
         Ok(place::target()?.join("debug"))

@@ -19,6 +19,7 @@ const TARGET: &str = "x86_64-unknown-linux-gnu";
 /// Every package with programs, and its folder.
 const PACKAGES: &[(&str, &str)] = &[
     ("pipeline-operator", ""),
+    ("pipeline-mover", "src/mover"),
     ("duke", "sentinel"),
     ("duke-agent", "sentinel/agent"),
 ];

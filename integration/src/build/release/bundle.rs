@@ -48,9 +48,9 @@ Makes highly available groups of Redis or Valkey from a `Pipeline`: a master, it
 sentinel that speaks Redis Sentinel's protocol. Clients connect with any library that knows Sentinel, or to a Service \
 that always leads to the master.
 
-Failovers need neither the operator nor the API server. Passwords, TLS, volumes and metrics are a field each.
+Failovers need neither the operator nor the API server. Passwords, TLS, volumes, backups and metrics are a field each.
 
-The operator makes no backups, and keeps all data in each pod: it shards nothing.";
+Each pod holds all data: the operator does not shard.";
 
 /// Writes the bundle's two folders, `manifests` and `metadata`, from the source tree at `source`.
 ///

@@ -15,12 +15,13 @@ use crate::{build::source::Source, process, progress};
 /// What is published: the programs of the image, and the plugin for kubectl.
 pub(super) const NAMES: &[&str] = &[
     "pipeline-operator",
+    "pipeline-mover",
     "duke",
     "duke-agent",
     "kubectl-pipeline",
 ];
 /// The packages they are in.
-const PACKAGES: &[&str] = &["pipeline-operator", "duke", "duke-agent"];
+const PACKAGES: &[&str] = &["pipeline-operator", "pipeline-mover", "duke", "duke-agent"];
 
 /// What programs are built for.
 #[derive(Debug)]
