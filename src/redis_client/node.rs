@@ -10,7 +10,6 @@ use std::{
     time::Duration,
 };
 
-use futures::future::try_join_all;
 use redis::cmd;
 use sha2::{Digest as _, Sha256};
 
@@ -336,28 +335,32 @@ pub async fn fetch_report(
     reticent: &BTreeSet<String>,
 ) -> Result<NodeReport, Error> {
     let mut report = read_report(connection).await?;
-    // One question per key: several patterns in one CONFIG GET exist from 7.0 on only.
-    let settings = try_join_all(keys.iter().map(|key| setting(connection, key))).await?;
-    report.config = settings.into_iter().flatten().collect();
+    report.config = directives(connection, keys).await?;
     if !reticent.contains(&report.run_id) {
         report.logins = client_access::fetch(connection, own).await?;
     }
     Ok(report)
 }
 
-/// A directive and its value; nothing if the server does not know it.
-async fn setting(connection: &Connection, key: &str) -> Result<Option<(String, String)>, Error> {
-    let found: Vec<String> = connection.ask(cmd("CONFIG").arg("GET").arg(key)).await?;
-    let [name, value, ..] = found.as_slice() else {
-        return Ok(None);
-    };
-    let name = name.to_ascii_lowercase();
-    let value = if name == MASTER_PASSWORD {
-        hash::hex(&Sha256::digest(value))
-    } else {
-        value.clone()
-    };
-    Ok(Some((name, value)))
+/// The values of those directives that the server knows, from one `CONFIG GET`.
+async fn directives(
+    connection: &Connection,
+    keys: &BTreeSet<String>,
+) -> Result<BTreeMap<String, String>, Error> {
+    if keys.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let found: BTreeMap<String, String> =
+        connection.ask(cmd("CONFIG").arg("GET").arg(keys)).await?;
+    let entries = found.into_iter().map(|(name, value)| {
+        let name = name.to_ascii_lowercase();
+        if name == MASTER_PASSWORD {
+            (name, hash::hex(&Sha256::digest(value)))
+        } else {
+            (name, value)
+        }
+    });
+    Ok(entries.collect())
 }
 
 /// What a node must still be when the order to become master reaches it.
