@@ -221,7 +221,7 @@ fn monitor(own: &SentinelConf, host: &str, port: &str, quorum: &str) -> Result<M
         return Err("Invalid port number.".to_owned());
     };
     if super::ip(host).is_none() && !own.resolve_hostnames {
-        return Err("Can't resolve instance hostname.".to_owned());
+        return Err("Can't resolve instance hostname. To use hostnames, set sentinel resolve-hostnames yes.".to_owned());
     }
 
     let place = Place {

@@ -44,7 +44,7 @@ fn a_wrong_line_is_named_with_stocks_reason() {
         ("sentinel monitor a 127.0.0.1 1 1", "Duplicate master name."),
         (
             "sentinel monitor b host 1 1",
-            "Can't resolve instance hostname.",
+            "Can't resolve instance hostname. To use hostnames, set sentinel resolve-hostnames yes.",
         ),
         (
             "sentinel monitor b 127.0.0.1 70000 1",
