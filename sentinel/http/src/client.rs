@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// The largest page that is read, in bytes.
-const PAGE_BYTES_MAX: usize = 4096;
+const PAGE_BYTES_MAX: usize = 64 * 1024;
 
 /// Asks whoever listens at `address` for the page at `path`, and takes no longer than `patience`.
 ///
