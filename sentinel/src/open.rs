@@ -18,7 +18,7 @@ use tracing::info;
 use crate::connection::client::accept;
 use crate::connection::listener::{Listener, listen, listen_locally};
 use crate::connection::places::places;
-use crate::connection::shared::Shared;
+use crate::connection::shared::{Port, Shared};
 use crate::connection::tls::{Source, Tls, Watch};
 use crate::daemon::{self, Place};
 use crate::errand::{Errands, Scripts, is_executable, read_text};
@@ -86,7 +86,7 @@ pub(crate) fn assemble(
     let engine = Engine::open(conf, rand::random(), Time::default());
     let shared = Shared::start(Driver::new(engine, limits), idle_max, senders.clients);
     for listener in listeners {
-        tokio::spawn(accept(listener, Arc::clone(&shared)));
+        tokio::spawn(accept(listener, Port::Internal, Arc::clone(&shared)));
     }
     let (errands_of_driver, scripts) = Errands::new(senders.errands);
     let driver = EventLoop {

@@ -21,7 +21,7 @@ use tracing::{info, warn};
 use crate::connection::client::accept;
 use crate::connection::listener::{Listener, listen};
 use crate::connection::places::places;
-use crate::connection::shared::Shared;
+use crate::connection::shared::{Port, Shared};
 use crate::connection::tls::{Source, Tls, Watch};
 use crate::errand::Errands;
 use crate::error::RunError;
@@ -122,6 +122,7 @@ fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError
     let listen =
         |port| listen(&settings.bind, port).map_err(|source| RunError::Listen { port, source });
     let listeners = listen(settings.port)?;
+    let external = settings.external_port.map(listen).transpose()?;
     let metrics = settings.metrics_port.map(listen).transpose()?;
     let ready = settings.ready_port.map(listen).transpose()?;
 
@@ -140,17 +141,20 @@ fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError
     let store =
         Store::start(settings.state.clone(), Form::Sealed, senders.durable).owned_by(instance);
     let limits = limits(settings.clients_max);
+    let external_port = Port::external(limits.clients_max);
     let engine = Engine::new(settings, secrets, kept, rand::random(), Time::default());
     let shared = Shared::start(Driver::new(engine, limits), None, senders.clients);
     for listener in metrics.into_iter().flatten() {
         tokio::spawn(metrics::serve(tls.http_port(listener), Arc::clone(&shared)));
     }
-    for listener in listeners {
+    let internal = listeners.into_iter().map(|it| (it, Port::Internal));
+    let external = external.into_iter().flatten();
+    for (listener, port) in internal.chain(external.map(|it| (it, external_port.clone()))) {
         let listener = match &tls.acceptor {
             Some(acceptor) => Listener::Either(listener, acceptor.clone()),
             None => Listener::Plain(listener),
         };
-        tokio::spawn(accept(listener, Arc::clone(&shared)));
+        tokio::spawn(accept(listener, port, Arc::clone(&shared)));
     }
     let (errands_of_driver, _no_scripts) = Errands::new(senders.errands);
     let driver = EventLoop {

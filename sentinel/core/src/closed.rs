@@ -1,12 +1,14 @@
 //! A Duke of a closed group: takes inputs to whom they concern, keeps the outputs in order behind
 //! their barrier, and wakes everything whose time has come. Decides nothing itself.
 
+pub(crate) mod address;
 mod command;
 mod directory;
 pub(crate) mod durable;
 mod election;
 mod epoch;
 mod event;
+mod external;
 mod failover;
 mod link;
 mod liveness;
@@ -33,7 +35,7 @@ use self::{
     link::{Owner, Passwords, links},
     member::Peers,
     node::{Node, Nodes},
-    session::{Session, Transport, stranger::Strangers},
+    session::{Audience, Session, stranger::Strangers},
     settings::{MasterSettings, Settings},
     view::metrics::Tally,
 };
@@ -209,9 +211,12 @@ impl Closed {
     fn client_input(&mut self, client: ClientId, input: ClientInput) -> bool {
         match input {
             ClientInput::Asked(words) => return self.asked(client, &words),
-            ClientInput::Joined(address) => self.join(client, address, Transport::Plain),
+            ClientInput::Joined(address) => self.join(client, address, Audience::PLAIN),
             ClientInput::JoinedAs(address, _) | ClientInput::JoinedSecurely(address) => {
-                self.join(client, address, Transport::Tls);
+                self.join(client, address, Audience::TLS);
+            }
+            ClientInput::JoinedExternally { address, secured } => {
+                self.join(client, address, Audience::external(secured));
             }
             ClientInput::Left => {
                 self.sessions.remove(&client);
@@ -224,10 +229,10 @@ impl Closed {
         false
     }
 
-    fn join(&mut self, client: ClientId, address: SocketAddr, transport: Transport) {
+    fn join(&mut self, client: ClientId, address: SocketAddr, audience: Audience) {
         // As with servers, a client that came before a password was asked for may stay.
         let is_admitted = !self.passwords.are_asked_of_clients();
-        let session = Session::new(client, address, transport, is_admitted);
+        let session = Session::new(client, address, audience, is_admitted);
         self.sessions.insert(client, session);
         self.trust(client);
     }
@@ -349,7 +354,7 @@ impl Closed {
 
     fn session(&mut self, client: ClientId) -> &mut Session {
         let address = SocketAddr::from(([0, 0, 0, 0], 0));
-        let unknown = || Session::new(client, address, Transport::Plain, false);
+        let unknown = || Session::new(client, address, Audience::PLAIN, false);
         self.sessions.entry(client).or_insert_with(unknown)
     }
 

@@ -148,6 +148,10 @@ impl Driver {
             } => self
                 .inputs
                 .extend(self.clients.join(client, secured, users)),
+            Event::JoinedExternally { client, secured } => {
+                let joined = self.clients.join_externally(client, secured);
+                self.inputs.extend(joined);
+            }
             Event::Left { client } => self.close(client, End::Flushed),
             Event::LinkDown { link, error } => {
                 if self.links.close(link) {

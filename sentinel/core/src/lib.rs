@@ -61,6 +61,7 @@ use boundary::{id, input, output, secret, time};
 use session::{pattern, question, subscription};
 
 pub use closed::{
+    address::{ExternalAddress, ExternalAddressError},
     durable::{Durable, DurableError},
     settings,
     view::View,

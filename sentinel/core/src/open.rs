@@ -260,7 +260,9 @@ impl Open {
     fn client_input(&mut self, client: ClientId, input: ClientInput) {
         match input {
             ClientInput::Asked(words) => self.asked(client, words),
-            ClientInput::Joined(address) | ClientInput::JoinedSecurely(address) => {
+            ClientInput::Joined(address)
+            | ClientInput::JoinedExternally { address, .. }
+            | ClientInput::JoinedSecurely(address) => {
                 self.join(client, address, &[]);
             }
             ClientInput::JoinedAs(address, users) => self.join(client, address, &users),

@@ -21,7 +21,7 @@ use tracing::{debug, warn};
 
 use crate::connection::lanes::{Abandoned, FREE_BYTES};
 use crate::connection::listener::{Incoming, Listener};
-use crate::connection::shared::{Place, Shared};
+use crate::connection::shared::{Place, Port, Shared};
 use crate::connection::tls::{READ_BYTES, Stream};
 
 /// Silence after which the kernel asks whether a client's host is still there.
@@ -30,7 +30,7 @@ const KEEPALIVE: Duration = Duration::from_mins(5);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Accepts connections for ever. Whoever gets no place is told so and closed, as stock does.
-pub(crate) async fn accept(listener: Listener, shared: Arc<Shared>) {
+pub(crate) async fn accept(listener: Listener, port: Port, shared: Arc<Shared>) {
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -45,7 +45,7 @@ pub(crate) async fn accept(listener: Listener, shared: Arc<Shared>) {
                 continue;
             }
         };
-        let Some(place) = shared.admit(incoming.address()) else {
+        let Some(place) = shared.admit(incoming.address(), &port) else {
             incoming.refuse(&Driver::refusal());
             continue;
         };
@@ -114,10 +114,14 @@ impl<'a> Connection<'a> {
         }
         let connection = Self { stream, place };
         let client = connection.place.client;
-        let joined = Event::Joined {
-            client,
-            secured,
-            users,
+        let joined = if place.external.is_some() {
+            Event::JoinedExternally { client, secured }
+        } else {
+            Event::Joined {
+                client,
+                secured,
+                users,
+            }
         };
         connection.tell(joined).await?;
         Ok(connection)

@@ -12,7 +12,7 @@ use std::time::Duration;
 use duke_core::driver::{Driver, Wake};
 use duke_core::{ClientId, Time};
 use tokio::net::TcpStream;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
@@ -116,7 +116,11 @@ impl Shared {
     }
 
     /// A place for somebody who connected, if there is one.
-    pub(crate) fn admit(self: &Arc<Self>, address: SocketAddr) -> Option<Place> {
+    pub(crate) fn admit(self: &Arc<Self>, address: SocketAddr, port: &Port) -> Option<Place> {
+        let external = match port {
+            Port::Internal => None,
+            Port::External(slots) => Some(Arc::clone(slots).try_acquire_owned().ok()?),
+        };
         let client = self.with(|driver| driver.admit(address))?;
         let (shared, socket) = (Arc::clone(self), Arc::<Socket>::default());
         self.lock().sockets.insert(client, Arc::clone(&socket));
@@ -124,6 +128,7 @@ impl Shared {
             client,
             shared,
             socket,
+            external,
         })
     }
 
@@ -143,12 +148,29 @@ impl Shared {
     }
 }
 
+/// The kind of port that a client connected to.
+#[derive(Clone, Debug)]
+pub(crate) enum Port {
+    Internal,
+    /// The external port, with the slots that its clients may take.
+    External(Arc<Semaphore>),
+}
+
+impl Port {
+    /// External clients get half of `maxclients`, so that they cannot lock out internal ones.
+    pub(crate) fn external(clients_max: usize) -> Self {
+        Self::External(Arc::new(Semaphore::new(clients_max.div_ceil(2))))
+    }
+}
+
 /// A client's place, until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Place {
     pub(crate) client: ClientId,
     pub(crate) shared: Arc<Shared>,
     pub(crate) socket: Arc<Socket>,
+    /// Its slot, if it connected to the external port.
+    pub(crate) external: Option<OwnedSemaphorePermit>,
 }
 
 impl Place {

@@ -14,6 +14,7 @@ mod blocked;
 mod comeback;
 mod death;
 mod encryption;
+mod external;
 mod handover;
 mod impostor;
 mod metrics;

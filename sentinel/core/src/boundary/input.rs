@@ -33,6 +33,13 @@ pub enum ClientInput {
     Joined(SocketAddr),
     /// It connected with TLS, from this address, and its certificate names these users, at least one.
     JoinedAs(SocketAddr, Vec<String>),
+    /// It connected to the external port of a closed group.
+    JoinedExternally {
+        /// The client's address.
+        address: SocketAddr,
+        /// Whether it uses TLS.
+        secured: bool,
+    },
     /// It connected with TLS, from this address.
     JoinedSecurely(SocketAddr),
     /// It is gone.

@@ -18,7 +18,7 @@ use crate::{
     closed::{
         Closed,
         member::Hello,
-        session::{Right, Transport},
+        session::{Audience, Right},
     },
     group::hello::CHANNEL,
     id::ClientId,
@@ -291,14 +291,16 @@ impl Closed {
             ));
         }
         if words.ask_for("sentinel") {
-            sections.push(self.info_sentinel(self.transport(client)));
+            sections.push(self.info_sentinel(self.audience(client)));
         }
         Frame::bulk(sections.join("\r\n"))
     }
 
-    fn info_sentinel(&self, transport: Transport) -> String {
+    fn info_sentinel(&self, audience: Audience) -> String {
         let mut text = String::from("# Sentinel\r\n");
-        let names = self.known_names();
+        let master = self.durable.master;
+        let master = master.and_then(|master| self.announced(audience, master));
+        let names: Vec<_> = self.settings.names().filter(|_| master.is_some()).collect();
         // Writing to a String cannot fail.
         let _ok = write!(
             text,
@@ -307,8 +309,7 @@ impl Closed {
              sentinel_simulate_failure_flags:0\r\n",
             names.len(),
         );
-        if let Some(master) = self.durable.master {
-            let master = self.announced(transport, master);
+        if let Some(master) = master {
             let status = match (self.agreement.is_reached(), self.master_down()) {
                 (true, _) => "odown",
                 (false, Some(_)) => "sdown",

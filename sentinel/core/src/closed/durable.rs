@@ -3,12 +3,18 @@
 //!
 //! Pure text in and out. A text that does not parse is an error, never a Duke without memory.
 
-use std::{collections::BTreeSet, net::SocketAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+};
 
 use thiserror::Error;
 
 use crate::{
-    closed::settings::{self, MasterSettings},
+    closed::{
+        address::ExternalAddress,
+        settings::{self, MasterSettings},
+    },
     group::{
         history::Record,
         roster::{Members, Roster},
@@ -53,6 +59,8 @@ pub struct Durable {
     pub roster: Roster,
     /// Settings changed at run time.
     pub settings: Option<MasterSettings>,
+    /// Where clients of the external port reach each data node.
+    pub external: BTreeMap<SocketAddr, ExternalAddress>,
 }
 
 /// A state that cannot be used.
@@ -105,6 +113,8 @@ impl Durable {
         let settings = self.settings.iter().flat_map(MasterSettings::words);
         lines.extend(settings.map(|(option, value)| format!("sentinel {option} {group} {value}")));
         lines.extend(self.roster.lines(group));
+        let external = self.external.iter();
+        lines.extend(external.map(|(node, address)| format!("duke external {node} {address}")));
         lines.push(String::new());
         lines.join("\n")
     }
@@ -249,6 +259,11 @@ impl Durable {
         self.settings = Some(settings);
     }
 
+    /// Replaces the external addresses of all data nodes.
+    pub(crate) fn expose(&mut self, addresses: BTreeMap<SocketAddr, ExternalAddress>) {
+        self.external = addresses;
+    }
+
     fn read_line(&mut self, words: &[&str]) -> Option<()> {
         match words {
             ["sentinel", "myid", id] => (*id).clone_into(&mut self.id),
@@ -262,6 +277,10 @@ impl Durable {
             ["duke", "caught-up", node, id] => {
                 self.caught_up
                     .insert((node.parse().ok()?, (*id).to_owned()));
+            }
+            ["duke", "external", node, address] => {
+                self.external
+                    .insert(node.parse().ok()?, address.parse().ok()?);
             }
             ["sentinel", "current-epoch", number] => self.current_epoch = number.parse().ok()?,
             ["sentinel", "monitor", _, ip, port, _] => self.master = Some(address(ip, port)?),
@@ -316,11 +335,12 @@ mod tests {
             members in proptest::collection::btree_map("[0-9a-f]{40}", any_address(), 0..4),
             nodes in proptest::collection::btree_set(any_address(), 0..4),
             caught_up in proptest::collection::btree_set((any_address(), "[0-9a-f]{40}"), 0..4),
-            changed in any::<bool>(),
+            (changed, external) in (any::<bool>(), "([a-z.-]{1,20}|::1)(,[0-9]{1,4}){2}"),
             history in proptest::option::of("(former-master|replica|master)(,[0-9a-f]{40}){2}(,[0-9]{1,9}){2}(,uncounted)?\
                 (/[0-9a-f]{40},[0-9]{1,9}(,uncounted)?){0,8}"),
         ) {
             let settings = changed.then(MasterSettings::default);
+            let external = nodes.iter().map(|node| (*node, external.parse().unwrap())).collect();
             let mut roster = Roster::default();
             roster.begin(generation, members.clone(), quorum);
             let next = Version::of(generation, 2, &members);
@@ -328,7 +348,7 @@ mod tests {
             prop_assert_eq!(roster.take("", true, (next, members, quorum)).is_ok(), is_told);
             prop_assert!(roster.take_nodes(version, nodes).is_ok() || version == 0);
             let durable = Durable {
-                id, memory, generation, current_epoch, config_epoch, leader_epoch, leader, master, process,
+                id, memory, generation, current_epoch, config_epoch, leader_epoch, leader, master, process, external,
                 config_file, caught_up, roster, settings, history: history.map(|word| Record::read(&word).unwrap()),
             };
             prop_assert_eq!(Durable::read(&durable.print("mymaster")), Ok(durable));

@@ -3,44 +3,55 @@
 use std::{collections::BTreeSet, net::SocketAddr};
 
 use crate::{
-    closed::{Closed, session::Transport},
+    closed::{Closed, address::Endpoint, session::Audience},
     subscription::{Event, published},
 };
 
 impl Closed {
-    /// Publishes an event to everyone who subscribed to its name.
+    /// Publishes an event to the internal clients that subscribed to its name.
     pub(crate) fn publish(&mut self, name: &'static str, payload: &str) {
         tracing::info!(event = name, payload, "published");
         self.tally.count_event(name);
-        self.publish_to(&Transport::ALL, name, payload);
+        self.publish_to(&Audience::INTERNAL, name, payload);
     }
 
-    /// Publishes an event that names data servers: once per name of the master, and to each client with the ports that it can use.
+    /// Publishes an event that names data servers: once per name of the master, and to each client with the addresses that it can
+    /// use. An audience for which `payload` returns nothing is skipped.
     fn publish_places(
         &mut self,
         name: &'static str,
-        payload: impl Fn(&Self, &str, Transport) -> String,
+        payload: impl Fn(&Self, &str, Audience) -> Option<String>,
     ) {
-        for group in self.settings.names().cloned().collect::<Vec<_>>() {
-            let plain = payload(self, &group, Transport::Plain);
-            if group == self.settings.group {
-                tracing::info!(event = name, payload = plain, "published");
-                self.tally.count_event(name);
-            }
-            if self.settings.tls.is_none() {
-                self.publish_to(&Transport::ALL, name, &plain);
-            } else {
-                self.publish_to(&[Transport::Plain], name, &plain);
-                let secured = payload(self, &group, Transport::Tls);
-                self.publish_to(&[Transport::Tls], name, &secured);
-            }
+        let logged = payload(self, &self.settings.group, Audience::PLAIN);
+        tracing::info!(event = name, payload = logged, "published");
+        self.tally.count_event(name);
+        let mut audiences = Audience::INTERNAL.to_vec();
+        if self.settings.external_port.is_some() {
+            audiences.extend(Audience::EXTERNAL);
+        }
+        for audience in audiences {
+            self.publish_for(audience, name, |duke, group| payload(duke, group, audience));
         }
     }
 
-    fn publish_to(&mut self, transports: &[Transport], name: &'static str, payload: &str) {
+    /// Publishes to one audience, once per name of the master.
+    fn publish_for(
+        &mut self,
+        audience: Audience,
+        name: &'static str,
+        payload: impl Fn(&Self, &str) -> Option<String>,
+    ) {
+        let groups = self.settings.names();
+        let payloads: Vec<String> = groups.filter_map(|group| payload(self, group)).collect();
+        for payload in payloads {
+            self.publish_to(&[audience], name, &payload);
+        }
+    }
+
+    fn publish_to(&mut self, audiences: &[Audience], name: &'static str, payload: &str) {
         let event = Event::new(name, payload);
         let sessions = self.sessions.values();
-        let sessions = sessions.filter(|session| transports.contains(&session.transport));
+        let sessions = sessions.filter(|session| audiences.contains(&session.audience));
         let all = sessions.map(|session| (session.id, &session.info.subscriptions));
         let all: Vec<_> = all.collect();
         for output in published(&event, &all) {
@@ -50,19 +61,31 @@ impl Closed {
 
     /// Publishes that `to` is master in place of `from`: `<name> <ip> <port> <ip> <port>`.
     pub(crate) fn publish_switch(&mut self, from: SocketAddr, to: SocketAddr) {
-        self.publish_places("+switch-master", |duke, group, transport| {
+        self.publish_places("+switch-master", |duke, group, audience| {
             let (from, to) = (
-                duke.announced(transport, from),
-                duke.announced(transport, to),
+                duke.announced(audience, from),
+                duke.announced(audience, to)?,
             );
-            format!(
-                "{group} {} {} {} {}",
-                from.ip(),
-                from.port(),
-                to.ip(),
-                to.port()
-            )
+            Some(switch_payload(group, from, &to))
         });
+    }
+
+    /// Publishes that these clients now reach `node` at another address than `old`.
+    pub(super) fn publish_address(
+        &mut self,
+        audience: Audience,
+        node: SocketAddr,
+        old: Option<&Endpoint>,
+    ) {
+        if self.durable.master != Some(node) {
+            self.publish_for(audience, "+slave", |duke, group| {
+                duke.replica_payload(group, audience, node)
+            });
+        } else if let Some(new) = self.announced(audience, node) {
+            self.publish_for(audience, "+switch-master", |_, group| {
+                Some(switch_payload(group, old.cloned(), &new))
+            });
+        }
     }
 
     /// Publishes an event about the master: `master <name> <ip> <port>` and more.
@@ -71,10 +94,9 @@ impl Closed {
             return;
         };
         let space = if more.is_empty() { "" } else { " " };
-        self.publish_places(name, |duke, group, transport| {
-            let master = duke.announced(transport, master);
-            let (ip, port) = (master.ip(), master.port());
-            format!("master {group} {ip} {port}{space}{more}")
+        self.publish_places(name, |duke, group, audience| {
+            let master = duke.announced(audience, master)?.words();
+            Some(format!("master {group} {master}{space}{more}"))
         });
     }
 
@@ -83,9 +105,8 @@ impl Closed {
         if self.durable.master == Some(node) {
             return self.publish_master(name, "");
         }
-        self.publish_places(name, |duke, group, transport| {
-            let (node, at) = (duke.announced(transport, node), duke.at(group, transport));
-            format!("slave {node} {} {}{at}", node.ip(), node.port())
+        self.publish_places(name, |duke, group, audience| {
+            duke.replica_payload(group, audience, node)
         });
     }
 
@@ -94,9 +115,9 @@ impl Closed {
         let Some(address) = self.peers.get(id).map(|peer| peer.address) else {
             return;
         };
-        self.publish_places(name, |duke, group, transport| {
-            let at = duke.at(group, transport);
-            format!("sentinel {id} {} {}{at}", address.ip(), address.port())
+        self.publish_places(name, |duke, group, audience| {
+            let (address, at) = (Endpoint::from(address).words(), duke.at(group, audience));
+            (!audience.is_external).then(|| format!("sentinel {id} {address}{at}"))
         });
     }
 
@@ -121,11 +142,22 @@ impl Closed {
         }
     }
 
-    fn at(&self, group: &str, transport: Transport) -> String {
-        let master = self.durable.master;
-        master
-            .map(|master| self.announced(transport, master))
-            .map(|master| format!(" @ {group} {} {}", master.ip(), master.port()))
-            .unwrap_or_default()
+    fn replica_payload(&self, group: &str, audience: Audience, node: SocketAddr) -> Option<String> {
+        let (node, at) = (self.announced(audience, node)?, self.at(group, audience));
+        Some(format!("slave {node} {}{at}", node.words()))
     }
+
+    fn at(&self, group: &str, audience: Audience) -> String {
+        let Some(master) = self.durable.master else {
+            return String::new();
+        };
+        let master = self.announced(audience, master);
+        let master = master.unwrap_or_else(Endpoint::unspecified);
+        format!(" @ {group} {}", master.words())
+    }
+}
+
+fn switch_payload(group: &str, from: Option<Endpoint>, to: &Endpoint) -> String {
+    let from = from.unwrap_or_else(Endpoint::unspecified);
+    format!("{group} {} {}", from.words(), to.words())
 }

@@ -39,9 +39,38 @@ pub(crate) enum Transport {
     Tls,
 }
 
-impl Transport {
-    /// Both, for what is said to clients of either kind.
-    pub(crate) const ALL: [Self; 2] = [Self::Plain, Self::Tls];
+/// Clients that receive the same addresses of data nodes.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Audience {
+    pub(crate) transport: Transport,
+    /// They connected to the external port.
+    pub(crate) is_external: bool,
+}
+
+impl Audience {
+    pub(crate) const PLAIN: Self = Self::internal(Transport::Plain);
+    pub(crate) const TLS: Self = Self::internal(Transport::Tls);
+    pub(crate) const INTERNAL: [Self; 2] = [Self::PLAIN, Self::TLS];
+    pub(crate) const EXTERNAL: [Self; 2] = [Self::external(false), Self::external(true)];
+
+    const fn internal(transport: Transport) -> Self {
+        Self {
+            transport,
+            is_external: false,
+        }
+    }
+
+    pub(crate) const fn external(secured: bool) -> Self {
+        let transport = if secured {
+            Transport::Tls
+        } else {
+            Transport::Plain
+        };
+        Self {
+            transport,
+            is_external: true,
+        }
+    }
 }
 
 /// One client.
@@ -49,7 +78,7 @@ impl Transport {
 pub(crate) struct Session {
     pub(crate) id: ClientId,
     pub(crate) info: ClientInfo,
-    pub(crate) transport: Transport,
+    pub(crate) audience: Audience,
     right: Right,
     pub(crate) user: &'static str,
     /// It gave a client's password, or joined before one was asked for.
@@ -64,13 +93,13 @@ impl Session {
     pub(crate) fn new(
         id: ClientId,
         address: SocketAddr,
-        transport: Transport,
+        audience: Audience,
         is_admitted: bool,
     ) -> Self {
         Self {
             id,
             info: ClientInfo::new(address),
-            transport,
+            audience,
             right: Right::Discover,
             user: "default",
             is_admitted,
@@ -100,6 +129,11 @@ impl Session {
 }
 
 impl Closed {
+    pub(crate) fn audience(&self, client: ClientId) -> Audience {
+        let session = self.sessions.get(&client);
+        session.map_or(Audience::PLAIN, |session| session.audience)
+    }
+
     pub(crate) fn right(&self, client: ClientId) -> Right {
         self.sessions
             .get(&client)
@@ -125,7 +159,7 @@ impl Closed {
             .iter()
             .any(|known| same(password, known.as_bytes()));
         let (right, user) = match user {
-            "operator" if knows => (Right::Admin, "operator"),
+            "operator" if knows && !self.is_external(client) => (Right::Admin, "operator"),
             "default" if self.passwords.admit(password) => (Right::Discover, "default"),
             _ => return self.refuse_login(client, WRONG_PASSWORD),
         };

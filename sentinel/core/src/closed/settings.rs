@@ -46,6 +46,8 @@ pub struct Settings {
     pub ready_port: Option<u16>,
     /// A port that tells anybody who asks by HTTP how this Duke is doing.
     pub metrics_port: Option<u16>,
+    /// A discovery-only port that returns external addresses, `duke external-port PORT`.
+    pub external_port: Option<u16>,
     /// Clients served at a time.
     pub clients_max: usize,
     /// The address other Dukes and clients are told.
@@ -197,6 +199,7 @@ pub fn parse(text: &str) -> Result<Settings, SettingsError> {
         users: PathBuf::new(),
         ready_port: None,
         metrics_port: None,
+        external_port: None,
         clients_max: 10_000,
         announce_ip: None,
         tls: None,
@@ -282,6 +285,9 @@ fn read_line(words: &[&str], settings: &mut Settings) -> Result<Line, String> {
         (["duke", "ready-port", _], [_, _, value]) => settings.ready_port = Some(number(value)?),
         (["duke", "metrics-port", _], [_, _, value]) => {
             settings.metrics_port = Some(number(value)?);
+        }
+        (["duke", "external-port", _], [_, _, value]) => {
+            settings.external_port = Some(number(value)?);
         }
         (["duke", "tls", _, _], [_, _, path, port]) => {
             settings.tls = Some(TlsSettings {
@@ -390,6 +396,8 @@ impl Settings {
         let (ready, metrics) = (self.ready_port, self.metrics_port);
         lines.extend(ready.map(|port| format!("duke ready-port {port}")));
         lines.extend(metrics.map(|port| format!("duke metrics-port {port}")));
+        let external = self.external_port;
+        lines.extend(external.map(|port| format!("duke external-port {port}")));
         lines.extend(
             self.announce_ip
                 .map(|ip| format!("sentinel announce-ip {ip}")),
@@ -455,7 +463,7 @@ mod tests {
             });
         let path = "(/[a-z.-]{1,8}){1,3}";
         let port = || proptest::option::of(any::<u16>());
-        let ports = (any::<u16>(), port(), port());
+        let ports = (any::<u16>(), port(), port(), port());
         let bind = proptest::collection::vec(address.clone(), 1..3);
         let announce = proptest::option::of(address);
         let tls = proptest::option::of((path, any::<u16>()));
@@ -480,6 +488,7 @@ mod tests {
                     users: paths.1.into(),
                     ready_port: ports.1,
                     metrics_port: ports.2,
+                    external_port: ports.3,
                     clients_max: clients_max.into(),
                     announce_ip,
                     tls: paths.2.map(|(file, node_port)| TlsSettings {

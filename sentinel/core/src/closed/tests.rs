@@ -2,6 +2,7 @@
 
 mod disk;
 mod encryption;
+mod external;
 mod login;
 mod proof;
 

@@ -32,6 +32,13 @@ pub enum Event {
         /// The users its certificate names, if these are to log in by it.
         users: Vec<String>,
     },
+    /// A client of the external port that was admitted may be served.
+    JoinedExternally {
+        /// The client.
+        client: ClientId,
+        /// Whether it uses TLS.
+        secured: bool,
+    },
     /// A client closed its side, or its connection failed; what it is still owed may be written.
     Left {
         /// The client.

@@ -159,17 +159,30 @@ impl Clients {
         secured: bool,
         users: Vec<String>,
     ) -> Option<Input> {
+        let address = self.mark_joined(id)?;
+        let joined = match (secured, users.is_empty()) {
+            (false, _) => ClientInput::Joined(address),
+            (true, true) => ClientInput::JoinedSecurely(address),
+            (true, false) => ClientInput::JoinedAs(address, users),
+        };
+        Some(Input::Client(id, joined))
+    }
+
+    /// Like [`Self::join`], for a client of the external port.
+    pub(super) fn join_externally(&mut self, id: ClientId, secured: bool) -> Option<Input> {
+        let address = self.mark_joined(id)?;
+        let joined = ClientInput::JoinedExternally { address, secured };
+        Some(Input::Client(id, joined))
+    }
+
+    /// Returns the client's address, unless it has joined or left before.
+    fn mark_joined(&mut self, id: ClientId) -> Option<SocketAddr> {
         let client = self.known.get_mut(&id)?;
         if client.presence != Presence::Admitted || !client.buffer.is_open() {
             return None;
         }
         client.presence = Presence::Joined;
-        let joined = match (secured, users.is_empty()) {
-            (false, _) => ClientInput::Joined(client.address),
-            (true, true) => ClientInput::JoinedSecurely(client.address),
-            (true, false) => ClientInput::JoinedAs(client.address, users),
-        };
-        Some(Input::Client(id, joined))
+        Some(client.address)
     }
 
     /// Has a client's connection closed; says what the engine is to hear of it, once.

@@ -100,8 +100,8 @@ impl Fields {
         self.add_age("role-reported-time", Some(since));
     }
 
-    /// Whom a replica follows, who is reached at `port` if that is not the one it names.
-    pub(crate) fn add_replication(&mut self, info: &Info, port: Option<u16>) {
+    /// Whom a replica follows, who is reached at `announced` if that is not the one it names.
+    pub(crate) fn add_replication(&mut self, info: &Info, announced: Option<(&str, u16)>) {
         let (status, host, named) = match &info.role {
             Role::Replica {
                 host,
@@ -111,11 +111,12 @@ impl Fields {
             } => (if *link_up { "ok" } else { "err" }, host.as_str(), *port),
             Role::Master | Role::Unknown => ("err", "?", 0),
         };
+        let (host, port) = announced.unwrap_or((host, named));
         let link_down = info.link_down_seconds.saturating_mul(1000);
         self.add("master-link-down-time", link_down);
         self.add("master-link-status", status);
         self.add("master-host", host);
-        self.add("master-port", port.unwrap_or(named));
+        self.add("master-port", port);
     }
 
     /// What another sentinel said last, and for whom it voted.

@@ -37,7 +37,7 @@ impl Closed {
             "recover" => Right::Peer,
             _ => Right::Admin,
         };
-        if self.right(client) < needed {
+        if self.right(client) < needed || self.is_external(client) {
             return no_permission(&format!("duke|{sub}"));
         }
         match (sub.as_str(), words.len()) {
@@ -46,6 +46,7 @@ impl Closed {
                 self.process_exited(words.text(2));
                 Frame::ok()
             }
+            ("external", _) => self.take_external(words),
             ("forget", 3) => self.forget(words),
             ("group", 2) => self.report_group(),
             ("handover", 4 | 6) => self.order_handover(words),
@@ -63,7 +64,7 @@ impl Closed {
                 _,
             ) => wrong_arity(&format!("duke|{sub}")),
             (_, _) => Frame::error(format!(
-                "ERR unknown subcommand '{}'. Try DUKE FORGET, GROUP, HANDOVER, NODES, ROSTER, SEED, STATUS or SWITCHOVER.",
+                "ERR unknown subcommand '{}'. Try DUKE EXTERNAL, FORGET, GROUP, HANDOVER, NODES, ROSTER, SEED, STATUS or SWITCHOVER.",
                 shortened(words.text(1))
             )),
         }
@@ -341,6 +342,9 @@ impl Closed {
         }
         fields.add_frame("members", Frame::Array(self.member_rows()));
         fields.add_frame("nodes", Frame::Array(self.node_rows()));
+        if self.settings.external_port.is_some() {
+            fields.add_frame("external", Frame::Array(self.external_rows()));
+        }
         fields.frame()
     }
 

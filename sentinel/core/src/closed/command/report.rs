@@ -6,8 +6,8 @@ use duke_resp::Frame;
 
 use crate::{
     closed::{
-        Closed, link::purpose::Purpose, liveness::OPINION_LIFE, member::Peer, node::Node,
-        session::Transport, settings::Durability,
+        Closed, address::Endpoint, link::purpose::Purpose, liveness::OPINION_LIFE, member::Peer,
+        node::Node, session::Audience, settings::Durability,
     },
     info::Role,
     session::report::{Fields, Instance, joined},
@@ -29,13 +29,13 @@ impl Closed {
         ])
     }
 
-    pub(super) fn report_master(&self, name: &str, transport: Transport) -> Option<Frame> {
+    pub(super) fn report_master(&self, name: &str, audience: Audience) -> Option<Frame> {
         let node = self.master()?;
         let instance = Instance {
             name: name.to_owned(),
             failover: self.succession.is_on().then(|| self.succession.word()),
             agreed_down: node.down.filter(|_| self.agreement.is_reached()),
-            ..self.instance(transport, node, self.master_flags())
+            ..self.instance(audience, node, self.master_flags())?
         };
         let settings = self.master_settings();
         let mut fields = Fields::of(self.now, instance);
@@ -46,6 +46,9 @@ impl Closed {
         fields.add("quorum", self.durable.roster.quorum());
         fields.add("failover-timeout", millis(settings.failover_timeout));
         fields.add("parallel-syncs", settings.parallel_syncs);
+        if audience.is_external {
+            return Some(fields.frame());
+        }
         // Agents from before `DUKE GROUP` go by these two, until their pods are replaced.
         fields.add(Durability::OPTION, settings.durability.as_str());
         let nodes: Vec<String> = self.nodes.keys().map(|it| it.ip().to_string()).collect();
@@ -66,46 +69,50 @@ impl Closed {
         Frame::Array(texts.map(Frame::bulk).into())
     }
 
-    pub(super) fn report_replicas(&self, transport: Transport) -> Vec<Frame> {
+    pub(super) fn report_replicas(&self, audience: Audience) -> Vec<Frame> {
         let others = |node: &&Node| self.durable.master != Some(node.address);
         let replicas = self.nodes.values().filter(others);
         replicas
-            .map(|node| self.report_replica(transport, node))
+            .filter_map(|node| self.report_replica(audience, node))
             .collect()
     }
 
-    fn report_replica(&self, transport: Transport, node: &Node) -> Frame {
+    fn report_replica(&self, audience: Audience, node: &Node) -> Option<Frame> {
         let flags = joined(&[
             (node.down.is_some(), "s_down"),
             (true, "slave"),
             (node.link.up().is_none(), "disconnected"),
         ]);
-        let mut fields = Fields::of(self.now, self.instance(transport, node, flags));
+        let mut fields = Fields::of(self.now, self.instance(audience, node, flags)?);
         fields.add_role(node.informed, node.info.role.word(), node.role_since);
         let master = match node.info.role {
             Role::Replica { address, .. } => address,
             Role::Unknown | Role::Master => None,
         };
-        let port = master.map(|master| self.announced(transport, master).port());
-        fields.add_replication(&node.info, port);
+        let master = master
+            .and_then(|master| self.announced(audience, master))
+            .or_else(|| audience.is_external.then(Endpoint::unspecified));
+        let master = master.as_ref().map(|it| (it.host.as_str(), it.port));
+        fields.add_replication(&node.info, master);
         fields.add("slave-priority", node.info.priority);
         fields.add("slave-repl-offset", node.info.offset);
         fields.add("replica-announced", 1);
-        fields.frame()
+        Some(fields.frame())
     }
 
     /// What is told of every data node.
     fn instance<'a>(
         &self,
-        transport: Transport,
+        audience: Audience,
         node: &'a Node,
         flags: String,
-    ) -> Instance<'a, Purpose> {
-        let address = self.announced(transport, node.address);
-        Instance {
+    ) -> Option<Instance<'a, Purpose>> {
+        let address = self.announced(audience, node.address)?;
+        let refusal = node.link.refusal.as_deref();
+        Some(Instance {
             name: address.to_string(),
-            host: address.ip().to_string(),
-            port: address.port(),
+            host: address.host,
+            port: address.port,
             run_id: &node.info.run_id,
             flags,
             link: &node.link,
@@ -114,13 +121,14 @@ impl Closed {
             replied: node.link.answered,
             down: node.down,
             agreed_down: None,
-            refusal: node.link.refusal.as_deref(),
+            refusal: refusal.filter(|_| !audience.is_external),
             down_after: self.master_settings().down_after,
-        }
+        })
     }
 
-    pub(super) fn report_sentinels(&self) -> Vec<Frame> {
-        let peers = self.peers.values();
+    /// Empty for external clients: they reach all Dukes through one address, which they already have.
+    pub(super) fn report_sentinels(&self, audience: Audience) -> Vec<Frame> {
+        let peers = self.peers.values().filter(|_| !audience.is_external);
         peers.map(|peer| self.report_sentinel(peer)).collect()
     }
 

@@ -7,8 +7,9 @@ use duke_resp::Frame;
 use crate::{
     closed::{
         Closed,
+        address::Endpoint,
         durable::Durable,
-        session::{Right, Transport},
+        session::{Audience, Right},
         settings::{self, Durability, Encryption, WITNESSES},
     },
     group::evidence::{Finding, GONE, answer},
@@ -70,12 +71,12 @@ pub(super) fn names_master(words: Words<'_>) -> bool {
 }
 
 /// The answer to the question where the master is.
-pub(crate) fn address_reply(master: Option<SocketAddr>) -> Frame {
-    match master {
+pub(crate) fn address_reply(master: Option<impl Into<Endpoint>>) -> Frame {
+    match master.map(Into::into) {
         None => Frame::NullArray,
         Some(master) => Frame::Array(vec![
-            Frame::bulk(master.ip().to_string()),
-            Frame::bulk(master.port().to_string()),
+            Frame::bulk(master.host),
+            Frame::bulk(master.port.to_string()),
         ]),
     }
 }
@@ -97,29 +98,29 @@ impl Closed {
         if self.right(client) < needed {
             return no_permission(&format!("sentinel|{sub}"));
         }
-        let transport = self.transport(client);
+        let audience = self.audience(client);
         match (sub.as_str(), words.len()) {
             ("myid", 2) => Frame::bulk(self.durable.id.clone()),
             ("masters" | "primaries", 2) => {
-                let report = |name: &String| self.report_master(name, transport);
+                let report = |name: &String| self.report_master(name, audience);
                 Frame::Array(self.settings.names().filter_map(report).collect())
             }
             ("get-master-addr-by-name" | "get-primary-addr-by-name", 3) => {
-                self.master_address(transport, words)
+                self.master_address(audience, words)
             }
             ("is-master-down-by-addr" | "is-primary-down-by-addr", 6..=9) => {
                 self.tell_opinion(client, words)
             }
             ("master" | "primary", 3) => self.named(words).unwrap_or_else(|| {
-                self.report_master(words.text(2), transport)
-                    .unwrap_or(Frame::NullArray)
+                self.report_master(words.text(2), audience)
+                    .unwrap_or_else(no_master)
             }),
             ("replicas" | "slaves", 3) => self
                 .named(words)
-                .unwrap_or_else(|| Frame::Array(self.report_replicas(transport))),
+                .unwrap_or_else(|| Frame::Array(self.report_replicas(audience))),
             ("sentinels", 3) => self
                 .named(words)
-                .unwrap_or_else(|| Frame::Array(self.report_sentinels())),
+                .unwrap_or_else(|| Frame::Array(self.report_sentinels(audience))),
             ("ckquorum", 3) => self.named(words).unwrap_or_else(|| self.check_quorum()),
             ("failover", 3 | 4) => self
                 .named(words)
@@ -137,10 +138,10 @@ impl Closed {
     }
 
     /// The master's address, or null while there is none that clients could use.
-    fn master_address(&self, transport: Transport, words: Words<'_>) -> Frame {
+    fn master_address(&self, audience: Audience, words: Words<'_>) -> Frame {
         let ours = self.settings.names().any(|name| name == words.text(2));
         let master = self.usable_master().filter(|_| ours);
-        address_reply(master.map(|master| self.announced(transport, master)))
+        address_reply(master.and_then(|master| self.announced(audience, master)))
     }
 
     /// `is-master-down-by-addr ip port epoch id [generation roster [nominee]]`: our opinion, and our vote.

@@ -37,7 +37,8 @@ impl Closed {
         self.encryption() >= Some(Encryption::Links)
     }
 
-    fn at_port_for(&self, transport: Transport, node: SocketAddr) -> SocketAddr {
+    /// A data server's internal address for this transport.
+    pub(crate) fn at_port_for(&self, transport: Transport, node: SocketAddr) -> SocketAddr {
         match (&self.settings.tls, transport) {
             (Some(tls), Transport::Tls) => SocketAddr::new(node.ip(), tls.node_port),
             (None, _) | (_, Transport::Plain) => node,
@@ -65,15 +66,9 @@ impl Closed {
         (self.encrypts_links() && was_cut && roles_change).then(|| self.now.after(HANDSHAKE_DELAY))
     }
 
-    /// Where a client finds a data server by the transport with which it asks.
-    pub(crate) fn announced(&self, transport: Transport, node: SocketAddr) -> SocketAddr {
-        self.at_port_for(transport, node)
-    }
-
     /// The transport of a client's connection.
-    pub(crate) fn transport(&self, client: ClientId) -> Transport {
-        let session = self.sessions.get(&client);
-        session.map_or(Transport::Plain, |session| session.transport)
+    fn transport(&self, client: ClientId) -> Transport {
+        self.audience(client).transport
     }
 
     /// Makes all connections anew, with TLS or without it.
@@ -121,9 +116,9 @@ impl Closed {
             || self.right(client) > Right::Discover
     }
 
-    /// Whether a client may be answered from the directory, which names the ports of those who speak no TLS.
+    /// Whether a client may be answered from the directory, which holds internal addresses with the plaintext port.
     pub(crate) fn may_use_directory(&self, client: ClientId) -> bool {
         let fits = self.settings.tls.is_none() || self.transport(client) == Transport::Plain;
-        fits && self.is_served(client) && !self.must_log_in(client)
+        fits && !self.is_external(client) && self.is_served(client) && !self.must_log_in(client)
     }
 }

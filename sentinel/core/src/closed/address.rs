@@ -1,0 +1,97 @@
+//! The addresses of data nodes as clients receive them.
+
+use std::{
+    fmt,
+    net::{IpAddr, SocketAddr},
+    str::FromStr,
+};
+
+use thiserror::Error;
+
+/// The longest DNS name, in bytes.
+const HOST_BYTES_MAX: usize = 253;
+
+/// Where clients of the external port reach a data node. Its text is `host,port,tls-port`, with 0 for a port that is not exposed.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ExternalAddress {
+    /// An IP address or a DNS name. Duke neither resolves it nor connects to it.
+    pub host: String,
+    /// The port for clients without TLS.
+    pub port: Option<u16>,
+    /// The port for clients with TLS.
+    pub tls_port: Option<u16>,
+}
+
+/// The text is not an [`ExternalAddress`].
+#[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
+#[error("expected <host>,<port>,<tls-port>")]
+pub struct ExternalAddressError;
+
+impl FromStr for ExternalAddress {
+    type Err = ExternalAddressError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (host, ports) = text.split_once(',').ok_or(ExternalAddressError)?;
+        let (port, tls_port) = ports.split_once(',').ok_or(ExternalAddressError)?;
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
+        let is_name = (1..=HOST_BYTES_MAX).contains(&host.len()) && host.bytes().all(is_allowed);
+        if !is_name && host.parse::<IpAddr>().is_err() {
+            return Err(ExternalAddressError);
+        }
+        let read = |word: &str| match word.parse::<u16>() {
+            Ok(port) => Ok((port != 0).then_some(port)),
+            Err(_) => Err(ExternalAddressError),
+        };
+        Ok(Self {
+            host: host.to_owned(),
+            port: read(port)?,
+            tls_port: read(tls_port)?,
+        })
+    }
+}
+
+impl fmt::Display for ExternalAddress {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (port, tls_port) = (self.port.unwrap_or(0), self.tls_port.unwrap_or(0));
+        write!(formatter, "{},{port},{tls_port}", self.host)
+    }
+}
+
+/// A host and port in a reply or an event.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct Endpoint {
+    pub(crate) host: String,
+    pub(crate) port: u16,
+}
+
+impl Endpoint {
+    /// Stands for a node without an address, where the format requires one.
+    pub(crate) fn unspecified() -> Self {
+        SocketAddr::from(([0, 0, 0, 0], 0)).into()
+    }
+
+    /// `host port`, as in events.
+    pub(crate) fn words(&self) -> String {
+        format!("{} {}", self.host, self.port)
+    }
+}
+
+impl From<SocketAddr> for Endpoint {
+    fn from(address: SocketAddr) -> Self {
+        Self {
+            host: address.ip().to_string(),
+            port: address.port(),
+        }
+    }
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { host, port } = self;
+        if host.contains(':') {
+            write!(formatter, "[{host}]:{port}")
+        } else {
+            write!(formatter, "{host}:{port}")
+        }
+    }
+}
