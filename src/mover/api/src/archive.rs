@@ -1,0 +1,55 @@
+//! `pipeline-mover archive` stores a replica's replication stream until it is stopped. It retries every failure.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Failure, Group, Listen, Owner, Position, Service, Store,
+    catalogue::{Flush, Range},
+};
+
+/// The number of entries that each list in [`Status`] keeps.
+pub const LISTED_MAX: usize = 10;
+
+/// The configuration.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Config {
+    /// Where to write.
+    pub store: Store,
+    /// The Pipeline that is archived.
+    pub owner: Owner,
+    /// Its credentials.
+    #[serde(default)]
+    pub group: Group,
+    /// The Service of its replicas.
+    pub replicas: Service,
+    /// How long writes are collected before they are stored.
+    pub interval_millis: u64,
+    /// Where to serve the status.
+    #[serde(default)]
+    pub listen: Listen,
+}
+
+/// The answer at [`crate::STATUS_PATH`]. Lists hold the newest entries, oldest first.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Status {
+    /// Whether the archiver is following a replica.
+    pub streaming: bool,
+    /// The current problem. A failover causes `NoReplica` or `ServerUnavailable` for a few seconds.
+    pub failure: Option<Failure>,
+    /// The end of the stored stream.
+    pub stored: Option<Position>,
+    /// The age of the oldest write that is not stored yet or, while disconnected, the time since the last contact.
+    pub lag_millis: u64,
+    /// The compressed bytes that this process has stored.
+    pub stored_bytes: u64,
+    /// Set while no backup leads to the end of the stream: at first, and after a gap. The operator should then start a
+    /// backup. The value stays the same for one gap.
+    pub needs_backup_since: Option<Timestamp>,
+    /// The recoverable times. The time between two ranges is a gap.
+    pub ranges: Vec<Range>,
+    /// The archived flushes.
+    pub flushes: Vec<Flush>,
+}

@@ -1,0 +1,64 @@
+//! `pipeline-mover backup` takes one backup, verifies it, prunes old ones and exits.
+
+use std::path::PathBuf;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::{Failure, Group, Owner, Service, Store, catalogue::Backup};
+
+/// The configuration.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Config {
+    /// Where to write.
+    pub store: Store,
+    /// The Pipeline that is backed up.
+    pub owner: Owner,
+    /// Its credentials.
+    #[serde(default)]
+    pub group: Group,
+    /// The Service of its replicas.
+    pub replicas: Service,
+    /// The Service of its master, used only if no replica is available.
+    pub master: Option<Service>,
+    /// The retention window. The newest backup from before the window is kept too.
+    pub keep_days: u32,
+    /// Where to write the [`Report`]: the container's termination message path.
+    pub report_file: Option<PathBuf>,
+}
+
+/// The termination message, always below 4 KB. The exit code is 0 for `Completed` and 1 for `Failed`.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Report {
+    /// The backup is verified and in the catalogue.
+    Completed(Box<Completed>),
+    /// No backup was added and nothing was pruned.
+    Failed(Failure),
+}
+
+/// The result of a successful run.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Completed {
+    /// The new backup.
+    pub backup: Backup,
+    /// The newest ten backups in the store, oldest first. Empty if pruning failed.
+    pub recent: Vec<Summary>,
+    /// The time of the oldest backup that remains, if pruning succeeded.
+    pub oldest_kept: Option<Timestamp>,
+    /// Why pruning failed. The new backup is valid regardless.
+    pub prune_failure: Option<Failure>,
+}
+
+/// A backup in brief.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct Summary {
+    /// Its name in the store.
+    pub id: String,
+    /// When the server began the snapshot.
+    pub time: Timestamp,
+    /// The size of the RDB file.
+    pub bytes: u64,
+}

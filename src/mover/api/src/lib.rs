@@ -1,0 +1,33 @@
+//! The configuration and reports that the operator and `pipeline-mover` exchange.
+//!
+//! Each subcommand reads its configuration as JSON from the variable [`CONFIG_ENV`]. The configuration holds no secrets,
+//! only the paths of mounted files. Readers ignore unknown fields, because a pod can outlive an operator upgrade.
+
+pub mod archive;
+pub mod backup;
+pub mod catalogue;
+pub mod connection;
+mod failure;
+mod group;
+pub mod link;
+mod position;
+pub mod restore;
+mod store;
+
+pub use self::{
+    failure::{Cause, Failure},
+    group::{Group, Listen, Service},
+    position::{InvalidPosition, Position},
+    store::{Owner, Store},
+};
+
+/// The program's file name: in the root of the operator's image, and in the folder given to `install`.
+pub const PROGRAM: &str = "pipeline-mover";
+/// The environment variable that holds a subcommand's configuration.
+pub const CONFIG_ENV: &str = "PIPELINE_MOVER_CONFIG";
+/// The plain HTTP port of `archive`, `restore` and `link`.
+pub const STATUS_PORT: u16 = 26390;
+/// Answers `GET` with the subcommand's status as JSON.
+pub const STATUS_PATH: &str = "/status";
+/// Answers `GET` with 200 while the process runs, even after a failure, so that its status stays reachable.
+pub const HEALTH_PATH: &str = "/healthz";

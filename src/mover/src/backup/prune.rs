@@ -1,0 +1,147 @@
+//! Retention: keeps the newest backup from before the window, and all backups and segments after it.
+
+use jiff::SignedDuration;
+use pipeline_mover_api::{Cause, Failure, catalogue::Backup};
+use tracing::info;
+
+use crate::manifest::{self, Manifests};
+use crate::{segment::Run, sequence::Sequence, store::Store};
+
+/// A younger folder without a manifest may belong to a Job that is still running.
+const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(24);
+
+/// Returns the backups that remain, oldest first.
+pub(super) async fn run(
+    store: &Store,
+    new: &Backup,
+    keep_days: u32,
+) -> Result<Vec<Backup>, Failure> {
+    let manifests = Manifests::read(store).await?;
+    if let Some(newer) = manifests
+        .unreadable
+        .values()
+        .find(|failure| failure.cause == Cause::UnsupportedFormat)
+    {
+        return Err(newer.clone());
+    }
+    let backups = manifests.backups();
+    let window = SignedDuration::from_hours(24 * i64::from(keep_days));
+    let before_window =
+        backups.partition_point(|backup| new.time.duration_since(backup.time) >= window);
+    let (expired, kept) = backups.split_at(before_window.saturating_sub(1));
+    let is_older = |id: &str, age| {
+        manifest::time_of(id).is_some_and(|time| new.time.duration_since(time) > age)
+    };
+    let abandoned = manifests
+        .incomplete
+        .iter()
+        .filter(|id| is_older(id, ABANDONED_AFTER));
+    let damaged = manifests
+        .unreadable
+        .keys()
+        .filter(|id| is_older(id, window));
+    for id in expired
+        .iter()
+        .map(|backup| &backup.id)
+        .chain(abandoned)
+        .chain(damaged)
+    {
+        manifest::delete(store, id).await?;
+        info!(id, "pruned a backup");
+    }
+    prune_segments(store, kept).await?;
+    Ok(kept.to_vec())
+}
+
+/// The newest segment always remains, because the archiver continues from it.
+async fn prune_segments(store: &Store, kept: &[Backup]) -> Result<(), Failure> {
+    let sequence = Sequence::open(store).await?;
+    let runs = sequence.timeline().await?.runs;
+    let (Some(oldest), Some(last)) = (kept.first(), runs.last()) else {
+        return Ok(());
+    };
+    // Positions decide what a backup needs. Times only keep more, because the pods' clocks may differ.
+    let is_needed = |run: &Run| {
+        run.to.time >= oldest.time || kept.iter().any(|backup| run.contains(&backup.position))
+    };
+    let run = runs.iter().find(|run| is_needed(run)).unwrap_or(last);
+    let first = sequence
+        .search(run, |header| is_needed(&header.run))
+        .await?;
+    sequence.delete_before(first.number()).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manifest::Manifest;
+    use crate::timeline::tests::backup;
+    use crate::{segment, sequence};
+
+    const DAY: u64 = 86_400;
+
+    async fn add(store: &Store, offset: u64, day: u64) -> Backup {
+        let manifest = Manifest {
+            backup: backup(&"a".repeat(40), offset, day * DAY),
+            crc64: String::new(),
+        };
+        manifest::create(store, &manifest).await.unwrap();
+        manifest.backup
+    }
+
+    #[tokio::test]
+    async fn the_whole_window_stays_recoverable() {
+        for (keep_days, first_backup, first_segment) in
+            [(u32::MAX, 0, 1), (7, 1, 3), (1, 2, 5), (0, 3, 9)]
+        {
+            let store = Store::in_memory();
+            for number in 0..10 {
+                let object = segment::encode(&segment::tests::header(number, 10), &[0; 10]);
+                store.create(&sequence::key(number), object).await.unwrap();
+            }
+            let mut backups = Vec::new();
+            for (offset, day) in [(15, 1), (35, 2), (55, 25), (500, 30)] {
+                backups.push(add(&store, offset, day).await);
+            }
+            assert_eq!(
+                run(&store, &backups[3], keep_days).await.unwrap(),
+                backups[first_backup..]
+            );
+            assert_eq!(
+                Manifests::read(&store).await.unwrap().backups(),
+                backups[first_backup..]
+            );
+            let timeline = Sequence::open(&store)
+                .await
+                .unwrap()
+                .timeline()
+                .await
+                .unwrap();
+            assert_eq!(timeline.runs[0].first_segment, first_segment);
+        }
+    }
+
+    #[tokio::test]
+    async fn abandoned_uploads_go_but_running_ones_and_foreign_files_stay() {
+        let store = Store::in_memory();
+        let cases = [
+            ("19700101-000000-0000", false),
+            ("19700110-230000-0000", true),
+            ("exports", true),
+        ];
+        for (id, _) in cases {
+            store
+                .create(&manifest::dump_key(id), "x".into())
+                .await
+                .unwrap();
+        }
+        run(&store, &add(&store, 0, 10).await, 0).await.unwrap();
+        for (id, stays) in cases {
+            assert_eq!(
+                store.size(&manifest::dump_key(id)).await.unwrap().is_some(),
+                stays,
+                "{id}"
+            );
+        }
+    }
+}

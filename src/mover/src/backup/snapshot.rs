@@ -1,0 +1,181 @@
+//! Requests a snapshot as a replica does, and reads it without its framing.
+
+use std::mem;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use jiff::Timestamp;
+use pipeline_mover_api::{Cause, Failure, Position, backup::Config};
+use tokio::io::AsyncReadExt as _;
+use tokio::time::{sleep, timeout};
+use tracing::warn;
+
+use crate::client::{Client, Info, Psync, REPLICATION_TIMEOUT};
+use crate::group::{self, broken};
+
+/// Enough to outlast a failover, and the delay before a network policy admits a new pod.
+const REPLICA_RETRIES: u32 = 6;
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+const CHUNK_BYTES: usize = 1 << 20;
+const MARKER_BYTES: usize = 40;
+
+pub(super) struct Snapshot {
+    pub(super) body: Body,
+    pub(super) info: Info,
+    pub(super) position: Position,
+    pub(super) time: Timestamp,
+}
+
+impl Snapshot {
+    pub(super) async fn request(config: &Config) -> Result<Self, Failure> {
+        let (mut client, info) = source(config).await?;
+        client
+            .call(&["REPLCONF", "capa", "eof", "rdb-only", "1"])
+            .await
+            .map_err(broken)?;
+        if let Some(version) = info.get("valkey_version") {
+            // Otherwise Valkey 9 chooses an older format, which cannot hold hash fields that expire. Valkey 7 lacks the option.
+            if !version.starts_with("7.") {
+                client
+                    .call(&["REPLCONF", "version", version])
+                    .await
+                    .map_err(broken)?;
+            }
+        }
+        let Psync::Full { history, offset } = client.psync("?", -1).await.map_err(broken)? else {
+            return Err(broken("it sent no snapshot"));
+        };
+        let time = Timestamp::now();
+        Ok(Self {
+            body: Body::open(client).await?,
+            info,
+            position: Position { history, offset },
+            time,
+        })
+    }
+}
+
+async fn source(config: &Config) -> Result<(Client, Info), Failure> {
+    for _ in 0..REPLICA_RETRIES {
+        if let Ok(found) = replica(config).await {
+            return Ok(found);
+        }
+        sleep(RETRY_PAUSE).await;
+    }
+    match (replica(config).await, &config.master) {
+        (Err(failure), Some(master)) => {
+            warn!("using the master: {}", failure.message);
+            group::connect(master, &config.group).await
+        }
+        (result, _) => result,
+    }
+}
+
+async fn replica(config: &Config) -> Result<(Client, Info), Failure> {
+    let (client, info) = group::connect(&config.replicas, &config.group).await?;
+    if !info.is_synced_replica() {
+        return Err(Failure::new(
+            Cause::ServerUnavailable,
+            "No replica is in sync",
+        ));
+    }
+    Ok((client, info))
+}
+
+pub(super) struct Body {
+    client: Client,
+    end: End,
+}
+
+enum End {
+    /// The number of bytes that remain.
+    After(usize),
+    /// A diskless transfer ends with a random marker.
+    Marker(Vec<u8>),
+}
+
+impl Body {
+    async fn open(mut client: Client) -> Result<Self, Failure> {
+        let line = client.line().await.map_err(broken)?;
+        let end = match (
+            line.strip_prefix("$EOF:"),
+            line.strip_prefix('$').map(str::parse),
+        ) {
+            (Some(marker), _) if marker.len() == MARKER_BYTES => End::Marker(marker.into()),
+            (_, Some(Ok(length))) => End::After(length),
+            _ => return Err(broken(line)),
+        };
+        Ok(Self { client, end })
+    }
+
+    /// The next chunk. Chunks fill their allocations, so an upload can hold them without copying.
+    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
+        let Client { stream, buffer } = &mut self.client;
+        let length = loop {
+            let is_full = buffer.len() >= CHUNK_BYTES;
+            match &mut self.end {
+                End::After(0) => return Ok(None),
+                End::After(left) if is_full || buffer.len() >= *left => {
+                    let length = buffer.len().min(*left);
+                    *left -= length;
+                    break length;
+                }
+                End::Marker(marker) if buffer.ends_with(marker) => {
+                    self.end = End::After(buffer.len() - MARKER_BYTES)
+                }
+                End::Marker(_) if is_full => break buffer.len() - MARKER_BYTES,
+                End::After(_) | End::Marker(_) => {
+                    let read = timeout(REPLICATION_TIMEOUT, stream.read_buf(buffer)).await;
+                    if read.map_err(|_| broken("timed out"))?.map_err(broken)? == 0 {
+                        return Err(broken("the connection was closed during the snapshot"));
+                    }
+                }
+            }
+        };
+        let mut chunk = mem::replace(buffer, BytesMut::with_capacity(CHUNK_BYTES));
+        buffer.extend_from_slice(&chunk[length..]);
+        chunk.truncate(length);
+        Ok(Some(chunk.freeze()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Cursor;
+
+    use super::*;
+
+    async fn read(wire: &[u8]) -> Result<Vec<u8>, Failure> {
+        let client = Client {
+            stream: Box::new(Cursor::new(wire.to_vec())),
+            buffer: BytesMut::new(),
+        };
+        let (mut body, mut file) = (Body::open(client).await?, Vec::new());
+        while let Some(chunk) = body.next().await? {
+            file.extend_from_slice(&chunk);
+        }
+        Ok(file)
+    }
+
+    #[tokio::test]
+    async fn both_framings_end_exactly_even_across_a_chunk_boundary() {
+        let marker = "m".repeat(MARKER_BYTES);
+        for length in (3 * CHUNK_BYTES - 200..3 * CHUNK_BYTES)
+            .step_by(19)
+            .chain([1])
+        {
+            let file = "x".repeat(length);
+            for wire in [
+                format!("\n${length}\r\n{file}"),
+                format!("$EOF:{marker}\r\n{file}{marker}"),
+            ] {
+                let wire = wire.as_bytes();
+                assert!(read(wire).await.unwrap() == file.as_bytes(), "{length}");
+                assert_eq!(
+                    read(&wire[..wire.len() - 1]).await.unwrap_err().cause,
+                    Cause::ServerUnavailable
+                );
+            }
+        }
+    }
+}

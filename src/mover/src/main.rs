@@ -1,0 +1,164 @@
+//! `pipeline-mover` moves data into and out of a Pipeline over the replication protocol.
+//!
+//! It acts as a replica (`backup`, `archive`), as a master (`restore`) or as both (`link`). It does not use the Kubernetes
+//! API: `pipeline-mover-api` defines its configuration and reports, and `docs/backup-format.md` what it stores.
+
+mod archive;
+mod backup;
+mod catalogue;
+mod client;
+mod group;
+mod link;
+mod listener;
+mod manifest;
+mod owner;
+mod rdb;
+mod restore;
+mod scanner;
+mod secret;
+mod segment;
+mod sequence;
+mod status;
+mod store;
+mod timeline;
+mod tls;
+
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::{env, fs};
+
+use anyhow::{Context as _, Result, anyhow};
+use clap::Parser;
+use pipeline_mover_api::{self as api, CONFIG_ENV, PROGRAM};
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio_util::sync::CancellationToken;
+use tracing::error;
+use tracing_subscriber::EnvFilter;
+
+#[derive(Debug, Parser)]
+#[command(name = PROGRAM, version, about)]
+#[command(after_help = format!("backup, archive, restore and list read their configuration as JSON from {CONFIG_ENV}."))]
+enum Command {
+    /// Copy this program into a folder, for a container of another image to run
+    Install {
+        /// An existing folder
+        folder: PathBuf,
+    },
+    /// Take one backup, verify it and prune old ones
+    Backup,
+    /// Store a replica's replication stream until stopped
+    Archive,
+    /// Serve stored data to servers, as their master
+    Restore,
+    /// Print a store's backups, recoverable times and flushes as JSON
+    List,
+    /// Relay another group's replication stream to a standby
+    Link {
+        /// A JSON file, which is reloaded when it changes
+        #[arg(long)]
+        config: PathBuf,
+    },
+}
+
+// A fixed number of threads keeps memory use independent of the node's size.
+#[tokio::main(worker_threads = 2)]
+async fn main() -> ExitCode {
+    let command = Command::parse();
+    let filter =
+        EnvFilter::try_from_default_env().unwrap_or_else(|_| "info,object_store=warn".into());
+    tracing_subscriber::fmt()
+        .json()
+        .flatten_event(true)
+        .with_env_filter(filter)
+        .with_writer(io::stderr)
+        .init();
+    Box::pin(run(command)).await.unwrap_or_else(|error| {
+        error!("{error:#}");
+        ExitCode::FAILURE
+    })
+}
+
+async fn run(command: Command) -> Result<ExitCode> {
+    let provider = rustls::crypto::ring::default_provider();
+    provider
+        .install_default()
+        .map_err(|_| anyhow!("cannot install the TLS provider"))?;
+    let stop = stop_on_signal()?;
+    match command {
+        Command::Install { folder } => {
+            install(&folder)
+                .with_context(|| format!("cannot install into {}", folder.display()))?;
+        }
+        Command::Backup => return back_up(&config()?, &stop).await,
+        Command::List => return list(&config()?).await,
+        Command::Archive => archive::run(&config()?, &stop).await?,
+        Command::Restore => until(&stop, restore::run(config()?)).await?,
+        Command::Link { config } => until(&stop, link::run(config)).await?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn config<T: DeserializeOwned>() -> Result<T> {
+    let text = env::var(CONFIG_ENV)
+        .with_context(|| format!("set {CONFIG_ENV} to the configuration, as JSON"))?;
+    serde_json::from_str(&text).with_context(|| format!("{CONFIG_ENV} is invalid"))
+}
+
+fn stop_on_signal() -> io::Result<CancellationToken> {
+    let stop = CancellationToken::new();
+    for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
+        let (mut signals, stop) = (signal(kind)?, stop.clone());
+        tokio::spawn(async move {
+            signals.recv().await;
+            stop.cancel();
+        });
+    }
+    Ok(stop)
+}
+
+async fn until(stop: &CancellationToken, work: impl Future<Output = Result<()>>) -> Result<()> {
+    stop.run_until_cancelled(Box::pin(work))
+        .await
+        .unwrap_or(Ok(()))
+}
+
+fn install(folder: &Path) -> io::Result<()> {
+    let program = folder.join(PROGRAM);
+    let partial = program.with_extension("partial");
+    fs::copy(env::current_exe()?, &partial)?;
+    fs::rename(partial, program)
+}
+
+async fn back_up(config: &api::backup::Config, stop: &CancellationToken) -> Result<ExitCode> {
+    use api::backup::Report;
+    let (report, code) = match Box::pin(backup::run(config, stop)).await {
+        Ok(completed) => (Report::Completed(Box::new(completed)), ExitCode::SUCCESS),
+        Err(failure) => {
+            error!("{failure}");
+            (Report::Failed(failure), ExitCode::FAILURE)
+        }
+    };
+    if let Some(file) = &config.report_file {
+        fs::write(file, serde_json::to_vec(&report)?)
+            .with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    print(&report).and(Ok(code))
+}
+
+async fn list(config: &api::catalogue::Config) -> Result<ExitCode> {
+    use api::catalogue::Report;
+    match catalogue::read(&config.store).await {
+        Ok(catalogue) => print(&Report::Listed(catalogue)).and(Ok(ExitCode::SUCCESS)),
+        Err(failure) => print(&Report::Failed(failure)).and(Ok(ExitCode::FAILURE)),
+    }
+}
+
+fn print(report: &impl Serialize) -> Result<()> {
+    Ok(writeln!(
+        io::stdout(),
+        "{}",
+        serde_json::to_string(report)?
+    )?)
+}

@@ -1,0 +1,121 @@
+//! The backups under `base/`. A backup exists once its manifest does.
+
+use std::collections::BTreeMap;
+
+use futures::{StreamExt as _, stream};
+use jiff::{Timestamp, civil::DateTime, tz::Offset};
+use pipeline_mover_api::{Cause, Failure, catalogue::Backup};
+use serde::{Deserialize, Serialize};
+
+use crate::store::{Store, damaged};
+
+const FOLDER: &str = "base";
+const FILE: &str = "manifest.json";
+const ID_TIME: &str = "%Y%m%d-%H%M%S";
+const CONCURRENT_READS: usize = 16;
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct Manifest {
+    #[serde(flatten)]
+    pub(crate) backup: Backup,
+    /// The result of [`crate::rdb::Checksum`], which a restore can verify far faster than the SHA-256 digest.
+    pub(crate) crc64: String,
+}
+
+pub(crate) fn new_id(time: Timestamp) -> String {
+    format!("{}-{:04x}", time.strftime(ID_TIME), rand::random::<u16>())
+}
+
+/// The second in which a backup began. `None` if the mover did not choose this name.
+pub(crate) fn time_of(id: &str) -> Option<Timestamp> {
+    let (time, suffix) = id.rsplit_once('-')?;
+    u16::from_str_radix(suffix, 16).ok()?;
+    Offset::UTC
+        .to_timestamp(DateTime::strptime(ID_TIME, time).ok()?)
+        .ok()
+}
+
+pub(crate) fn dump_key(id: &str) -> String {
+    format!("{FOLDER}/{id}/dump.rdb")
+}
+
+fn key(id: &str) -> String {
+    format!("{FOLDER}/{id}/{FILE}")
+}
+
+pub(crate) async fn create(store: &Store, manifest: &Manifest) -> Result<(), Failure> {
+    let key = key(&manifest.backup.id);
+    let created = store.create_json(&key, manifest).await?;
+    created
+        .then_some(())
+        .ok_or_else(|| damaged(&key, "it already exists"))
+}
+
+/// Deletes the manifest first, so that an interruption leaves no listed backup without data.
+pub(crate) async fn delete(store: &Store, id: &str) -> Result<(), Failure> {
+    let folder = format!("{FOLDER}/{id}");
+    store.delete(&folder, vec![FILE.to_owned()]).await?;
+    store.delete_folder(&folder).await
+}
+
+/// The folders under `base/`, by ID.
+#[derive(Debug, Default)]
+pub(crate) struct Manifests {
+    pub(crate) valid: BTreeMap<String, Manifest>,
+    /// Damaged, or written by a later version.
+    pub(crate) unreadable: BTreeMap<String, Failure>,
+    /// Without a manifest: in progress, or abandoned.
+    pub(crate) incomplete: Vec<String>,
+}
+
+impl Manifests {
+    pub(crate) async fn read(store: &Store) -> Result<Self, Failure> {
+        Self::default().refreshed(store).await
+    }
+
+    /// Lists the backups again, and reads only the manifests that are new.
+    pub(crate) async fn refreshed(&self, store: &Store) -> Result<Self, Failure> {
+        let mut ids = store.folders(FOLDER).await?;
+        ids.retain(|id| time_of(id).is_some());
+        let reads = stream::iter(ids).map(|id| async move {
+            let manifest = match self.valid.get(&id) {
+                Some(known) => Ok(Some(known.clone())),
+                None => store.read_json::<Manifest>(&key(&id)).await,
+            };
+            (id, manifest)
+        });
+        let mut reads = reads.buffered(CONCURRENT_READS);
+        let mut found = Self::default();
+        while let Some((id, manifest)) = reads.next().await {
+            match manifest {
+                Ok(Some(mut manifest)) => {
+                    // Keys are built from the ID, so it must be the folder's name.
+                    manifest.backup.id.clone_from(&id);
+                    found.valid.insert(id, manifest);
+                }
+                Ok(None) => found.incomplete.push(id),
+                Err(failure)
+                    if matches!(
+                        failure.cause,
+                        Cause::ObjectDamaged | Cause::UnsupportedFormat
+                    ) =>
+                {
+                    found.unreadable.insert(id, failure);
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        Ok(found)
+    }
+
+    /// The valid backups, oldest first.
+    pub(crate) fn backups(&self) -> Vec<Backup> {
+        let mut backups: Vec<_> = self
+            .valid
+            .values()
+            .map(|manifest| manifest.backup.clone())
+            .collect();
+        backups.sort_by_key(|backup| backup.time);
+        backups
+    }
+}

@@ -1,0 +1,209 @@
+//! One server's connection: a full sync, the replayed stream, then pings.
+
+use std::convert::Infallible;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use pipeline_mover_api::{Cause, Failure};
+use tokio::io::{AsyncWriteExt as _, WriteHalf};
+use tokio::time::sleep;
+use tracing::info;
+
+use super::Restore;
+use super::plan::{Plan, Span};
+use super::replay::Replay;
+use crate::listener::{Acks, Replica};
+use crate::segment::{self, distance};
+use crate::store::{Prefetch, Store, damaged};
+use crate::tls::Stream;
+use crate::{rdb, sequence};
+
+const PING: &[u8] = b"*1\r\n$4\r\nPING\r\n";
+/// Ends the data. It makes the final offset positive, and the server acknowledges it at once.
+const GETACK: &[u8] = b"*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
+const PING_PERIOD: Duration = Duration::from_secs(1);
+const WAIT_PERIOD: Duration = Duration::from_millis(200);
+const WRITE_BYTES: usize = 128 * 1024;
+
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    Data(#[from] Failure),
+    #[error(transparent)]
+    Connection(#[from] io::Error),
+}
+
+pub(super) async fn serve(restore: Arc<Restore>, replica: Replica) {
+    let peer = replica.peer;
+    let (reader, writer) = tokio::io::split(replica.stream);
+    let mut acks = Acks::new(reader, replica.buffer);
+    let mut feed = Feed {
+        restore: &restore,
+        peer,
+        writer,
+        is_valkey: replica.version.is_some(),
+        has_begun: false,
+    };
+    let end = restore.progress().end;
+    let is_complete = replica.history == restore.history
+        && end.is_some_and(|end| replica.offset > end.cast_signed());
+    let acknowledge = async {
+        loop {
+            match acks.next().await {
+                Ok(offset) => restore.progress().acknowledged(peer, offset),
+                Err(error) => return Error::Connection(error),
+            }
+        }
+    };
+    let error = tokio::select! {
+        Err(error) = feed.run(is_complete) => error,
+        error = acknowledge => error,
+    };
+    let mut progress = restore.progress();
+    let was_done = progress.remove(peer);
+    match (error, restore.plan.get()) {
+        (Error::Data(failure), _) => _ = progress.fail(failure),
+        (Error::Connection(error), Some(plan)) if feed.has_begun && !was_done => {
+            info!(%peer, %error, "the server disconnected before it had all the data");
+            progress.aborted(peer, plan);
+        }
+        (Error::Connection(_), _) => {}
+    }
+}
+
+struct Feed<'a> {
+    restore: &'a Restore,
+    peer: SocketAddr,
+    writer: WriteHalf<Stream>,
+    is_valkey: bool,
+    has_begun: bool,
+}
+
+impl Feed<'_> {
+    async fn run(&mut self, is_complete: bool) -> Result<Infallible, Error> {
+        let restore = self.restore;
+        if is_complete {
+            self.write(format!("+CONTINUE {}\r\n", restore.history).as_bytes())
+                .await?;
+            self.count(restore.plan.get().map_or(0, Plan::total_bytes));
+        } else {
+            let (plan, _permit) = loop {
+                if let Some(plan) = restore.plan.get()
+                    && !restore.progress().is_paused()
+                    && let Ok(permit) = restore.feeds.try_acquire()
+                {
+                    break (plan, permit);
+                }
+                // A server waits for the reply to PSYNC as long as newlines arrive.
+                self.write(b"\n").await?;
+                sleep(WAIT_PERIOD).await;
+            };
+            self.send(plan).await?;
+        }
+        loop {
+            sleep(PING_PERIOD).await;
+            self.write(PING).await?;
+        }
+    }
+
+    async fn send(&mut self, plan: &Plan) -> Result<(), Error> {
+        if rdb::is_foreign(&plan.format, self.is_valkey) {
+            let family = if self.is_valkey { "Valkey" } else { "Redis" };
+            return Err(Failure::new(
+                Cause::UnsupportedFormat,
+                format!("{family} cannot load {}", plan.describe()),
+            )
+            .into());
+        }
+        info!(peer = %self.peer, "sending the data");
+        self.has_begun = true;
+        // Opened for each attempt, to pick up rotated credentials.
+        let store = Store::open(&self.restore.config.store)?;
+        self.send_snapshot(&store, plan).await?;
+        let mut end = GETACK.len() as u64;
+        for span in &plan.spans {
+            end += self.send_span(&store, plan, span).await?;
+        }
+        self.restore.progress().end = Some(end);
+        Ok(self.write(GETACK).await?)
+    }
+
+    /// Withholds the last chunk until the checksum is verified, so that no server finishes loading a damaged file.
+    async fn send_snapshot(&mut self, store: &Store, plan: &Plan) -> Result<(), Error> {
+        let mut withheld = Bytes::from(format!(
+            "+FULLRESYNC {} 0\r\n${}\r\n",
+            self.restore.history, plan.size
+        ));
+        let (mut chunks, mut checksum) = (
+            Prefetch::chunks(store, &plan.key, plan.size),
+            rdb::Checksum::new(),
+        );
+        while let Some((_, chunk)) = chunks.next().await? {
+            checksum.update(&chunk);
+            self.write(&withheld).await?;
+            self.count(chunk.len() as u64);
+            withheld = chunk;
+        }
+        let crc64 = checksum.finish().map_err(|why| damaged(&plan.key, why))?;
+        if plan
+            .manifest
+            .as_ref()
+            .is_some_and(|manifest| manifest.crc64 != crc64)
+        {
+            return Err(
+                damaged(&plan.key, "it is not the file that its manifest describes").into(),
+            );
+        }
+        Ok(self.write(&withheld).await?)
+    }
+
+    /// Returns the number of bytes sent.
+    async fn send_span(&mut self, store: &Store, plan: &Plan, span: &Span) -> Result<u64, Error> {
+        let mut objects = span.objects(store);
+        let mut replay = Replay::new(
+            plan.backup()
+                .is_some_and(|backup| backup.server.starts_with("valkey")),
+        );
+        let (mut offset, mut sent) = (span.from, 0);
+        while let Some((key, object)) = objects.next().await? {
+            let (header, data) = segment::decode(&key, &object)?;
+            self.count(object.len() as u64);
+            drop(object);
+            if header.run.history != span.history
+                || !(header.start..=header.end).contains(&offset)
+                || sequence::key(header.number()) != key
+            {
+                return Err(damaged(&key, "it does not continue the previous segment").into());
+            }
+            let end = header.end.min(span.to);
+            for piece in data[distance(header.start, offset)..distance(header.start, end)]
+                .chunks(WRITE_BYTES)
+            {
+                let output = replay.push(piece).map_err(|error| damaged(&key, error))?;
+                self.write(&output).await?;
+                sent += output.len() as u64;
+            }
+            offset = end;
+        }
+        if offset != span.to || !replay.is_at_boundary() {
+            let message = format!(
+                "Offset {} is not the end of an archived command or transaction",
+                span.to
+            );
+            return Err(Failure::new(Cause::TargetNotRecoverable, message).into());
+        }
+        Ok(sent)
+    }
+
+    fn count(&self, bytes: u64) {
+        self.restore.progress().sent(self.peer, bytes);
+    }
+
+    async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.writer.write_all(bytes).await?;
+        self.writer.flush().await
+    }
+}

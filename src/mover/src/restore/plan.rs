@@ -1,0 +1,317 @@
+//! Resolves a target to a snapshot and the segments to replay, and checks that all of them exist.
+
+use std::fmt::Display;
+
+use jiff::Timestamp;
+use pipeline_mover_api::{
+    self as api, Cause, Failure, Position, catalogue::Backup, restore::Target,
+};
+
+use crate::manifest::{self, Manifest, Manifests};
+use crate::rdb;
+use crate::segment::Mark;
+use crate::sequence::{self, Sequence, unreadable};
+use crate::store::{Prefetch, Store, damaged};
+use crate::timeline::{Leg, Timeline};
+
+/// How many alternatives an error message offers.
+const SUGGESTIONS_MAX: usize = 5;
+
+pub(super) struct Plan {
+    /// The snapshot's key, size and format.
+    pub(super) key: String,
+    pub(super) size: u64,
+    pub(super) format: String,
+    pub(super) manifest: Option<Manifest>,
+    pub(super) spans: Vec<Span>,
+    pub(super) time: Option<Timestamp>,
+}
+
+/// Consecutive segments, and the offsets between which they are replayed.
+pub(super) struct Span {
+    pub(super) history: String,
+    pub(super) first_segment: u64,
+    pub(super) sizes: Vec<u64>,
+    pub(super) from: u64,
+    pub(super) to: u64,
+}
+
+impl Span {
+    pub(super) fn objects<'a>(&'a self, store: &'a Store) -> Prefetch<'a> {
+        let numbered = (self.first_segment..).zip(&self.sizes);
+        Prefetch::new(
+            store,
+            numbered.map(|(number, size)| (sequence::key(number), 0..*size)),
+        )
+    }
+}
+
+impl Plan {
+    pub(super) async fn find(config: &api::Store, target: &Target) -> Result<Self, Failure> {
+        let store = &Store::open(config)?;
+        match target {
+            Target::Rdb(key) => Self::of_file(store, key.trim_start_matches('/'))
+                .await?
+                .ok_or_else(|| {
+                    Failure::new(
+                        Cause::BackupNotFound,
+                        format!("The store has no file {key}"),
+                    )
+                }),
+            Target::Backup(id) => Self::of_backup(store, &Manifests::read(store).await?, id).await,
+            Target::LatestBackup => {
+                Self::of_latest_backup(store, &Manifests::read(store).await?).await
+            }
+            Target::LatestTime => Archive::open(store).await?.latest().await,
+            Target::Time(time) => Archive::open(store).await?.at(*time).await,
+            Target::Before(position) => Archive::open(store).await?.before(position).await,
+            Target::BeforeLastFlush => Archive::open(store).await?.before_last_flush().await,
+        }
+    }
+
+    async fn of_file(store: &Store, key: &str) -> Result<Option<Self>, Failure> {
+        let Some(size) = store.size(key).await? else {
+            return Ok(None);
+        };
+        let foreign = || damaged(key, "it is not an uncompressed RDB file");
+        if size < rdb::HEADER_BYTES {
+            return Err(foreign());
+        }
+        let header = store.read_range(key, 0..rdb::HEADER_BYTES).await?;
+        let format = rdb::format(&header).ok_or_else(foreign)?.to_owned();
+        Ok(Some(Self {
+            key: key.to_owned(),
+            size,
+            format,
+            manifest: None,
+            spans: Vec::new(),
+            time: None,
+        }))
+    }
+
+    async fn of_backup(store: &Store, manifests: &Manifests, id: &str) -> Result<Self, Failure> {
+        let Some(manifest) = manifests.valid.get(id) else {
+            let message = format!(
+                "The store has no backup {id}. Newest backups: {}",
+                newest(manifests.valid.keys())
+            );
+            return Err(manifests
+                .unreadable
+                .get(id)
+                .cloned()
+                .unwrap_or_else(|| Failure::new(Cause::BackupNotFound, message)));
+        };
+        let key = manifest::dump_key(id);
+        let plan = Self::of_file(store, &key)
+            .await?
+            .filter(|plan| plan.size == manifest.backup.bytes);
+        let plan = plan.ok_or_else(|| damaged(&key, "it is missing or has the wrong size"))?;
+        Ok(Self {
+            manifest: Some(manifest.clone()),
+            time: Some(manifest.backup.time),
+            ..plan
+        })
+    }
+
+    async fn of_latest_backup(store: &Store, manifests: &Manifests) -> Result<Self, Failure> {
+        Self::of_backup(store, manifests, &latest_backup(manifests)?.id).await
+    }
+
+    pub(super) fn backup(&self) -> Option<&Backup> {
+        self.manifest.as_ref().map(|manifest| &manifest.backup)
+    }
+
+    pub(super) fn total_bytes(&self) -> u64 {
+        self.size + self.spans.iter().flat_map(|span| &span.sizes).sum::<u64>()
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let origin = self.backup().map(|backup| {
+            format!(
+                ", from {} using {} MiB",
+                backup.server,
+                backup.used_memory.div_ceil(1 << 20)
+            )
+        });
+        format!(
+            "{} (format {}{})",
+            self.key,
+            self.format,
+            origin.unwrap_or_default()
+        )
+    }
+}
+
+/// Fails if the newest manifest is unreadable: an older backup must be the user's choice.
+fn latest_backup(manifests: &Manifests) -> Result<Backup, Failure> {
+    let latest = manifests.backups().pop();
+    if let Some((id, failure)) = manifests.unreadable.last_key_value()
+        && manifest::time_of(id)
+            >= latest
+                .as_ref()
+                .and_then(|backup| manifest::time_of(&backup.id))
+    {
+        return Err(failure.clone());
+    }
+    latest.ok_or_else(|| Failure::new(Cause::BackupNotFound, "The store has no backups"))
+}
+
+fn newest(items: impl DoubleEndedIterator<Item = impl Display>) -> String {
+    let items: Vec<_> = items
+        .rev()
+        .take(SUGGESTIONS_MAX)
+        .map(|item| item.to_string())
+        .collect();
+    if items.is_empty() {
+        "none".to_owned()
+    } else {
+        items.join(", ")
+    }
+}
+
+struct Archive<'a> {
+    store: &'a Store,
+    manifests: Manifests,
+    backups: Vec<Backup>,
+    sequence: Sequence<'a>,
+    timeline: Timeline,
+}
+
+impl<'a> Archive<'a> {
+    async fn open(store: &'a Store) -> Result<Self, Failure> {
+        let (manifests, sequence) = (Manifests::read(store).await?, Sequence::open(store).await?);
+        Ok(Self {
+            store,
+            backups: manifests.backups(),
+            timeline: sequence.timeline().await?,
+            manifests,
+            sequence,
+        })
+    }
+
+    async fn latest(&self) -> Result<Plan, Failure> {
+        self.sequence.check_tail()?;
+        let backup = latest_backup(&self.manifests)?;
+        let runs = &self.timeline.runs;
+        match runs.last() {
+            Some(run)
+                if run.contains(&backup.position)
+                    || (run.to.time > backup.time && !run.leads_to(&backup.position)) =>
+            {
+                self.replay_to(runs.len() - 1, run.to, "The end of the archive")
+                    .await
+            }
+            _ => Plan::of_backup(self.store, &self.manifests, &backup.id).await,
+        }
+    }
+
+    async fn at(&self, time: Timestamp) -> Result<Plan, Failure> {
+        let ranges = self.timeline.ranges(&self.backups);
+        let is_covered = ranges
+            .iter()
+            .any(|range| (range.from..=range.to).contains(&time));
+        let index = self
+            .timeline
+            .runs
+            .iter()
+            .rposition(|run| run.from.time <= time);
+        let index = index
+            .filter(|_| is_covered)
+            .ok_or_else(|| self.not_recoverable(time))?;
+        let run = &self.timeline.runs[index];
+        let header = self
+            .sequence
+            .search(run, |header| header.run.to.time > time)
+            .await?;
+        let mark = header.marks.iter().rfind(|mark| mark.time <= time);
+        let mark = *mark.ok_or_else(|| unreadable(header.number().saturating_sub(1)))?;
+        // While the archiver was catching up, a backup can have been ahead of it.
+        let backups = self
+            .backups
+            .iter()
+            .filter(|backup| backup.time <= time && run.contains(&backup.position));
+        let marks = backups.map(|backup| Mark {
+            time: backup.time,
+            offset: backup.position.offset,
+        });
+        let ahead = marks
+            .filter(|other| other.offset > mark.offset)
+            .max_by_key(|other| other.offset);
+        self.replay_to(index, ahead.unwrap_or(mark), time).await
+    }
+
+    async fn before(&self, position: &Position) -> Result<Plan, Failure> {
+        let (runs, offset) = (&self.timeline.runs, position.offset);
+        let index = runs
+            .iter()
+            .rposition(|run| run.contains(position))
+            .ok_or_else(|| self.not_recoverable(position))?;
+        let header = self
+            .sequence
+            .search(&runs[index], |header| header.run.to.offset >= offset)
+            .await?;
+        let time = header
+            .marks
+            .iter()
+            .find(|mark| mark.offset >= offset)
+            .unwrap_or(&header.run.to)
+            .time;
+        self.replay_to(index, Mark { time, offset }, position).await
+    }
+
+    async fn before_last_flush(&self) -> Result<Plan, Failure> {
+        self.sequence.check_tail()?;
+        let flush = self.sequence.flushes(1).await?.pop();
+        let missing = || {
+            Failure::new(
+                Cause::TargetNotRecoverable,
+                "The archive has no readable FLUSHALL, FLUSHDB or SWAPDB",
+            )
+        };
+        self.before(&flush.ok_or_else(missing)?.position).await
+    }
+
+    async fn replay_to(
+        &self,
+        index: usize,
+        end: Mark,
+        target: impl Display,
+    ) -> Result<Plan, Failure> {
+        let route = self.timeline.route(index, end.offset, &self.backups);
+        let (backup, legs) = route.ok_or_else(|| self.not_recoverable(target))?;
+        let mut plan = Plan::of_backup(self.store, &self.manifests, &backup.id).await?;
+        plan.time = Some(end.time.max(backup.time));
+        for Leg { run, from, to } in legs {
+            let first = self
+                .sequence
+                .search(run, |header| header.end > from)
+                .await?;
+            if first.start > from {
+                return Err(unreadable(first.number().saturating_sub(1)));
+            }
+            let last = self.sequence.search(run, |header| header.end >= to).await?;
+            let sizes = self.sequence.sizes(first.number()..=last.number()).await?;
+            plan.spans.push(Span {
+                history: run.history.clone(),
+                first_segment: first.number(),
+                sizes,
+                from,
+                to,
+            });
+        }
+        Ok(plan)
+    }
+
+    fn not_recoverable(&self, target: impl Display) -> Failure {
+        let ranges = self.timeline.ranges(&self.backups);
+        let ranges = newest(
+            ranges
+                .iter()
+                .map(|range| format!("{} to {}", range.from, range.to)),
+        );
+        Failure::new(
+            Cause::TargetNotRecoverable,
+            format!("{target} is not recoverable. Recoverable ranges: {ranges}"),
+        )
+    }
+}

@@ -1,0 +1,111 @@
+//! How far each server's restore is, and when a failed one may be repeated.
+
+use std::collections::HashMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use pipeline_mover_api::{Cause, Failure, Position, restore::Status};
+use tracing::{info, warn};
+
+use super::plan::Plan;
+
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// A server may restart once or twice for reasons of its own.
+const ABORTS_TOLERATED: u32 = 2;
+
+#[derive(Default)]
+pub(super) struct Progress {
+    /// The offset of a server that has all the data.
+    pub(super) end: Option<u64>,
+    servers: HashMap<SocketAddr, Server>,
+    aborts: HashMap<IpAddr, u32>,
+    failure: Option<(Failure, Instant)>,
+    pause: Duration,
+}
+
+#[derive(Default)]
+struct Server {
+    sent_bytes: u64,
+    is_done: bool,
+}
+
+impl Progress {
+    /// Returns how long to wait before the next attempt.
+    pub(super) fn fail(&mut self, failure: Failure) -> Duration {
+        warn!("{failure}");
+        self.failure = Some((failure, Instant::now()));
+        self.pause = (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
+        self.pause
+    }
+
+    pub(super) fn recover(&mut self) {
+        (self.failure, self.pause) = (None, Duration::ZERO);
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.failure
+            .as_ref()
+            .is_some_and(|(_, since)| since.elapsed() < self.pause)
+    }
+
+    pub(super) fn sent(&mut self, peer: SocketAddr, bytes: u64) {
+        self.servers.entry(peer).or_default().sent_bytes += bytes;
+    }
+
+    pub(super) fn acknowledged(&mut self, peer: SocketAddr, offset: u64) {
+        let server = self.servers.entry(peer).or_default();
+        if !server.is_done && self.end.is_some_and(|end| offset >= end) {
+            info!(%peer, "the server has all the data");
+            server.is_done = true;
+            self.aborts.remove(&peer.ip());
+            self.recover();
+        }
+    }
+
+    /// Forgets a connection, and returns whether its server had all the data.
+    pub(super) fn remove(&mut self, peer: SocketAddr) -> bool {
+        self.servers
+            .remove(&peer)
+            .is_some_and(|server| server.is_done)
+    }
+
+    /// A server disconnected early. The protocol does not say why.
+    pub(super) fn aborted(&mut self, peer: SocketAddr, plan: &Plan) {
+        let aborts = self.aborts.entry(peer.ip()).or_default();
+        *aborts += 1;
+        if *aborts > ABORTS_TOLERATED {
+            let message = format!(
+                "The server at {} repeatedly failed to load {}",
+                peer.ip().to_canonical(),
+                plan.describe()
+            );
+            self.fail(Failure::new(Cause::LoadFailed, message));
+        }
+    }
+
+    pub(super) fn status(&self, plan: Option<&Plan>, history: &str) -> Status {
+        Status {
+            serving: plan.is_some(),
+            failure: self.failure.as_ref().map(|(failure, _)| failure.clone()),
+            backup: plan.and_then(Plan::backup).cloned(),
+            time: plan.and_then(|plan| plan.time),
+            total_bytes: plan.map_or(0, Plan::total_bytes),
+            sent_bytes: self
+                .servers
+                .values()
+                .map(|server| server.sent_bytes)
+                .min()
+                .unwrap_or(0),
+            end: self.end.map(|offset| Position {
+                history: history.to_owned(),
+                offset,
+            }),
+            servers_done: self
+                .servers
+                .values()
+                .map(|server| u32::from(server.is_done))
+                .sum(),
+        }
+    }
+}
