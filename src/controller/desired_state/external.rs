@@ -1,0 +1,80 @@
+//! Adds the addresses of the live external Services to what certificates and the binding are made from.
+
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::Service;
+use kube::ResourceExt as _;
+
+use crate::{
+    api::{
+        Pipeline,
+        external::External,
+        label,
+        names::Names,
+        resolved::{Auth, Resolved},
+    },
+    controller::resolve::{self, Defaults, Unresolvable},
+    kubernetes::{
+        ownership::{Owner, Ownership},
+        store::Caches,
+    },
+    render::service::external::{endpoint, host},
+};
+
+/// The Pipeline's names, including its external hosts.
+pub(super) fn names(pipeline: &Pipeline, caches: &Caches) -> Names {
+    let services = services(pipeline, caches);
+    let hosts = services.iter().filter_map(|service| host(service));
+    let hosts = hosts.map(str::to_owned).collect();
+    pipeline.names().with_external_hosts(hosts)
+}
+
+/// Resolves `pipeline`, whose `spec.tls` reflects what the pods can do now.
+///
+/// The exposed ports follow the spec as written instead, so that a missing certificate does not expose the plaintext port.
+pub(super) fn resolve(
+    as_written: Result<Resolved, Unresolvable>,
+    pipeline: &Pipeline,
+    defaults: &Defaults,
+    caches: &Caches,
+) -> Result<Resolved, Unresolvable> {
+    let external = as_written?.external.map(|external| {
+        let services = services(pipeline, caches);
+        External {
+            endpoints: services.iter().filter_map(|it| endpoint(it)).collect(),
+            ..external
+        }
+    });
+    Ok(Resolved {
+        names: names(pipeline, caches),
+        external,
+        ..resolve::resolve(pipeline, defaults)?
+    })
+}
+
+/// The names of the external Services that the spec asks for.
+pub(super) fn wanted(resolved: &Resolved) -> Vec<String> {
+    let external = resolved.external.iter();
+    let targets = external.flat_map(|it| it.targets(resolved.data.replicas));
+    targets.map(|it| it.service(&resolved.names)).collect()
+}
+
+/// Why authentication cannot be turned off yet. A deleted Service routes traffic until its load balancer is gone.
+pub(super) fn why_password_stays(resolved: &Resolved, caches: &Caches) -> Option<String> {
+    if resolved.auth != Auth::Open {
+        return None;
+    }
+    let (namespace, pipeline) = (&resolved.namespace, &resolved.name);
+    let mut services = caches.services.of_pipeline(namespace, pipeline).into_iter();
+    let external = services.find(|it| it.labels().contains_key(label::EXTERNAL))?;
+    let name = external.name_any();
+    Some(format!("waiting for Service/{name} to be deleted"))
+}
+
+fn services(pipeline: &Pipeline, caches: &Caches) -> Vec<Arc<Service>> {
+    let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
+    let owner = Owner::of(pipeline);
+    let mut services = caches.services.of_pipeline(namespace, owner.pipeline);
+    services.retain(|it| !matches!(owner.ownership(&it.metadata), Ownership::Foreign(_)));
+    services
+}
