@@ -9,13 +9,16 @@ use std::{fs, path::Path, time::Duration};
 use anyhow::{Context, Result};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use kube::{
-    Api, Client,
+    Api, Client, ResourceExt as _,
     api::{DeleteParams, ListParams, Patch, PatchParams, WatchEvent, WatchParams},
 };
 use serde_json::json;
+use tokio::task::JoinSet;
 
 use super::running::client;
 use crate::progress;
+
+mod expansion;
 
 /// The storage class, which is the default one.
 pub(crate) const CLASS: &str = "shared";
@@ -48,21 +51,33 @@ async fn serve_claims(client: &Client, folder: &Path) -> Result<()> {
     let claims: Api<PersistentVolumeClaim> = Api::all(client.clone());
     let list = claims.list(&ListParams::default()).await?;
     let version = list.metadata.resource_version.unwrap_or_default();
+    let mut expansions = JoinSet::new();
     for claim in list.items {
-        fulfil(client, folder, &claim).await?;
+        fulfil(client, folder, &claim, &mut expansions).await?;
     }
     let changes = claims.watch(&WatchParams::default(), &version).await?;
     let mut changes = std::pin::pin!(changes);
-    while let Some(change) = changes.try_next().await? {
-        if let WatchEvent::Added(claim) | WatchEvent::Modified(claim) = change {
-            fulfil(client, folder, &claim).await?;
+    loop {
+        tokio::select! {
+            Some(expanded) = expansions.join_next() => expanded??,
+            change = changes.try_next() => match change? {
+                Some(WatchEvent::Added(claim) | WatchEvent::Modified(claim)) => {
+                    fulfil(client, folder, &claim, &mut expansions).await?;
+                }
+                Some(_) => {}
+                None => return Ok(()),
+            },
         }
     }
-    Ok(())
 }
 
-/// Makes the volume of a claim that waits for one of ours.
-async fn fulfil(client: &Client, folder: &Path, claim: &PersistentVolumeClaim) -> Result<()> {
+/// Makes the volume of a claim that waits for one of ours, or starts its expansion.
+async fn fulfil(
+    client: &Client,
+    folder: &Path,
+    claim: &PersistentVolumeClaim,
+    expansions: &mut JoinSet<Result<()>>,
+) -> Result<()> {
     const KEY: &str = "volume.kubernetes.io/storage-provisioner";
     let metadata = &claim.metadata;
     let ours = metadata
@@ -70,6 +85,9 @@ async fn fulfil(client: &Client, folder: &Path, claim: &PersistentVolumeClaim) -
         .iter()
         .flatten()
         .any(|(key, value)| key == KEY && value == PROVISIONER);
+    if ours && expansion::requested(claim).is_some() {
+        expansions.spawn(expansion::expand(client.clone(), claim.clone()));
+    }
     let Some(spec) = claim
         .spec
         .as_ref()
@@ -92,7 +110,7 @@ async fn fulfil(client: &Client, folder: &Path, claim: &PersistentVolumeClaim) -
             "capacity": spec.resources.as_ref().and_then(|resources| resources.requests.clone()),
             "accessModes": spec.access_modes,
             "persistentVolumeReclaimPolicy": "Delete",
-            "storageClassName": CLASS,
+            "storageClassName": spec.storage_class_name,
             "claimRef": {
                 "apiVersion": "v1",
                 "kind": "PersistentVolumeClaim",
@@ -146,8 +164,8 @@ async fn discard(volumes: &Api<PersistentVolume>, volume: &PersistentVolume) -> 
         .and_then(|status| status.phase.as_deref());
     let spec = volume.spec.as_ref();
     let policy = spec.and_then(|spec| spec.persistent_volume_reclaim_policy.as_deref());
-    let class = spec.and_then(|spec| spec.storage_class_name.as_deref());
-    if phase != Some("Released") || policy != Some("Delete") || class != Some(CLASS) {
+    let is_ours = volume.annotations().values().any(|it| it == PROVISIONER);
+    if phase != Some("Released") || policy != Some("Delete") || !is_ours {
         return Ok(());
     }
     if let Some(local) = spec.and_then(|spec| spec.local.as_ref())
