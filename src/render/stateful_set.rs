@@ -10,10 +10,11 @@ use k8s_openapi::{
             StatefulSetUpdateStrategy,
         },
         core::v1::{
-            Container, EnvVar, PersistentVolumeClaim, PodTemplateSpec, Volume, VolumeMount,
+            Container, EnvVar, PersistentVolumeClaim, PersistentVolumeClaimSpec, PodTemplateSpec,
+            Volume, VolumeMount,
         },
     },
-    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+    apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::ObjectMeta},
 };
 
 use super::{
@@ -74,12 +75,17 @@ pub fn stateful_set(resolved: &Resolved) -> StatefulSet {
 }
 
 /// Volumes go with the Pipeline only if the spec says so, and never by scaling in alone.
-fn retention(keep: bool) -> StatefulSetPersistentVolumeClaimRetentionPolicy {
+pub(crate) fn retention(keep: bool) -> StatefulSetPersistentVolumeClaimRetentionPolicy {
     let deleted = if keep { "Retain" } else { "Delete" };
     StatefulSetPersistentVolumeClaimRetentionPolicy {
         when_deleted: Some(deleted.to_owned()),
         when_scaled: Some("Retain".to_owned()),
     }
+}
+
+/// The size that a claim requests.
+pub(crate) fn requested_size(claim: &PersistentVolumeClaimSpec) -> Option<&Quantity> {
+    claim.resources.as_ref()?.requests.as_ref()?.get("storage")
 }
 
 /// The template of the volume claims. It cannot be changed in a StatefulSet, so nothing of ours is
@@ -163,6 +169,7 @@ fn server(resolved: &Resolved) -> Container {
     if data.shutdown.is_some() {
         variables.extend(shutdown_variables(resolved));
     }
+    variables.extend(agent::variables(resolved));
     container.env = Some(variables);
     container.volume_mounts = Some(mounts);
     container

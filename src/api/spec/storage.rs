@@ -13,7 +13,7 @@ use crate::api::rule;
 /// Where a data pod keeps its data: on an empty directory, or on a volume of its own.
 #[derive(Clone, Debug, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = rule::one_storage(), validation = rule::storage_shorthand(), validation = rule::shorthand_is_fixed())]
+#[x_kube(validation = rule::one_storage(), validation = rule::storage_shorthand())]
 pub struct StorageSpec {
     /// Keep the PVCs when the Pipeline or its StatefulSet is deleted.
     #[serde(default = "yes")]
@@ -23,18 +23,18 @@ pub struct StorageSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub empty_dir: Option<EmptyDirVolumeSource>,
 
-    /// Template for one PVC per data pod, instead of `emptyDir`. It cannot be added, changed or
-    /// removed later.
+    /// Template for one PVC per data pod, instead of `emptyDir`. Changes of size and class
+    /// apply to existing PVCs, others only to new ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub persistent_volume_claim: Option<ClaimTemplate>,
 
     /// Size of one PVC per data pod, such as `10Gi`: a shorthand for `persistentVolumeClaim`. It
-    /// cannot be added, changed or removed later.
+    /// can grow but not shrink.
     #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]*(\.[0-9]+)?[MGTP]i?$"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
 
-    /// Storage class of the PVCs that `size` creates. It cannot be changed later. Defaults to the
+    /// Storage class of the PVCs that `size` creates. A change replaces them one at a time. Defaults to the
     /// cluster's default class.
     #[schemars(length(max = 253))]
     #[serde(skip_serializing_if = "Option::is_none")]

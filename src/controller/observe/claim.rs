@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use crate::{
@@ -12,8 +13,10 @@ use crate::{
         Pipeline,
         label::{self, Component},
         names::{DATA_VOLUME, Names},
+        quantity,
     },
     kubernetes::store::{Caches, Claim},
+    render::stateful_set::requested_size,
 };
 
 /// A volume claim, as far as it tells of data.
@@ -28,6 +31,52 @@ pub struct ClaimFacts {
     pub inherited: bool,
     /// Whether it goes with the pod that uses it: somebody has deleted it.
     pub leaving: bool,
+    /// Its size and class.
+    pub(crate) volume: VolumeFacts,
+}
+
+/// What decides whether a claim is expanded or replaced. Sizes are in bytes.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct VolumeFacts {
+    pub(crate) resource_version: String,
+    pub(crate) created: Option<Timestamp>,
+    /// Whether it is named after the spec's claim template, so that pods mount it.
+    pub(crate) has_template_name: bool,
+    pub(crate) class: Option<String>,
+    pub(crate) request: Option<u64>,
+    /// `None` until it is bound.
+    pub(crate) capacity: Option<u64>,
+    /// Whether it has no volume yet, and would get an empty one.
+    pub(crate) is_blank: bool,
+    /// Since when the volume has grown and its file system has not.
+    pub(crate) awaits_mount_since: Option<Timestamp>,
+    /// Why the driver cannot expand it.
+    pub(crate) error: Option<String>,
+}
+
+fn volume(claim: &Claim) -> Option<VolumeFacts> {
+    let (spec, status) = (claim.spec.as_ref()?, claim.status.as_ref()?);
+    let condition = |kind: &str| {
+        let mut all = status.conditions.iter().flatten();
+        all.find(|it| it.type_ == kind && it.status == "True")
+    };
+    let mut stages = status.allocated_resource_statuses.iter().flatten();
+    let is_growing = stages.any(|(_, stage)| stage == "NodeResizeInProgress");
+    let pending = condition("FileSystemResizePending").filter(|_| !is_growing);
+    let error = condition("ControllerResizeError").or_else(|| condition("NodeResizeError"));
+    let has_source = spec.data_source.is_some() || spec.data_source_ref.is_some();
+    let capacity = status.capacity.as_ref().and_then(|it| it.get("storage"));
+    Some(VolumeFacts {
+        resource_version: claim.metadata.resource_version.clone()?,
+        created: claim.metadata.creation_timestamp.as_ref().map(|it| it.0),
+        has_template_name: false,
+        class: spec.storage_class_name.clone(),
+        request: requested_size(spec).and_then(quantity::bytes),
+        capacity: capacity.and_then(quantity::bytes),
+        is_blank: spec.volume_name.is_none() && spec.selector.is_none() && !has_source,
+        awaits_mount_since: pending.and_then(|it| Some(it.last_transition_time.as_ref()?.0)),
+        error: error.and_then(|it| it.message.clone()),
+    })
 }
 
 /// The claims of a Pipeline's data pods, by ordinal.
@@ -57,10 +106,12 @@ fn by_ordinal(
     template: &str,
     names: &Names,
 ) -> BTreeMap<u16, ClaimFacts> {
+    for (ordinal, facts) in &mut found {
+        facts.volume.has_template_name =
+            facts.name == format!("{template}-{}", names.pod(*ordinal));
+    }
     // The last one of an ordinal stays.
-    found.sort_by_key(|(ordinal, facts)| {
-        facts.name == format!("{template}-{}", names.pod(*ordinal))
-    });
+    found.sort_by_key(|(_, facts)| facts.volume.has_template_name);
     found.into_iter().collect()
 }
 
@@ -82,6 +133,7 @@ fn facts(claim: &Claim, names: &Names, born: Option<&Time>) -> Option<ClaimFacts
         uid: claim.metadata.uid.clone().unwrap_or_default(),
         inherited: is_foreign || made < born,
         leaving: claim.metadata.deletion_timestamp.is_some(),
+        volume: volume(claim).unwrap_or_default(),
     })
 }
 

@@ -1,0 +1,70 @@
+//! Which changes of storage the API server accepts, and that hibernation needs volumes.
+
+use kube::core::Rule;
+
+pub(crate) const HIBERNATION: &str =
+    "needs persistent volumes, or the data would be lost; set spec.pipeline.storage.size first";
+
+/// Whether the data pods' spec at the path `data` asks for PVCs.
+fn has_claims(data: &str) -> String {
+    format!(
+        "(has({data}.storage) && (has({data}.storage.size) || \
+         has({data}.storage.persistentVolumeClaim)))"
+    )
+}
+
+/// A Pipeline with PVCs keeps them.
+#[must_use]
+pub fn claim_kind_is_fixed() -> Rule {
+    let [new, old] = ["self", "oldSelf"].map(has_claims);
+    Rule::new(format!("{new} || !{old}")).message(
+        "spec.pipeline.storage: cannot change from PVCs to emptyDir; create a new Pipeline and \
+         copy the data",
+    )
+}
+
+/// The claim template keeps its name, by which pods find their PVCs.
+#[must_use]
+pub fn claim_is_fixed() -> Rule {
+    let [new, old] = ["self", "oldSelf"]
+        .map(|data| format!("{data}.?storage.?persistentVolumeClaim.?metadata.?name"));
+    let had_claims = has_claims("oldSelf");
+    Rule::new(format!(
+        "!{had_claims} || {new} == {old} || \
+         ({new}.orValue('data') == 'data' && {old}.orValue('data') == 'data')"
+    ))
+    .message(
+        "spec.pipeline.storage.persistentVolumeClaim.metadata.name: cannot be changed; revert it",
+    )
+}
+
+/// Volumes do not shrink. An expansion that has not happened can be withdrawn.
+pub(crate) fn volumes_do_not_shrink() -> Rule {
+    let [(has_new, new), (has_old, old)] = ["self", "oldSelf"].map(|object| {
+        let data = format!("{object}.spec.pipeline");
+        let short = format!("{data}.storage.size");
+        let long = format!("{data}.storage.persistentVolumeClaim.spec.resources.requests.storage");
+        (
+            format!(
+                "has({data}) && {} && (has({short}) || (type({long}) == string && isQuantity({long})))",
+                has_claims(&data)
+            ),
+            format!("(has({short}) ? quantity({short}) : quantity({long}))"),
+        )
+    });
+    Rule::new(format!(
+        "!({has_new} && {has_old}) || !{new}.isLessThan({old}) || (has(oldSelf.status) && \
+         has(oldSelf.status.volumeSize) && !{new}.isLessThan(quantity(oldSelf.status.volumeSize)))"
+    ))
+    .field_path(".spec.pipeline.storage")
+    .message("volumes cannot shrink; keep the size, or create a new Pipeline and copy the data")
+}
+
+pub(crate) fn hibernation() -> Rule {
+    Rule::new(format!(
+        "!has(self.spec.hibernated) || !self.spec.hibernated || (has(self.spec.pipeline) && {})",
+        has_claims("self.spec.pipeline")
+    ))
+    .field_path(".spec.hibernated")
+    .message(HIBERNATION)
+}

@@ -1,0 +1,75 @@
+//! The requests that resize pods and change volumes. Pure data.
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+
+use super::{Action, Step};
+use crate::kubernetes::resources::Resources;
+
+/// A request about one pod, PVC or StatefulSet.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Maintenance {
+    pub(crate) name: String,
+    /// The request fails if another object has taken the name.
+    pub(crate) uid: String,
+    pub(crate) task: Task,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Task {
+    /// Set a pod's resize mark to this value.
+    MarkPod(String),
+    /// Change a running pod's CPU and memory.
+    ResizePod(Resources),
+    /// Remove a pod's resize mark, and label it with this revision.
+    FinishResize(String),
+    /// Set the size that a PVC requests.
+    ExpandClaim(String),
+    /// Delete a PVC that has this resource version.
+    DeleteClaim(String),
+    /// Delete the StatefulSet but not its pods, to make room for this one.
+    Orphan(Box<StatefulSet>),
+}
+
+/// The name of [`Task::ResizePod`].
+pub(crate) const RESIZE_POD: &str = "ResizePod";
+
+impl Task {
+    pub(crate) fn step(self, name: &str, uid: &str, why: String) -> Step {
+        let maintenance = Maintenance {
+            name: name.to_owned(),
+            uid: uid.to_owned(),
+            task: self,
+        };
+        Step::new(Action::Maintain(maintenance), why)
+    }
+
+    /// The log field and metric label.
+    pub(crate) fn name(&self) -> &'static str {
+        match self {
+            Self::MarkPod(_) => "MarkPod",
+            Self::ResizePod(_) => RESIZE_POD,
+            Self::FinishResize(_) => "FinishResize",
+            Self::ExpandClaim(_) => "ExpandClaim",
+            Self::DeleteClaim(_) => "DeleteClaim",
+            Self::Orphan(_) => "OrphanStatefulSet",
+        }
+    }
+
+    /// The reason of the event that reports it, if any.
+    pub(crate) fn event(&self) -> Option<&'static str> {
+        match self {
+            Self::MarkPod(_) | Self::ResizePod(_) => None,
+            Self::FinishResize(_) => Some("ResizedPod"),
+            Self::ExpandClaim(_) => Some("ExpandingVolume"),
+            Self::DeleteClaim(_) | Self::Orphan(_) => Some("DeletedObject"),
+        }
+    }
+}
+
+impl Maintenance {
+    /// See [`Action::request`].
+    pub(super) fn request(&self) -> (String, String) {
+        let target = format!("{} {}", self.task.name(), self.name);
+        (target, format!("{} {:?}", self.uid, self.task))
+    }
+}
