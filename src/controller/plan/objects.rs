@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Instant};
 
 use super::{
     Requirements,
-    step::{Action, Cause, Step},
+    step::{Action, Cause, Step, maintenance::RESIZE_POD},
 };
 use crate::{
     api::names::Names,
@@ -199,7 +199,9 @@ pub fn troubles(changes: &Changes, memory: &Memory) -> Troubles {
     for (target, refusal) in &memory.refusals {
         // An error is news only as long as what it is about is still to be written.
         let is_past = is_object(target) && !changes.differs(target);
-        let Some(message) = refusal.message.clone().filter(|_| !is_past) else {
+        // A refused resize falls back to a rolling update.
+        let is_news = !is_past && !target.starts_with(RESIZE_POD);
+        let Some(message) = refusal.message.clone().filter(|_| is_news) else {
             continue;
         };
         if refusal.is_foreign {

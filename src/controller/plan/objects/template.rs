@@ -48,7 +48,9 @@ pub fn keep(objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
             .filter(|live| !legacy::runs_legacy_dukes(live) || behind.contains(&Kind::StatefulSet));
         let kept = match live.map(in_force) {
             Some(InForce::Rendered(kept)) => {
-                if kept != drawn {
+                let labels = object.meta().labels.as_ref();
+                let is_mover = labels.and_then(crate::api::mover::Task::of).is_some();
+                if kept != drawn && !is_mover {
                     behind.push(object.kind());
                 }
                 kept
