@@ -11,14 +11,18 @@ use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::StatefulSet;
 
 use super::{
-    disruption::{may_hand_over, may_lose, removal},
-    scale,
+    disruption::{may_hand_over, may_leave, may_lose, removal},
+    resize, scale,
     situation::{Situation, current_revision},
-    step::{Action, Step},
+    step::{Action, Step, maintenance::Task},
+    storage,
 };
-use crate::controller::{
-    memory::Memory,
-    observe::{DataPod, MainContainer},
+use crate::{
+    api::MasterUpdateStrategy,
+    controller::{
+        memory::Memory,
+        observe::{DataPod, MainContainer},
+    },
 };
 
 pub mod hand_over;
@@ -27,6 +31,9 @@ pub mod hand_over;
 const UNREADY: SignedDuration = SignedDuration::from_secs(5);
 /// How long its heir has to have been ready: a sidecar that ends again and again runs now and then.
 const STEADY: SignedDuration = SignedDuration::from_secs(30);
+
+/// What a paused group reports about the changes that it holds back.
+pub(super) const PAUSED: &str = "changes to the pods are waiting; remove spec.paused to apply them";
 
 /// What is to be done about pods that have to go.
 #[derive(Clone, Debug, PartialEq)]
@@ -46,6 +53,10 @@ impl Roll {
         let Self::Step(step) = self else {
             return None;
         };
+        if let Action::Maintain(claim) = &step.action {
+            let mut pods = now.seen.data.iter();
+            return pods.find(|pod| pod.facts.claim.as_ref() == Some(&claim.name));
+        }
         let Action::DeletePod { uid, .. } = &step.action else {
             return None;
         };
@@ -70,10 +81,15 @@ pub fn roll(
     let Some(revision) = stateful_set.and_then(current_revision) else {
         return Roll::Waiting("the StatefulSet is being updated".to_owned());
     };
+    let unclaimed = storage::first_without_claim(now);
     let mut stale: Vec<&DataPod> = stale(now, revision, restarts)
+        .filter(|pod| unclaimed.is_none_or(|first| pod.ordinal <= first.ordinal))
         // What a pod waits for that is to leave may be one of these.
         .filter(|pod| leaving.is_none() || !pod.facts.ready)
         .collect();
+    if now.wanted.lifecycle.paused && !stale.is_empty() {
+        return Roll::Waiting(PAUSED.to_owned());
+    }
     let master = now.master.map(|master| master.facts.uid.as_str());
     let is_master = |pod: &DataPod| Some(pod.facts.uid.as_str()) == master;
     // One that is to leave comes last: if it does not start, it holds up nobody who stays.
@@ -89,10 +105,10 @@ pub fn roll(
     let mut refusal = None;
     for pod in &stale {
         match may_replace(now, pod, (revision, restarts)) {
-            Ok(()) if pod.facts.revision == revision => {
-                return delete(now, pod, "it must restart to load the new configuration");
+            Ok(()) => {
+                let request = supervision(now).filter(|_| is_master(pod) && now.master_answers());
+                return request.map_or_else(|| replace(now, pod, revision), Roll::Waiting);
             }
-            Ok(()) => return delete(now, pod, "it runs an outdated revision"),
             Err(why) => refusal = refusal.or(Some((*pod, why))),
         }
     }
@@ -104,11 +120,31 @@ pub fn roll(
     };
     match (stale.as_slice(), now.master) {
         ([last], Some(master)) if is_master(last) && now.wanted.data > 1 => {
-            let why = "only the master's pod runs an outdated revision";
-            hand_over_if_allowed(now, master, memory, why)
+            let why = match unclaimed {
+                Some(_) => "the master's pod is the next to get a PVC",
+                None => "only the master's pod runs an outdated revision",
+            };
+            match supervision(now).filter(|_| may_hand_over(now, master).is_ok()) {
+                Some(request) => Roll::Waiting(request),
+                None => hand_over_if_allowed(now, master, memory, why),
+            }
         }
         _ => Roll::Waiting(format!("{} cannot be replaced yet: {why}", pod.facts.name)),
     }
+}
+
+/// What a user has to do once a supervised update has reached the master.
+pub(super) fn supervision(now: &Situation<'_>) -> Option<String> {
+    let is_supervised = now.wanted.lifecycle.master_update == MasterUpdateStrategy::Supervised;
+    let master = &now.master.filter(|_| is_supervised)?.facts.name;
+    let command = if now.wanted.data > 1 {
+        format!("pipeline switchover {}", now.wanted.names.pipeline())
+    } else {
+        format!("delete pod {master}")
+    };
+    Some(format!(
+        "the supervised update has reached the master {master}; to continue, run kubectl {command}"
+    ))
 }
 
 /// The names of the pods that have yet to be replaced.
@@ -122,14 +158,20 @@ pub fn pending(now: &Situation<'_>, restarts: &BTreeSet<String>) -> Vec<String> 
     names.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// The pods that are needed, and are of another revision or among the `restarts`.
+/// The pods that are needed, and are of another revision, among the `restarts`, or held up by their volume.
 fn stale<'a>(
     now: &Situation<'a>,
     revision: &str,
     restarts: &BTreeSet<String>,
 ) -> impl Iterator<Item = &'a DataPod> {
     let pods = now.seen.data.iter();
-    pods.filter(move |pod| pod.facts.revision != revision || restarts.contains(&pod.facts.uid))
+    let is_stale = move |pod: &&DataPod| {
+        let is_outdated = pod.facts.revision != revision || pod.facts.resize.is_some();
+        (is_outdated && !resize::covers(now, pod))
+            || restarts.contains(&pod.facts.uid)
+            || storage::why_replace(now, pod).is_some()
+    };
+    pods.filter(is_stale)
         .filter(|pod| !pod.facts.terminating)
         .filter(|pod| pod.ordinal < now.wanted.data || is_waited_for(now, pod))
 }
@@ -150,6 +192,12 @@ fn may_replace(
     (revision, restarts): (&str, &BTreeSet<String>),
 ) -> Result<(), String> {
     may_lose(now, pod)?;
+    if storage::outdated_claim(now, pod).is_some_and(|claim| !claim.volume.is_blank) {
+        if now.wanted.data == 1 {
+            return Err(storage::ONLY_VOLUME.to_owned());
+        }
+        may_leave(now, pod.ordinal)?;
+    }
     let is_on_trial = |other: &&DataPod| {
         // Whoever has to go itself shows nothing.
         let is_extra = other.ordinal >= now.wanted.data && pod.ordinal < now.wanted.data;
@@ -197,7 +245,8 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
 fn is_better_off_elsewhere(now: &Situation<'_>, master: &DataPod) -> bool {
     let is_steady =
         |heir: &DataPod| heir.facts.ready && heir.facts.has_been_so_for(STEADY, now.seen.time);
-    master.facts.hindrance.is_some()
+    now.wanted.lifecycle.automatic_failover
+        && master.facts.hindrance.is_some()
         && master.facts.has_been_so_for(UNREADY, now.seen.time)
         && heir(now).is_some_and(is_steady)
 }
@@ -226,6 +275,7 @@ fn heir<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
             (
                 !now.keeps_up(pod),
                 !pod.facts.ready,
+                pod.facts.claim.is_none(),
                 pod.facts.readiness_since,
             )
         })
@@ -240,14 +290,28 @@ fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) 
         .data
         .iter()
         .any(|pod| pod.facts.hindrance.is_some());
-    let heir = heir(now).filter(|_| may_pick_leaver || may_pick_hindered);
+    // A pod that has its PVC already saves a further switchover.
+    let adds_claims = storage::first_without_claim(now).is_some();
+    let heir = heir(now).filter(|_| may_pick_leaver || may_pick_hindered || adds_claims);
     match hand_over::hand_over(now, master, heir.and_then(DataPod::address), memory, why) {
         Ok(step) => Roll::Step(step),
         Err(why) => Roll::Waiting(why),
     }
 }
 
-fn delete(now: &Situation<'_>, pod: &DataPod, why: &str) -> Roll {
+/// Deletes a pod, but an outdated PVC first. Kubernetes keeps that until the pod is gone.
+fn replace(now: &Situation<'_>, pod: &DataPod, revision: &str) -> Roll {
+    if let Some(claim) = storage::outdated_claim(now, pod).filter(|claim| !claim.leaving) {
+        let why = format!("replacing {}, which does not match the spec", claim.name);
+        let task = Task::DeleteClaim(claim.volume.resource_version.clone());
+        return Roll::Step(task.step(&claim.name, &claim.uid, why));
+    }
+    let why = match storage::why_replace(now, pod) {
+        Some(why) => why,
+        None if pod.facts.resize.is_some() => "it cannot be resized in place",
+        None if pod.facts.revision == revision => "it must restart to load the new configuration",
+        None => "it runs an outdated revision",
+    };
     let action = Action::delete_pod(&pod.facts, removal(now, pod));
     Roll::Step(Step::new(action, format!("{}: {why}", pod.facts.name)))
 }

@@ -19,8 +19,9 @@ use crate::{
         memory::{Memory, SwitchoverOrder},
         plan::{
             disruption::may_take_over,
+            manual_failover,
             roll::Roll,
-            roll::hand_over::{FAILOVER_PAUSE, hand_over},
+            roll::hand_over::{FAILOVER_PAUSE, hand_over, request},
             situation::Situation,
             step::{Action, Step},
         },
@@ -63,7 +64,12 @@ impl Switchover {
         let has_asked = memory.switchover.as_ref().is_some_and(|known| known.asked);
         match roll {
             Roll::Step(step)
-                if asks || (has_asked && matches!(step.action, Action::DeletePod { .. })) =>
+                if asks
+                    || (has_asked
+                        && matches!(
+                            step.action,
+                            Action::DeletePod { .. } | Action::Maintain(_)
+                        )) =>
             {
                 Roll::Waiting("waiting for the requested switchover".to_owned())
             }
@@ -116,6 +122,13 @@ fn decide(now: &Situation<'_>, memory: &Memory, known: &mut SwitchoverOrder) -> 
         let why = format!("it is not a data pod of this Pipeline; use a name such as {example}");
         return Switchover::Answered(refusal(&known.order, &why));
     }
+    let why = format!("requested by {}", label::SWITCHOVER_TO);
+    if manual_failover::awaited_request(now).is_some() {
+        // The Dukes promote the replica with the newest data. If that is another pod, a switchover follows.
+        let failed = ("the failed master", now.agreed.map(|it| it.address));
+        return request(now, failed, None, memory, &why)
+            .map_or_else(Switchover::Waiting, Switchover::Step);
+    }
     let pod = now.seen.data.iter().find(|pod| pod.facts.name == name);
     let (Some(pod), Some(master)) = (pod, now.master) else {
         return Switchover::Waiting(match now.master {
@@ -138,7 +151,6 @@ fn decide(now: &Situation<'_>, memory: &Memory, known: &mut SwitchoverOrder) -> 
         );
         return Switchover::Waiting(why);
     }
-    let why = format!("requested by {}", label::SWITCHOVER_TO);
     match hand_over(now, master, pod.address(), memory, &why) {
         Ok(step) => Switchover::Step(step),
         Err(why) => Switchover::Waiting(why),

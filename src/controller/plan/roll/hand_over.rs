@@ -55,12 +55,20 @@ pub fn hand_over(
     memory: &Memory,
     why: &str,
 ) -> Result<Step, String> {
+    request(now, (&master.facts.name, master.address()), to, memory, why)
+}
+
+/// The same for a master of this name and address, whose pod may be gone.
+pub(in crate::controller::plan) fn request(
+    now: &Situation<'_>,
+    (name, address): (&str, Option<SocketAddr>),
+    to: Option<SocketAddr>,
+    memory: &Memory,
+    why: &str,
+) -> Result<Step, String> {
     let asked = Memory::lasted(memory.failover_asked, now.seen.at);
     if now.is_failing_over() || (memory.failover_asked.is_some() && asked < FAILOVER_PAUSE) {
-        return Err(format!(
-            "a switchover from {} is in progress",
-            master.facts.name
-        ));
+        return Err(format!("a switchover from {name} is in progress"));
     }
     let duke = now
         .remembering()
@@ -68,13 +76,12 @@ pub fn hand_over(
             !pod.facts.terminating && now.agreed.map(|agreed| agreed.address) == report.master
         })
         .find_map(|(pod, _)| Some((pod, pod.address()?)));
-    let (Some((pod, duke)), Some(from)) = (duke.filter(|_| now.has_majority()), master.address())
-    else {
+    let (Some((pod, duke)), Some(from)) = (duke.filter(|_| now.has_majority()), address) else {
         return Err("too few Dukes have election state for a switchover".to_owned());
     };
     let why = format!(
-        "{why}; {} performs a switchover from {}",
-        pod.facts.name, master.facts.name
+        "{why}; {} performs a switchover from {name}",
+        pod.facts.name
     );
     Ok(Step::new(Action::FailOver { duke, from, to }, why))
 }
