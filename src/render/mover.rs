@@ -1,0 +1,269 @@
+//! Pods that run `pipeline-mover`. They have no API token, and of the group's passwords only the replicas'.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::{
+    api::{
+        apps::v1::{Deployment, DeploymentSpec, DeploymentStrategy},
+        core::v1::{
+            Affinity, Container, PersistentVolumeClaimVolumeSource, PodAffinity, PodAffinityTerm,
+            PodSpec, PodTemplateSpec, Probe, Volume,
+        },
+        networking::v1::{
+            NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicySpec,
+        },
+    },
+    apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta},
+};
+use pipeline_mover_api::{CONFIG_ENV, Group, HEALTH_PATH, PROGRAM, STATUS_PORT, Store};
+use serde::Serialize;
+use serde_json::json;
+
+use super::{
+    hash, made_for, network_policy::OPERATOR, pod, server_config::USERS_FOLDER, tls, user::Identity,
+};
+use crate::api::{
+    PullPolicy, StoreSpec,
+    image::SERVER_USER,
+    label::{self, Component},
+    mover::{COMPONENT, STORE, Task},
+    resolved::{self, MoverPods, Resolved},
+};
+
+const CLAIM_FOLDER: &str = "/store";
+const CREDENTIALS_FOLDER: &str = "/etc/store";
+const CA_FOLDER: &str = "/etc/store-ca";
+/// Label of pods that mount a store's PVC: a hash of its name.
+const CLAIM: &str = "kubernetes.lol/store-claim";
+
+/// The paths at which every mover pod mounts the group's credentials.
+pub(super) fn group() -> Group {
+    Group {
+        password_file: Some(format!("{USERS_FOLDER}/{}", Identity::Replica.key()).into()),
+        tls_folder: Some(tls::FOLDER.into()),
+    }
+}
+
+/// The store as a pod sees it after [`Mover::with_store`].
+pub(super) fn store(spec: &StoreSpec) -> Store {
+    let path = spec.path.as_deref().unwrap_or_default().trim_matches('/');
+    let folder = || format!("file://{CLAIM_FOLDER}/{path}");
+    let ca_file = format!("{CA_FOLDER}/{}", tls::AUTHORITY);
+    Store {
+        url: spec.url.clone().unwrap_or_else(folder),
+        endpoint: spec.endpoint.clone(),
+        region: spec.region.clone(),
+        ca_file: spec.ca_secret.as_ref().map(|_| ca_file.into()),
+        credentials_folder: spec.secret_name.as_ref().map(|_| CREDENTIALS_FOLDER.into()),
+        workload_identity: spec.service_account_name.is_some() && spec.secret_name.is_none(),
+    }
+}
+
+/// The metadata of a task's objects.
+pub(super) fn metadata(resolved: &Resolved, task: Task) -> ObjectMeta {
+    let mut metadata = super::metadata(resolved, Component::Data, task.name(&resolved.names));
+    let labels = metadata.labels.get_or_insert_default();
+    labels.extend(task.labels(&resolved.name));
+    metadata
+}
+
+/// Admits only the data pods and the operator to a task's pods, if the group has network policies.
+pub(super) fn network_policy(resolved: &Resolved, task: Task) -> Option<NetworkPolicy> {
+    let namespace = &resolved.network.as_ref()?.operator_namespace;
+    let one = |key: &str, value: &str| Some(select([(key.into(), value.into())].into()));
+    let operator = NetworkPolicyPeer {
+        namespace_selector: one("kubernetes.io/metadata.name", namespace),
+        pod_selector: one(OPERATOR.0, OPERATOR.1),
+        ip_block: None,
+    };
+    let data = NetworkPolicyPeer {
+        pod_selector: Some(pod::select(&resolved.name, Component::Data)),
+        ..NetworkPolicyPeer::default()
+    };
+    Some(hash::stamp(NetworkPolicy {
+        metadata: metadata(resolved, task),
+        spec: Some(NetworkPolicySpec {
+            ingress: Some(vec![NetworkPolicyIngressRule {
+                from: Some(vec![data, operator]),
+                ports: None,
+            }]),
+            pod_selector: Some(select(task.selector(&resolved.name))),
+            policy_types: Some(vec!["Ingress".to_owned()]),
+            egress: None,
+        }),
+    }))
+}
+
+fn select(labels: BTreeMap<String, String>) -> LabelSelector {
+    LabelSelector {
+        match_labels: Some(labels),
+        match_expressions: None,
+    }
+}
+
+/// A mover pod under construction.
+pub(super) struct Mover<'a> {
+    resolved: &'a Resolved,
+    task: Task,
+    settings: &'a MoverPods,
+    labels: BTreeMap<String, String>,
+    annotations: BTreeMap<String, String>,
+    pub(super) container: Container,
+    /// The pod without [`Self::container`].
+    pub(super) spec: PodSpec,
+}
+
+impl<'a> Mover<'a> {
+    /// Runs the task's subcommand from the operator's image, with the files of [`group`].
+    pub(super) fn new(resolved: &'a Resolved, task: Task, settings: &'a MoverPods) -> Self {
+        let program = resolved::Container {
+            image: resolved.data.agent_image.clone(),
+            pull_policy: PullPolicy::default(),
+            command: vec![format!("/{PROGRAM}"), task.as_str().to_owned()],
+            resources: settings.resources.clone(),
+        };
+        let placement = &settings.placement;
+        let affinity = Affinity {
+            node_affinity: placement.node_affinity.clone(),
+            pod_affinity: placement.pod_affinity.clone(),
+            pod_anti_affinity: placement.pod_anti_affinity.clone(),
+        };
+        let mover = Self {
+            resolved,
+            task,
+            settings,
+            labels: task.labels(&resolved.name),
+            annotations: BTreeMap::new(),
+            container: pod::container(COMPONENT, &program),
+            spec: PodSpec {
+                affinity: Some(affinity).filter(|it| *it != Affinity::default()),
+                topology_spread_constraints: None,
+                ..pod::spec(&resolved.name, Component::Data, placement, SERVER_USER)
+            },
+        };
+        let keys = [Identity::Replica.key()];
+        let users = pod::secret_volume("users", resolved.names.users_secret(), &keys);
+        let mover = mover.with_volume(users, USERS_FOLDER, true);
+        // The Secret outlives `spec.tls`, so its existence does not show that the servers use TLS.
+        if resolved.data.speaks_tls {
+            let secret = pod::secret_volume(tls::VOLUME, resolved.names.tls_secret(), &[]);
+            return mover.with_volume(secret, tls::FOLDER, true);
+        }
+        mover
+    }
+
+    /// Passes the subcommand's configuration in the environment.
+    pub(super) fn with_config(mut self, config: &impl Serialize) -> Self {
+        // The kubelet would expand `$(NAME)`.
+        let text = json!(config).to_string().replace('$', "\\u0024");
+        let variables = self.container.env.get_or_insert_default();
+        variables.push(pod::variable(CONFIG_ENV, text));
+        self
+    }
+
+    pub(super) fn with_volume(mut self, volume: Volume, path: &str, read_only: bool) -> Self {
+        let mounts = self.container.volume_mounts.get_or_insert_default();
+        mounts.push(pod::mount(&volume.name, path, read_only));
+        self.spec.volumes.get_or_insert_default().push(volume);
+        self
+    }
+
+    /// Mounts what [`store`] refers to.
+    pub(super) fn with_store(mut self, store: &StoreSpec) -> Self {
+        self.annotations.insert(STORE.to_owned(), store.location());
+        (self.spec.service_account_name).clone_from(&store.service_account_name);
+        if let Some(name) = &store.secret_name {
+            let secret = pod::secret_volume("store", name.clone(), &[]);
+            self = self.with_volume(secret, CREDENTIALS_FOLDER, true);
+        }
+        if let Some(name) = &store.ca_secret {
+            let secret = pod::secret_volume("store-ca", name.clone(), &[tls::AUTHORITY]);
+            self = self.with_volume(secret, CA_FOLDER, true);
+        }
+        match &store.claim_name {
+            Some(claim) => self.with_claim(claim),
+            None => self,
+        }
+    }
+
+    /// Pods that share a PVC run on one node, because most volumes attach to only one.
+    fn with_claim(mut self, claim: &str) -> Self {
+        let shared = BTreeMap::from([(CLAIM.to_owned(), hash::digest(claim.as_bytes()))]);
+        self.labels.extend(shared.clone());
+        let together = PodAffinityTerm {
+            label_selector: Some(select(shared)),
+            topology_key: "kubernetes.io/hostname".to_owned(),
+            ..PodAffinityTerm::default()
+        };
+        let affinity = self.spec.affinity.get_or_insert_default();
+        affinity.pod_affinity.get_or_insert_with(|| PodAffinity {
+            required_during_scheduling_ignored_during_execution: Some(vec![together]),
+            ..PodAffinity::default()
+        });
+        let volume = Volume {
+            name: "store".to_owned(),
+            persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource {
+                claim_name: claim.to_owned(),
+                read_only: None,
+            }),
+            ..Volume::default()
+        };
+        let read_only = self.task == Task::Restore;
+        self.with_volume(volume, CLAIM_FOLDER, read_only)
+    }
+
+    /// The template, with the user's `podTemplate` merged over it.
+    pub(super) fn template(self) -> PodTemplateSpec {
+        let (mut spec, mut labels, mut annotations) = (self.spec, self.labels, self.annotations);
+        let overrides = &self.settings.overrides;
+        spec.containers = vec![self.container];
+        pod::apply_overrides(&mut spec, overrides);
+        let restarted_at = self.resolved.restarted_at.iter();
+        annotations.extend(restarted_at.map(|time| (label::RESTARTED_AT.to_owned(), time.clone())));
+        for added in [&self.resolved.inherited, &overrides.metadata] {
+            labels.extend(added.labels.clone());
+            annotations.extend(added.annotations.clone());
+        }
+        PodTemplateSpec {
+            metadata: Some(ObjectMeta {
+                annotations: Some(annotations).filter(|all| !all.is_empty()),
+                labels: Some(labels),
+                ..ObjectMeta::default()
+            }),
+            spec: Some(spec),
+        }
+    }
+
+    /// A stamped Deployment of one pod, or of none unless it `runs`. A new operator image alone does not restart the pod.
+    pub(super) fn deployment(mut self, runs: bool) -> Deployment {
+        self.container.liveness_probe = Some(Probe {
+            failure_threshold: Some(6),
+            http_get: Some(pod::get(HEALTH_PATH, STATUS_PORT, false)),
+            period_seconds: Some(10),
+            timeout_seconds: Some(5),
+            ..Probe::default()
+        });
+        let ports = self.container.ports.get_or_insert_default();
+        ports.push(pod::port("status", STATUS_PORT));
+        let (resolved, task) = (self.resolved, self.task);
+        let template = self.template();
+        let image = json!(resolved.data.agent_image).to_string();
+        let asked = json!(template).to_string().replace(&image, "");
+        hash::stamp(Deployment {
+            metadata: made_for(metadata(resolved, task), &hash::digest(asked.as_bytes())),
+            spec: DeploymentSpec {
+                replicas: Some(runs.into()),
+                revision_history_limit: Some(1),
+                selector: select(task.selector(&resolved.name)),
+                // Two archivers can overlap, which avoids a gap. The other tasks act as one master.
+                strategy: (task != Task::Archive).then(|| DeploymentStrategy {
+                    type_: Some("Recreate".to_owned()),
+                    rolling_update: None,
+                }),
+                template,
+                ..DeploymentSpec::default()
+            },
+            status: None,
+        })
+    }
+}
