@@ -36,6 +36,12 @@ pub type NamespacedName = (String, String);
 /// After so long a watch is made anew, from where it was. That is how an API server is noticed whose machine has lost its power.
 const WATCH_SECONDS: u32 = 30;
 
+/// How often a forbidden watch is logged. An operator can run for long without the rights for unused features.
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_mins(10);
+
+/// A forbidden watch waits a second longer after each refusal, up to this.
+const REFUSAL_PAUSE_MAX: Duration = Duration::from_secs(30);
+
 /// Objects per page of a list. A page is decoded whole, and all kinds are listed at the same time.
 const PAGE_SIZE: u32 = 100;
 
@@ -149,22 +155,30 @@ where
         (cache, mut writer): (Self, Writer<K>),
     ) -> (Self, impl Stream<Item = Change<K>> + Send) {
         let watched = cache.clone();
+        let mut next_pause = Duration::ZERO;
+        let mut refusal_logged: Option<Instant> = None;
         let stream = watcher(api, config.timeout(WATCH_SECONDS).page_size(PAGE_SIZE))
             .backoff(WatchPauses)
             .filter_map(move |event| {
                 watched
                     .refused
                     .send_replace(event.as_ref().is_err_and(is_refusal));
+                let mut pause = None;
                 let change = match event {
                     Ok(event) => kept(event, keep).and_then(|event| {
                         watched.apply(&event, &mut writer);
                         watched.see(event)
                     }),
                     Err(error) if is_refusal(&error) => {
-                        tracing::error!(
+                        if refusal_logged.is_none_or(|at| at.elapsed() >= REFUSAL_LOG_INTERVAL) {
+ refusal_logged = Some(Instant::now());
+tracing::error!(
                             kind = %K::kind(&()), %error,
-                            "watch is forbidden; apply the ClusterRole of this operator version"
+                            "watch is forbidden; apply the Role or ClusterRole of this operator version"
                         );
+                        next_pause = REFUSAL_PAUSE_MAX.min(next_pause + Duration::from_secs(1));
+                        pause = Some(next_pause);
+}
                         None
                     }
                     Err(error) => {
@@ -172,7 +186,15 @@ where
                         None
                     }
                 };
-                std::future::ready(change)
+                if change.is_some() {
+                    next_pause = Duration::ZERO;
+                }
+                async move {
+                    if let Some(pause) = pause {
+                        tokio::time::sleep(pause).await;
+                    }
+                    change
+                }
             });
         (cache, stream)
     }
@@ -529,6 +551,24 @@ mod tests {
             let (_, respond) = again.await.unwrap().unwrap();
             respond.send_error("connection refused");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_forbidden_watch_backs_off() {
+        let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
+        let api = Api::<ConfigMap>::all(Client::new(service, "tea"));
+        let (_cache, stream) = Cache::watch(api, watcher::Config::default());
+        tokio::spawn(stream.for_each(|_| std::future::ready(())));
+        let status = Status::failure("no right", "Forbidden").with_code(403);
+        let mut waited = Duration::ZERO;
+        for _ in 0..100 {
+            let since = tokio::time::Instant::now();
+            let (_, respond) = handle.next_request().await.unwrap();
+            waited = since.elapsed();
+            let body = Body::from(serde_json::to_vec(&status).unwrap());
+            respond.send_response(Response::builder().status(403).body(body).unwrap());
+        }
+        assert!((REFUSAL_PAUSE_MAX..2 * REFUSAL_PAUSE_MAX).contains(&waited));
     }
 
     /// A body that need not end.

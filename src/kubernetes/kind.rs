@@ -30,6 +30,9 @@ macro_rules! owned_kinds {
             /// Configuration files.
             ConfigMap "ConfigMap" k8s_openapi::api::core::v1::ConfigMap
                 => config_maps: Cache, ready;
+            /// Backup schedules.
+            CronJob "CronJob" k8s_openapi::api::batch::v1::CronJob
+                => cron_jobs: Cache, ready_or_refused;
             /// The Dukes.
             Deployment "Deployment" k8s_openapi::api::apps::v1::Deployment
                 => deployments: Cache, ready;
@@ -39,6 +42,9 @@ macro_rules! owned_kinds {
             /// Backends of Services.
             EndpointSlice "EndpointSlice" k8s_openapi::api::discovery::v1::EndpointSlice
                 => slices: Cache, ready;
+            /// Backups. The Pipeline owns them through its CronJob.
+            Job "Job" k8s_openapi::api::batch::v1::Job
+                => jobs: Cache, ready_or_refused;
             /// Ingress rules for the pods.
             NetworkPolicy "NetworkPolicy" k8s_openapi::api::networking::v1::NetworkPolicy
                 => network_policies: Cache, ready_or_refused;

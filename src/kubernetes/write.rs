@@ -8,7 +8,10 @@ use k8s_openapi::{
 };
 use kube::{
     Api, Client, Resource as _,
-    api::{DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions},
+    api::{
+        DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions,
+        PropagationPolicy,
+    },
     core::{Request, Status},
 };
 use serde_json::{Value, json};
@@ -21,6 +24,8 @@ use super::{
     store::Caches,
 };
 use crate::api::FIELD_MANAGER;
+
+mod maintenance;
 
 /// A version that no object ever has: an application that names it can only make an object, and
 /// meets a conflict if there is one of the name already.
@@ -127,9 +132,12 @@ impl Writer<'_> {
 
     /// Deletes an object if it still has this uid and version.
     pub(crate) async fn delete(&self, id: &ObjectId, uid: &str, version: &str) -> kube::Result<()> {
-        self.api(id.kind)
-            .delete(&id.name, &exactly(uid, version))
-            .await?;
+        let parameters = DeleteParams {
+            // By default, deleting a Job leaves its pods.
+            propagation_policy: (id.kind == Kind::Job).then_some(PropagationPolicy::Background),
+            ..exactly(uid, version)
+        };
+        self.api(id.kind).delete(&id.name, &parameters).await?;
         self.caches.forget(self.namespace, id);
         Ok(())
     }

@@ -1,0 +1,79 @@
+//! Reads a Pipeline's backup Jobs from the cache.
+
+use jiff::Timestamp;
+use k8s_openapi::api::batch::v1::Job;
+use kube::ResourceExt as _;
+
+use crate::{
+    api::{
+        Pipeline, label,
+        mover::{STORE, Task},
+    },
+    kubernetes::store::Caches,
+};
+
+/// A scheduled or requested backup.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct BackupJob {
+    pub(crate) name: String,
+    pub(crate) uid: String,
+    pub(crate) resource_version: String,
+    pub(crate) created: Timestamp,
+    /// The location of its store.
+    pub(crate) store: String,
+    /// The hash of its pod template.
+    pub(crate) revision: String,
+    pub(crate) state: JobState,
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) enum JobState {
+    Active,
+    Succeeded,
+    Failed { at: Timestamp, message: String },
+}
+
+impl BackupJob {
+    pub(crate) fn of(job: &Job) -> Option<Self> {
+        Task::of(job.labels()).filter(|task| *task == Task::Backup)?;
+        let created = job.creation_timestamp()?.0;
+        let condition = |kind: &str| {
+            let mut all = job.status.as_ref()?.conditions.iter().flatten();
+            all.find(|it| it.type_ == kind && it.status == "True")
+        };
+        let state = match (condition("Complete"), condition("Failed")) {
+            (Some(_), _) => JobState::Succeeded,
+            (None, None) => JobState::Active,
+            (None, Some(failed)) => JobState::Failed {
+                at: (failed.last_transition_time.as_ref()).map_or(created, |it| it.0),
+                message: failed.message.clone().unwrap_or_default(),
+            },
+        };
+        Some(Self {
+            name: job.name_any(),
+            uid: job.uid()?,
+            resource_version: job.resource_version()?,
+            created,
+            store: job.annotations().get(STORE)?.clone(),
+            revision: job.annotations().get(label::MADE_FOR)?.clone(),
+            state,
+        })
+    }
+
+    pub(crate) fn is_active(&self) -> bool {
+        self.state == JobState::Active
+    }
+}
+
+/// The Pipeline's Jobs, oldest first, without those of a former Pipeline of the same name.
+pub(super) fn read(caches: &Caches, namespace: &str, pipeline: &Pipeline) -> Vec<BackupJob> {
+    let created = pipeline.creation_timestamp().map(|time| time.0);
+    let all = caches.jobs.of_pipeline(namespace, &pipeline.name_any());
+    let kept = all
+        .iter()
+        .filter(|it| it.metadata.deletion_timestamp.is_none());
+    let mut jobs: Vec<BackupJob> = kept.filter_map(|job| BackupJob::of(job)).collect();
+    jobs.retain(|job| Some(job.created) >= created);
+    jobs.sort_by_key(|job| job.created);
+    jobs
+}

@@ -1,0 +1,115 @@
+//! Turns the archiver's status into the `Archiving` condition and the recoverable ranges.
+
+use jiff::{SignedDuration, Timestamp};
+use pipeline_mover_api::{Cause, Failure, STATUS_PORT, archive::Status};
+
+use super::{Request, verdict};
+use crate::{
+    api::{
+        BackupStatus,
+        condition::{ConditionType, Reason, Verdict},
+        mover::Task,
+    },
+    controller::{observe::mover::MoverPod, plan::situation::Situation},
+};
+
+/// How far the archive may lag beyond its interval. It covers a failover.
+const TOLERANCE_MILLIS: u64 = 30_000;
+/// How long a new pod may take to serve its status.
+const START: SignedDuration = SignedDuration::from_secs(30);
+
+pub(super) struct Archive {
+    pub(super) verdict: Verdict,
+    /// Since when the archiver has been storing writes that no backup leads to.
+    pub(super) needs_backup_since: Option<Timestamp>,
+}
+
+impl Archive {
+    /// Updates the ranges and flushes in `stored`. `None` if the spec has no archive.
+    pub(super) fn observe(
+        now: &Situation<'_>,
+        request: &Request,
+        stored: &mut BackupStatus,
+    ) -> Option<Self> {
+        let Some(interval) = request.interval_seconds else {
+            stored.set_archive(&[], &[], false);
+            return None;
+        };
+        let pod = now.seen.mover(Task::Archive);
+        let pod = pod.filter(|pod| pod.store.as_ref() == Some(&request.store));
+        let Some(status) = pod.and_then(MoverPod::status::<Status>) else {
+            return Some(Self {
+                verdict: verdict(ConditionType::Archiving, silence(now)),
+                needs_backup_since: None,
+            });
+        };
+        let verdict = verdict(ConditionType::Archiving, state(now, &status, interval));
+        // An archiver that has not read the store yet has empty lists.
+        if status.stored.is_some() || !status.ranges.is_empty() {
+            let is_growing = verdict.reason == Reason::AsWanted;
+            stored.set_archive(&status.ranges, &status.flushes, is_growing);
+        }
+        Some(Self {
+            needs_backup_since: (status.needs_backup_since)
+                .filter(|_| verdict.reason == Reason::AwaitingBackup),
+            verdict,
+        })
+    }
+}
+
+fn starting() -> (Reason, String) {
+    (Reason::NotYet, "the archiver is starting".to_owned())
+}
+
+fn silence(now: &Situation<'_>) -> (Reason, String) {
+    if let Some(trouble) = now.seen.mover_trouble(Task::Archive, &now.wanted.names) {
+        return (Reason::PodsStuck, trouble);
+    }
+    let pod = now.seen.mover(Task::Archive);
+    let pod = pod
+        .filter(|it| it.answer.given().is_none())
+        .map(|it| &it.facts);
+    let running = pod.filter(|it| it.ready && it.has_been_so_for(START, now.seen.time));
+    running.map_or_else(starting, |pod| {
+        let message = format!(
+            "{} does not respond; check that the operator can reach its port {STATUS_PORT}",
+            pod.name
+        );
+        (Reason::Unobserved, message)
+    })
+}
+
+fn state(now: &Situation<'_>, status: &Status, interval: u16) -> (Reason, String) {
+    let is_behind = status.lag_millis > u64::from(interval) * 1000 + TOLERANCE_MILLIS;
+    let may_pass =
+        |failure: &Failure| matches!(failure.cause, Cause::NoReplica | Cause::ServerUnavailable);
+    if let Some(failure) = (status.failure.as_ref()).filter(|it| is_behind || !may_pass(it)) {
+        return failed(now, failure);
+    }
+    if is_behind {
+        let message = "the archive is more than 30 seconds late; check the store's latency and the \
+            archiver's CPU limit";
+        return (Reason::ArchiveLagging, message.to_owned());
+    }
+    if status.needs_backup_since.is_some() && status.streaming {
+        let message = "the archive is new or has a gap, so current writes are not recoverable \
+            until the next backup completes";
+        return (Reason::AwaitingBackup, message.to_owned());
+    }
+    if status.needs_backup_since.is_some() || status.ranges.is_empty() {
+        return starting();
+    }
+    (Reason::AsWanted, "writes are being archived".to_owned())
+}
+
+/// Keeps the first message of a lasting failure, because those of retries differ in request IDs and timings.
+fn failed(now: &Situation<'_>, failure: &Failure) -> (Reason, String) {
+    let reason = Reason::Mover(failure.cause);
+    let pod = now.seen.mover(Task::Archive);
+    let prefix = pod.map_or_else(String::new, |pod| format!("{}: ", pod.facts.name));
+    let mut conditions = now.seen.status.conditions.iter();
+    let same =
+        conditions.find(|it| it.reason == reason.as_str() && it.message.starts_with(&prefix));
+    let message = same.map_or_else(|| format!("{prefix}{failure}"), |it| it.message.clone());
+    (reason, message)
+}

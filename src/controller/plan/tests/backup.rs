@@ -1,0 +1,283 @@
+//! When the operator starts backups, and what it reports about them and the archive.
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::batch::v1::CronJob;
+use serde_json::{Value, json};
+
+use super::scene::{Scene, data_pod};
+use crate::{
+    api::{Phase, label, mover::Task},
+    controller::{
+        observe::{
+            Answer, MainContainer,
+            job::{BackupJob, JobState},
+            mover::MoverPod,
+        },
+        plan::{LATER, backup::Request},
+        report::event,
+    },
+    kubernetes::kind::Object,
+};
+
+/// A time with a fraction. Scenes begin at second 1000.
+fn at(second: i64) -> Timestamp {
+    Timestamp::from_millisecond(second * 1000 + 250).unwrap()
+}
+
+fn scene(is_continuous: bool) -> Scene {
+    let mut scene = Scene::settled(3, 3);
+    scene.wanted.backup = Some(Request {
+        store: "here".to_owned(),
+        interval_seconds: is_continuous.then_some(1),
+        ..Request::default()
+    });
+    cron_job(&mut scene, "one", None);
+    scene
+}
+
+fn request(scene: &mut Scene) -> &mut Request {
+    scene.wanted.backup.as_mut().unwrap()
+}
+
+fn cron_job(scene: &mut Scene, revision: &str, scheduled: Option<Timestamp>) {
+    let written = json!({
+        "metadata": { "name": "backup-tea", "uid": "cron" },
+        "spec": { "schedule": "@daily", "jobTemplate": { "metadata": { "annotations": { (label::MADE_FOR): revision } } } },
+        "status": { "lastScheduleTime": scheduled },
+    });
+    let object = Object::from(serde_json::from_value::<CronJob>(written).unwrap());
+    scene.seen.live.insert(object.id(), object);
+}
+
+fn pod(task: Task, owner: &str, answer: &Value) -> MoverPod {
+    MoverPod {
+        facts: data_pod(9).facts,
+        task,
+        owner: Some(owner.to_owned()),
+        store: Some("here".to_owned()),
+        answer: Answer::Given(answer.to_string()),
+    }
+}
+
+fn job(scene: &mut Scene, second: i64, state: JobState, report: &Value) {
+    let name = format!("job-{second}");
+    scene.seen.movers.push(pod(Task::Backup, &name, report));
+    scene.seen.jobs.push(BackupJob {
+        uid: name.clone(),
+        name,
+        resource_version: "1".to_owned(),
+        created: at(second - 1),
+        store: "here".to_owned(),
+        revision: "one".to_owned(),
+        state,
+    });
+}
+
+fn succeed(scene: &mut Scene, second: i64) {
+    let backup = json!({
+        "id": second.to_string(), "time": at(second), "completed": at(second + 1),
+        "position": format!("{:040}:1", 0), "bytes": 9, "sha256": "", "rdbFormat": "", "server": "",
+        "keys": 1, "usedMemory": 1, "fromMaster": false,
+    });
+    let recent = json!([{ "id": "old", "time": at(1), "bytes": 9 }, backup]);
+    let report = json!({ "completed": { "backup": backup, "recent": recent } });
+    job(scene, second, JobState::Succeeded, &report);
+}
+
+fn fail(scene: &mut Scene) {
+    let (at, message) = (scene.seen.time, String::new());
+    let report = json!({ "failed": { "cause": "StoreFull", "message": "no space" } });
+    job(
+        scene,
+        at.as_second(),
+        JobState::Failed { at, message },
+        &report,
+    );
+}
+
+/// An archiver that works, except for `changes`.
+fn archiver(scene: &mut Scene, changes: &Value) {
+    let mut status =
+        json!({ "streaming": true, "ranges": [{ "from": at(500), "to": scene.seen.time }] });
+    status
+        .as_object_mut()
+        .unwrap()
+        .extend(changes.as_object().unwrap().clone());
+    scene.seen.movers.retain(|pod| pod.task != Task::Archive);
+    scene.seen.movers.push(pod(Task::Archive, "", &status));
+}
+
+fn starts(scene: &mut Scene) -> bool {
+    scene
+        .steps()
+        .iter()
+        .any(|it| it.contains("Job/backup-tea-"))
+}
+
+fn reason(scene: &mut Scene, kind: &str) -> String {
+    let mut all = scene.plan().status.conditions.into_iter();
+    all.find(|it| it.type_ == kind)
+        .map(|it| it.reason)
+        .unwrap_or_default()
+}
+
+/// Stores the status as the API server does, and returns the reasons of the events.
+fn record(scene: &mut Scene) -> Vec<String> {
+    let status = scene.plan().status;
+    let events = event::of_change(&scene.seen.status, &status);
+    scene.seen.status = serde_json::from_value(json!(status)).unwrap();
+    events.into_iter().map(|it| it.reason).collect()
+}
+
+#[test]
+fn the_first_backup_starts_once_and_is_remembered_without_its_job() {
+    let scene = &mut scene(false);
+    assert!(starts(scene));
+    let first = scene.steps();
+    assert_eq!(scene.steps(), first);
+    job(scene, 900, JobState::Active, &Value::Null);
+    assert!(!starts(scene));
+    assert_eq!(reason(scene, "BackedUp"), "NotYet");
+    scene.seen.jobs.clear();
+    succeed(scene, 900);
+    assert_eq!(record(scene), ["BackupCompleted"]);
+    scene.seen.jobs.clear();
+    assert!(!starts(scene));
+    assert_eq!(reason(scene, "BackedUp"), "AsWanted");
+    let backups = scene.plan().status.backup.unwrap().backups;
+    assert_eq!(
+        backups.iter().map(|it| &it.id).collect::<Vec<_>>(),
+        ["900", "old"]
+    );
+}
+
+#[test]
+fn no_backup_starts_while_suspended_hibernated_or_restoring() {
+    let changes: [fn(&mut Scene); 3] = [
+        |scene| request(scene).is_suspended = true,
+        |scene| request(scene).is_hibernated = true,
+        |scene| (0..3).for_each(|pod| scene.pod(pod).facts.role = None),
+    ];
+    for change in changes {
+        let scene = &mut scene(false);
+        change(scene);
+        assert!(!starts(scene));
+    }
+}
+
+#[test]
+fn failures_back_off_until_the_spec_changes_and_leave_the_group_ready() {
+    let scene = &mut scene(false);
+    succeed(scene, 500);
+    record(scene);
+    for minutes in [2, 10, 60] {
+        fail(scene);
+        scene.seen.time += SignedDuration::from_mins(minutes - 1);
+        assert!(!starts(scene), "{minutes}");
+        scene.seen.time += SignedDuration::from_mins(1);
+        assert!(starts(scene), "{minutes}");
+    }
+    fail(scene);
+    assert_eq!(record(scene), ["StoreFull"]);
+    let plan = scene.plan();
+    assert_eq!(
+        (plan.status.phase, plan.requeue),
+        (Some(Phase::Ready), LATER)
+    );
+    cron_job(scene, "two", None);
+    assert!(starts(scene));
+    succeed(scene, 9000);
+    assert_eq!(reason(scene, "BackedUp"), "AsWanted");
+}
+
+#[test]
+fn only_a_job_that_is_both_stuck_and_outdated_is_deleted() {
+    for (is_stuck, revision, deleted) in [(true, "two", 1), (true, "one", 0), (false, "two", 0)] {
+        let scene = &mut scene(false);
+        job(scene, 900, JobState::Active, &Value::Null);
+        cron_job(scene, revision, None);
+        if is_stuck {
+            let pod = &mut scene.seen.movers[0].facts;
+            pod.main = MainContainer::NeverRan;
+            scene.seen.mover_warnings = vec![format!("{}: FailedMount", pod.name)];
+            assert_eq!(reason(scene, "BackedUp"), "PodsStuck");
+        }
+        assert_eq!(scene.steps(), vec!["DeleteObject Job/job-900"; deleted]);
+    }
+}
+
+#[test]
+fn a_scheduled_backup_is_overdue_after_an_hour() {
+    let scene = &mut scene(false);
+    succeed(scene, 500);
+    cron_job(scene, "one", Some(at(900)));
+    assert_eq!(reason(scene, "BackedUp"), "AsWanted");
+    scene.seen.time = at(4600);
+    assert_eq!(reason(scene, "BackedUp"), "BackupOverdue");
+    assert!(starts(scene));
+    succeed(scene, 4600);
+    assert_eq!(reason(scene, "BackedUp"), "AsWanted");
+}
+
+#[test]
+fn a_backup_follows_the_start_of_the_archive_and_each_gap() {
+    let scene = &mut scene(true);
+    assert!(!starts(scene));
+    for since in [950, 980] {
+        archiver(scene, &json!({ "needsBackupSince": at(since) }));
+        assert_eq!(reason(scene, "Archiving"), "AwaitingBackup");
+        assert!(starts(scene));
+        succeed(scene, since + 5);
+        assert!(!starts(scene));
+    }
+    scene.seen.time = at(1200);
+    assert!(starts(scene), "the last backup did not close the gap");
+}
+
+#[test]
+fn the_archive_tolerates_a_failover_and_reports_lasting_problems() {
+    for (cause, lag, expected) in [
+        (None, 900, "AsWanted"),
+        (Some("NoReplica"), 5000, "AsWanted"),
+        (Some("NoReplica"), 40_000, "NoReplica"),
+        (Some("StoreAccessDenied"), 0, "StoreAccessDenied"),
+        (None, 40_000, "ArchiveLagging"),
+    ] {
+        let scene = &mut scene(true);
+        let failure = cause.map(|it| json!({ "cause": it, "message": "" }));
+        archiver(scene, &json!({ "failure": failure, "lagMillis": lag }));
+        assert_eq!(reason(scene, "Archiving"), expected);
+        let range = scene.plan().status.backup.unwrap().recoverable.remove(0);
+        assert_eq!(range.from.0.as_second(), 501);
+        assert_eq!(range.to.is_none(), expected == "AsWanted");
+    }
+}
+
+#[test]
+fn a_growing_archive_does_not_change_the_status() {
+    let scene = &mut scene(true);
+    succeed(scene, 500);
+    archiver(scene, &json!({}));
+    record(scene);
+    scene.seen.time = at(2000);
+    archiver(scene, &json!({ "lagMillis": 700 }));
+    assert_eq!(scene.plan().status, scene.seen.status);
+    assert_eq!(scene.steps(), [""; 0]);
+}
+
+#[test]
+fn the_status_describes_only_the_store_in_the_spec() {
+    let scene = &mut scene(true);
+    succeed(scene, 500);
+    archiver(scene, &json!({}));
+    record(scene);
+    request(scene).store = "there".into();
+    let stored = scene.plan().status.backup.unwrap();
+    assert!(stored.backups.is_empty() && stored.recoverable.is_empty());
+    scene.wanted.backup = None;
+    assert_eq!(scene.plan().status.backup, None);
+    assert_eq!(
+        ["BackedUp", "Archiving"].map(|it| reason(scene, it)),
+        [""; 2]
+    );
+}
