@@ -1,0 +1,68 @@
+//! The arguments of `backup`, `backups` and `restore`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand, ValueHint};
+
+use super::Format;
+
+/// The commands for backups.
+#[derive(Clone, Debug, Eq, PartialEq, Subcommand)]
+pub enum BackupCommand {
+    /// Take a backup now, and wait until it is verified.
+    Backup {
+        /// Pipeline name.
+        name: String,
+        /// Return as soon as the Job exists.
+        #[arg(long)]
+        no_wait: bool,
+    },
+    /// List backups, recoverable times and archived flushes.
+    Backups {
+        /// Pipeline name. Optional if the namespace has only one.
+        name: Option<String>,
+        /// Read the whole store from a temporary pod. By default, the status supplies the newest ten of each.
+        #[arg(long)]
+        all: bool,
+        /// Output format. Defaults to text.
+        #[arg(short, long, value_enum)]
+        output: Option<Format>,
+    },
+    /// Restore a Pipeline's data into a new Pipeline.
+    ///
+    /// The new Pipeline copies the source's settings. The source and its store are not changed. Without a target, the
+    /// command restores the newest data: the end of the archive, or else the last backup.
+    Restore(RestoreArguments),
+}
+
+/// What to restore, and under which name.
+#[derive(Args, Clone, Debug, Default, Eq, PartialEq)]
+pub struct RestoreArguments {
+    /// Name of the source Pipeline.
+    #[arg(required_unless_present = "file")]
+    pub name: Option<String>,
+    /// Read the source Pipeline from its manifest, if it no longer exists.
+    #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub file: Option<PathBuf>,
+    /// Name of the new Pipeline. Defaults to NAME-restored, or to NAME with --file.
+    #[arg(long, value_name = "NEW", value_hint = ValueHint::Other)]
+    pub into: Option<String>,
+    /// Restore this backup, or `latest`, without the archive.
+    #[arg(long, group = "target", value_name = "ID", value_hint = ValueHint::Other)]
+    pub backup: Option<String>,
+    /// Restore the data as of this time, such as 2027-01-01T12:00:00Z.
+    #[arg(long, group = "target", value_name = "TIME", value_hint = ValueHint::Other)]
+    pub to_time: Option<String>,
+    /// Restore the data just before the last FLUSHALL, FLUSHDB or SWAPDB, or before the one at POSITION.
+    #[arg(
+        long, group = "target", value_name = "POSITION", value_hint = ValueHint::Other,
+        num_args = 0..=1, require_equals = true, default_missing_value = "lastFlush"
+    )]
+    pub before_flush: Option<String>,
+    /// Print the new Pipeline instead of creating it.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Return as soon as the new Pipeline exists.
+    #[arg(long)]
+    pub no_wait: bool,
+}

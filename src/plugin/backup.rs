@@ -1,0 +1,158 @@
+//! The commands `backup`, `backups` and `restore`.
+
+use std::{
+    io::{self, Write as _},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, bail};
+use k8s_openapi::api::{
+    batch::v1::{CronJob, Job},
+    core::v1::Pod,
+};
+use kube::{
+    Api, ResourceExt as _,
+    api::{ListParams, PostParams},
+};
+use pipeline_mover_api::backup::{Completed, Report};
+
+use super::{arguments::backup::BackupCommand, cluster::Cluster, say};
+use crate::{
+    api::{BackupSpec, Pipeline, mover::Task},
+    controller::observe::{
+        MainContainer,
+        job::{BackupJob, JobState},
+        mover::MoverPod,
+    },
+    render,
+};
+
+mod list;
+mod restore;
+
+/// The pause between two looks at running work.
+const POLL: Duration = Duration::from_millis(500);
+/// How long a pod may take to start before a command stops waiting.
+const START_MAX: Duration = Duration::from_mins(5);
+
+pub(super) async fn run(cluster: &Cluster, command: BackupCommand) -> anyhow::Result<()> {
+    match command {
+        BackupCommand::Backup { name, no_wait } => back_up(cluster, &name, no_wait).await,
+        BackupCommand::Backups { name, all, output } => list::run(cluster, name, all, output).await,
+        BackupCommand::Restore(arguments) => Box::pin(restore::run(cluster, &arguments)).await,
+    }
+}
+
+async fn back_up(cluster: &Cluster, name: &str, no_wait: bool) -> anyhow::Result<()> {
+    let pipeline = cluster.get(name).await?;
+    if pipeline.spec.hibernated == Some(true) {
+        bail!("pipeline/{name} is hibernated; wake it before taking a backup");
+    }
+    let cron_job = cron_job(cluster, &pipeline).await?;
+    let mut job = render::backup::job(&cron_job);
+    job.metadata.generate_name = Some(format!("{}-", cron_job.name_any()));
+    let jobs: Api<Job> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let created = jobs.create(&PostParams::default(), &job).await;
+    let job = created.context("creating the backup Job")?.name_any();
+    if no_wait {
+        return say(&format!("Started job/{job}\n"));
+    }
+    let report = wait(cluster, &jobs, &job).await?;
+    let backup = &report.backup;
+    if backup.checker.is_none() {
+        note("The server image has no RDB checker, so only the checksum was verified.");
+    }
+    if let Some(failure) = &report.prune_failure {
+        note(&format!("Expired backups were not deleted: {failure}"));
+    }
+    let (id, keys, size) = (&backup.id, backup.keys, list::size(backup.bytes));
+    say(&format!("Backup {id} is verified: {keys} keys, {size}\n"))
+}
+
+async fn wait(cluster: &Cluster, jobs: &Api<Job>, name: &str) -> anyhow::Result<Box<Completed>> {
+    let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let selector = format!("batch.kubernetes.io/job-name={name}");
+    let of_job = ListParams::default().labels(&selector);
+    let mut progress = Progress::new();
+    loop {
+        let job = jobs.get(name).await.context("reading the backup Job")?;
+        let mut found = pods.list(&of_job).await.context("listing pods")?.items;
+        found.sort_by_key(Pod::creation_timestamp);
+        let pod = found.last().and_then(MoverPod::of);
+        let trouble = match pod.as_ref().and_then(MoverPod::status) {
+            Some(Report::Completed(report)) => return Ok(report),
+            Some(Report::Failed(failure)) => Some(failure.to_string()),
+            None => pod.as_ref().and_then(|it| it.facts.trouble.clone()),
+        };
+        match BackupJob::of(&job).map(|it| it.state) {
+            Some(JobState::Failed { message, .. }) => {
+                bail!("job/{name} failed: {}", trouble.unwrap_or(message))
+            }
+            Some(JobState::Succeeded) => {
+                bail!(
+                    "job/{name} completed, but its report is gone; run kubectl pipeline backups --all"
+                )
+            }
+            Some(JobState::Active) | None => {}
+        }
+        let has_run = pod.is_some_and(|it| it.facts.main != MainContainer::NeverRan);
+        if !has_run && found.len() <= 1 && progress.begun.elapsed() > START_MAX {
+            bail!("job/{name} has not started; run kubectl describe job,pod -l {selector}");
+        }
+        let state = match &trouble {
+            Some(trouble) => trouble,
+            None if has_run => "copying and verifying",
+            None => "starting",
+        };
+        progress.show(format!("job/{name}: {state}"));
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+fn require_backups(pipeline: &Pipeline) -> anyhow::Result<&BackupSpec> {
+    let name = pipeline.name_any();
+    let spec = pipeline.spec.backup.as_deref();
+    spec.with_context(|| format!("pipeline/{name} has no backups; set spec.backup.store"))
+}
+
+async fn cron_job(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<CronJob> {
+    require_backups(pipeline)?;
+    let name = Task::Backup.name(&pipeline.names());
+    let api: Api<CronJob> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let found = api.get_opt(&name).await.context("reading the CronJob")?;
+    let ours = found.filter(|it| Task::of(it.labels()) == Some(Task::Backup));
+    ours.with_context(|| {
+        let pipeline = pipeline.name_any();
+        format!(
+            "the operator has not created cronjob/{name}; run kubectl pipeline explain {pipeline}"
+        )
+    })
+}
+
+/// Prints a line to standard error.
+fn note(line: &str) {
+    writeln!(io::stderr(), "{line}").ok();
+}
+
+/// Prints a state when it changes, and every ten seconds while it does not.
+struct Progress {
+    begun: Instant,
+    shown: (String, u64),
+}
+
+impl Progress {
+    fn new() -> Self {
+        Self {
+            begun: Instant::now(),
+            shown: (String::new(), 0),
+        }
+    }
+
+    fn show(&mut self, state: String) {
+        let seconds = self.begun.elapsed().as_secs();
+        if state != self.shown.0 || seconds >= self.shown.1 + 10 {
+            note(&format!("{state} ({seconds} s)"));
+            self.shown = (state, seconds);
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! The command `backups`.
+
+use anyhow::{Context as _, bail};
+use jiff::Timestamp;
+use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Condition};
+use kube::{
+    Api, ResourceExt as _,
+    api::{DeleteParams, LogParams, PostParams},
+};
+use pipeline_mover_api::catalogue::{Catalogue, Report};
+use serde::Serialize;
+
+use super::{POLL, Progress, START_MAX, cron_job, note, require_backups};
+use crate::{
+    api::{
+        BackupStatus, Pipeline, StoredBackup,
+        condition::{self, ConditionType},
+        mover::COMPONENT,
+    },
+    controller::observe::PodFacts,
+    plugin::{
+        arguments::Format,
+        cluster::Cluster,
+        say,
+        table::{age, columns},
+        written,
+    },
+    render,
+};
+
+#[derive(Serialize)]
+struct Listing {
+    #[serde(flatten)]
+    stored: BackupStatus,
+    /// `BackedUp` and `Archiving`.
+    conditions: Vec<Condition>,
+}
+
+pub(super) async fn run(
+    cluster: &Cluster,
+    name: Option<String>,
+    all: bool,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
+    let pipeline = cluster.get(&cluster.name(name).await?).await?;
+    let mut listing = Listing::of(&pipeline)?;
+    if all {
+        let found = Box::pin(read_store(cluster, &pipeline)).await?;
+        let stored = &mut listing.stored;
+        let backups = found.backups.iter().rev();
+        stored.backups = backups
+            .map(|it| StoredBackup::new(&it.id, it.time, it.bytes))
+            .collect();
+        stored.set_archive(&found.ranges, &found.flushes, false);
+    }
+    match output {
+        Some(format) => say(&written(&listing, format)?),
+        None => say(&listing.text(Timestamp::now())),
+    }
+}
+
+/// Lists the store from a pod with the backup Job's access, so that the user needs no credentials.
+async fn read_store(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<Catalogue> {
+    let pod = render::backup::listing_pod(&cron_job(cluster, pipeline).await?);
+    let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let created = pods.create(&PostParams::default(), &pod).await;
+    let name = created
+        .context("creating a pod to read the store")?
+        .name_any();
+    let log = tokio::select! {
+        log = final_log(&pods, &name) => log,
+        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
+    };
+    if let Err(error) = pods.delete(&name, &DeleteParams::default()).await {
+        note(&format!("Could not delete pod/{name}: {error}"));
+    }
+    let log = log?;
+    match log
+        .lines()
+        .rev()
+        .find_map(|line| serde_json::from_str(line).ok())
+    {
+        Some(Report::Listed(catalogue)) => Ok(catalogue),
+        Some(Report::Failed(failure)) => Err(failure.into()),
+        None => bail!("pod/{name} did not list the store: {log}"),
+    }
+}
+
+async fn final_log(pods: &Api<Pod>, name: &str) -> anyhow::Result<String> {
+    let mut progress = Progress::new();
+    while let Some(pod) = PodFacts::of(&pods.get(name).await?).filter(|it| !it.is_over()) {
+        if !pod.is_running() && progress.begun.elapsed() > START_MAX {
+            bail!("pod/{name} did not start; see kubectl events --for pod/{name}");
+        }
+        progress.show(pod.trouble.unwrap_or_else(|| "reading the store".into()));
+        tokio::time::sleep(POLL).await;
+    }
+    let container = LogParams {
+        container: Some(COMPONENT.to_owned()),
+        ..LogParams::default()
+    };
+    pods.logs(name, &container).await.context("reading the log")
+}
+
+impl Listing {
+    fn of(pipeline: &Pipeline) -> anyhow::Result<Self> {
+        let store = require_backups(pipeline)?.store.location();
+        let mut status = pipeline.status.clone().unwrap_or_default();
+        let kinds = [ConditionType::BackedUp, ConditionType::Archiving].map(ConditionType::as_str);
+        status
+            .conditions
+            .retain(|it| kinds.contains(&it.type_.as_str()));
+        Ok(Self {
+            stored: status.backup.unwrap_or_else(|| BackupStatus {
+                store,
+                ..BackupStatus::default()
+            }),
+            conditions: status.conditions,
+        })
+    }
+
+    fn text(&self, now: Timestamp) -> String {
+        let stored = &self.stored;
+        let mut head = vec![format!("Store: {}\n", stored.store)];
+        let problems = self.conditions.iter().filter(|it| it.status != "True");
+        head.extend(problems.map(|it| format!("{} ({}): {}\n", it.type_, it.reason, it.message)));
+        let backups = stored.backups.iter().map(|it| {
+            let size = size(it.size_bytes.unsigned_abs());
+            [
+                it.id.clone(),
+                it.time.0.to_string(),
+                age(it.time.0, now),
+                size,
+            ]
+        });
+        let open_end = match condition::holds(&self.conditions, ConditionType::Archiving) {
+            Some(true) => "now",
+            Some(false) | None => "unknown (use --all)",
+        };
+        let ranges = stored.recoverable.iter().map(|it| {
+            let to = it.to.as_ref().map(|to| to.0.to_string());
+            [it.from.0.to_string(), to.unwrap_or_else(|| open_end.into())]
+        });
+        let flushes = stored.flushes.iter();
+        let flushes = flushes.map(|it| {
+            [
+                it.command.clone(),
+                it.time.0.to_string(),
+                it.position.clone(),
+            ]
+        });
+        let parts = [
+            Some(head.concat()),
+            table(["BACKUP", "TIME", "AGE", "SIZE"], backups)
+                .or_else(|| Some("No backups.\n".into())),
+            table(["RECOVERABLE FROM", "TO"], ranges),
+            table(["FLUSH", "TIME", "POSITION"], flushes),
+        ];
+        parts.into_iter().flatten().collect::<Vec<_>>().join("\n")
+    }
+}
+
+fn table<const N: usize>(
+    headings: [&str; N],
+    rows: impl Iterator<Item = [String; N]>,
+) -> Option<String> {
+    let rows: Vec<_> = [headings.map(str::to_owned)]
+        .into_iter()
+        .chain(rows)
+        .collect();
+    (rows.len() > 1).then(|| columns(&rows))
+}
+
+/// A size in the largest unit that leaves two digits.
+pub(super) fn size(bytes: u64) -> String {
+    let mut units = [(30, "GiB"), (20, "MiB"), (10, "KiB")].into_iter();
+    let (shift, unit) = units
+        .find(|(shift, _)| bytes >> shift >= 10)
+        .unwrap_or((0_u32, "B"));
+    format!("{} {unit}", bytes >> shift)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_reaches_the_present_only_while_the_archive_works() {
+        let text = "
+metadata: { name: shop }
+spec: { backup: { store: { claimName: c } } }
+status:
+  conditions:
+  - { type: Archiving, status: 'True', reason: R, message: m, lastTransitionTime: '2027-01-01T03:00:00Z' }
+  backup:
+    store: pvc/c/
+    backups: [{ id: one, time: '2027-01-01T03:00:00Z', sizeBytes: 50000000 }]
+    recoverable: [{ from: '2027-01-01T03:00:01Z' }]
+";
+        let mut listing = Listing::of(&serde_saphyr::from_str(text).unwrap()).unwrap();
+        let now = "2027-01-01T12:00:00Z".parse().unwrap();
+        let expected = "Store: pvc/c/
+
+BACKUP   TIME                   AGE   SIZE
+one      2027-01-01T03:00:00Z   9h    47 MiB
+
+RECOVERABLE FROM       TO
+2027-01-01T03:00:01Z   now
+";
+        assert_eq!(listing.text(now), expected);
+        listing.conditions[0].status = "False".into();
+        let text = listing.text(now);
+        assert!(
+            text.contains("Archiving (R): m") && text.contains("unknown"),
+            "{text}"
+        );
+    }
+}
