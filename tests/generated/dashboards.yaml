@@ -86,6 +86,33 @@
       queries:
         "{{pod}} clients": duke_clients_connected{namespace="$namespace",pipeline="$pipeline"}
         "{{pod}} failed logins": increase(duke_refused_logins_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
+    - title: Backup, standby and external access
+      kind: stat
+      width: 6
+      unit: bool_yes_no
+      queries:
+        "{{condition}}": |-
+          max by (condition) (pipeline_operator_pipeline_condition{namespace="$namespace",pipeline="$pipeline",condition=~"BackedUp|Archiving|Restored|Following|Exposed"})
+    - title: Last backup
+      kind: stat
+      width: 4
+      unit: dateTimeFromNow
+      queries:
+        when: max(pipeline_operator_pipeline_last_backup_timestamp_seconds{namespace="$namespace",pipeline="$pipeline"}) * 1000
+    - title: Backup size
+      kind: timeseries
+      width: 6
+      unit: bytes
+      queries:
+        size: max(pipeline_operator_pipeline_last_backup_size_bytes{namespace="$namespace",pipeline="$pipeline"})
+    - title: Archive and standby lag
+      kind: timeseries
+      width: 8
+      unit: s
+      queries:
+        "{{kind}}": |-
+          label_replace(max(pipeline_operator_pipeline_archive_lag_seconds{namespace="$namespace",pipeline="$pipeline"}), "kind", "archive", "kind", "")
+          or label_replace(max(pipeline_operator_pipeline_standby_lag_seconds{namespace="$namespace",pipeline="$pipeline"}), "kind", "standby", "kind", "")
     - title: Commands (this and later panels need the exporter)
       kind: timeseries
       width: 12
