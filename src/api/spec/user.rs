@@ -46,6 +46,11 @@ pub struct UserSpec {
     #[schemars(length(max = 2048))]
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub permissions: String,
+
+    /// Let a standby replicate as this user, which then needs no other rights. The user can read
+    /// all data and the configuration.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub replication: bool,
 }
 
 /// Commands (`get`), subcommands (`client|list`) and categories (`@read`).

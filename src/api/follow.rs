@@ -1,0 +1,74 @@
+//! The resolved form of `spec.bootstrap`, `spec.standby` and `spec.readOnly`.
+
+use pipeline_mover_api::restore::Target;
+
+use super::{
+    FollowStatus, PipelineStatus, Promote, SourceSpec, StoreSpec, condition::ConditionType,
+    mover::Task,
+};
+
+/// The value of `accept-data-loss` that lets a restore or a standby overwrite existing data.
+pub(crate) const REPLACE: &str = "replace";
+
+/// The entry of `status.waitingFor` while a promotion lacks only the fence. The plugin waits for this exact text.
+pub(crate) const AWAITS_FENCE: &str = "waiting for the source to be fenced: set spec.readOnly on a source Pipeline, or \
+                                       min-replicas-to-write 999 on every server of another source";
+
+/// What the spec asks for.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Request {
+    /// Where the servers take their data from. Absent once the group is promoted.
+    pub(crate) origin: Option<Box<Origin>>,
+    /// Whether the spec has `standby`, even a promoted one.
+    pub(crate) has_standby: bool,
+    pub(crate) read_only: bool,
+}
+
+/// Where the servers of a group without a master take their data from.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) enum Origin {
+    Restore(StoreSpec, Target),
+    Standby(SourceSpec, Promote),
+}
+
+impl Origin {
+    /// The mover that the servers replicate from.
+    pub(crate) fn task(&self) -> Task {
+        match self {
+            Self::Restore(..) => Task::Restore,
+            Self::Standby(..) => Task::Link,
+        }
+    }
+
+    /// The condition that reports the progress.
+    pub(crate) fn condition(&self) -> ConditionType {
+        match self {
+            Self::Restore(..) => ConditionType::Restored,
+            Self::Standby(..) => ConditionType::Following,
+        }
+    }
+
+    /// The section of the spec.
+    pub(crate) fn field(&self) -> &'static str {
+        match self {
+            Self::Restore(..) => "spec.bootstrap",
+            Self::Standby(..) => "spec.standby",
+        }
+    }
+
+    /// The recorded progress.
+    pub(crate) fn progress<'a>(&self, status: &'a PipelineStatus) -> Option<&'a FollowStatus> {
+        match self {
+            Self::Restore(..) => status.restore.as_ref(),
+            Self::Standby(..) => status.standby.as_ref(),
+        }
+    }
+}
+
+/// The restore or standby that has begun to change the servers and is not promoted yet.
+pub(crate) fn under_way(status: &PipelineStatus) -> Option<(Task, &FollowStatus)> {
+    let restore = status.restore.as_ref().map(|it| (Task::Restore, it));
+    let standby = status.standby.as_ref().map(|it| (Task::Link, it));
+    let mut both = restore.into_iter().chain(standby);
+    both.find(|(_, progress)| progress.stage.is_under_way())
+}

@@ -1,0 +1,284 @@
+//! Validates `spec.bootstrap`, `spec.standby` and `spec.readOnly`.
+
+use std::net::SocketAddr;
+
+use pipeline_mover_api::{link::FENCE_REPLICAS, restore::Target};
+
+use super::{Problems, mover};
+use crate::api::{
+    BootstrapSpec, FollowStage, Pipeline, SourceSpec, directive,
+    follow::{Origin, Request},
+    resolved::{Data, Resolved},
+    spec::follow::{NOT_PROMOTED, ONE_SOURCE, ONE_TARGET, RESTORE_UNFINISHED},
+};
+
+/// Adds the three fields to `resolved`. A section is ignored once it is promoted, so it never runs twice.
+pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &mut Problems) {
+    let (spec, status) = (&pipeline.spec, pipeline.status.as_ref());
+    let restore = status.and_then(|it| Some(it.restore.as_ref()?.stage));
+    let standby = status.and_then(|it| Some(it.standby.as_ref()?.stage));
+    if spec.bootstrap.is_none() && restore.is_some_and(FollowStage::is_under_way) {
+        problems.add("spec.bootstrap", RESTORE_UNFINISHED);
+    }
+    if spec.standby.is_none() && standby.is_some_and(FollowStage::is_under_way) {
+        problems.add("spec.standby", NOT_PROMOTED);
+    }
+    let promoted = Some(FollowStage::Promoted);
+    let bootstrap = spec.bootstrap.as_ref().filter(|_| restore != promoted);
+    let standby = spec.standby.as_ref().filter(|_| standby != promoted);
+    let section = match (bootstrap, standby) {
+        (Some(spec), None) => {
+            let store = mover::store("spec.bootstrap.store", &spec.store, problems);
+            let origin = Origin::Restore(store, target(spec, problems));
+            Some((origin, &spec.resources, &spec.pod_template))
+        }
+        (None, Some(spec)) => {
+            let origin = Origin::Standby(source(&spec.source, problems), spec.promote);
+            Some((origin, &spec.resources, &spec.pod_template))
+        }
+        (Some(_), Some(_)) => {
+            let why = "would replace the data that spec.bootstrap restores; remove one of them";
+            problems.add("spec.standby", why);
+            None
+        }
+        (None, None) => None,
+    };
+    resolved.follow_pods = section.as_ref().map(|(origin, resources, template)| {
+        let field = origin.field();
+        Box::new(mover::pods(
+            field,
+            resources.as_ref(),
+            template,
+            resolved,
+            problems,
+        ))
+    });
+    resolved.follow = Request {
+        origin: section.map(|(origin, ..)| Box::new(origin)),
+        has_standby: spec.standby.is_some(),
+        read_only: spec.read_only,
+    };
+    if spec.read_only {
+        fence(&mut resolved.data);
+    }
+}
+
+/// Makes every master reject writes. The directives go into the file, so they outlast restarts.
+fn fence(data: &mut Data) {
+    data.custom
+        .retain(|it| !it.name.starts_with("min-replicas-"));
+    // This also resets `min-replicas-max-lag`, where 0 would disable the check.
+    let lines = [
+        format!("min-replicas-to-write {FENCE_REPLICAS}"),
+        "min-replicas-max-lag 10".to_owned(),
+    ];
+    let parsed = lines.iter().filter_map(|line| directive::parse(line).ok()?);
+    data.custom.extend(parsed);
+}
+
+fn target(spec: &BootstrapSpec, problems: &mut Problems) -> Target {
+    let fields = [&spec.backup, &spec.time, &spec.before, &spec.rdb];
+    let target = match fields.map(|it| it.as_deref().filter(|text| !text.is_empty())) {
+        [None | Some("latest"), None, None, None] => Ok(Target::LatestBackup),
+        [Some(id), None, None, None] => Ok(Target::Backup(id.to_owned())),
+        [None, Some("latest"), None, None] => Ok(Target::LatestTime),
+        [None, Some(time), None, None] => time.parse().map(Target::Time).map_err(|_| {
+            "time must be latest, or a time with its zone such as 2027-01-31T12:00:00Z"
+        }),
+        [None, None, Some("lastFlush"), None] => Ok(Target::BeforeLastFlush),
+        [None, None, Some(position), None] => position.parse().map(Target::Before).map_err(|_| {
+            "before must be lastFlush, or a REPLICATION_ID:OFFSET that kubectl pipeline backups shows"
+        }),
+        [None, None, None, Some(path)] if path.split('/').any(|part| part == "..") => {
+            Err("rdb must be a path within the store, without ..")
+        }
+        [None, None, None, Some(path)] => Ok(Target::Rdb(path.to_owned())),
+        _ => Err(ONE_TARGET),
+    };
+    target.unwrap_or_else(|why| {
+        problems.add("spec.bootstrap", why);
+        Target::LatestBackup
+    })
+}
+
+/// Validates a source. Empty strings count as unset.
+fn source(spec: &SourceSpec, problems: &mut Problems) -> SourceSpec {
+    let field = "spec.standby.source";
+    let mut source = spec.clone();
+    let mut texts = vec![
+        &mut source.address,
+        &mut source.replica_address,
+        &mut source.secret_name,
+        &mut source.password_key,
+    ];
+    if let Some(it) = &mut source.sentinel {
+        texts.extend([
+            &mut it.master_name,
+            &mut it.secret_name,
+            &mut it.password_key,
+        ]);
+    }
+    if let Some(it) = &mut source.tls {
+        texts.extend([&mut it.secret_name, &mut it.server_name]);
+    }
+    for text in texts {
+        text.take_if(|it| it.is_empty());
+    }
+    let sentinel = source.sentinel.as_ref();
+    if source.address.is_some() == sentinel.is_some_and(|it| !it.addresses.is_empty()) {
+        problems.add(field, ONE_SOURCE);
+    }
+    let servers = source.address.iter().chain(&source.replica_address);
+    let mut addresses = servers.chain(sentinel.into_iter().flat_map(|it| &it.addresses));
+    // The value is not repeated in the message, because a URL may contain a password.
+    if !addresses.all(|it| is_address(it)) {
+        let why =
+            "each address must be host:port, such as redis.example.com:6379 or [fd00::1]:6379";
+        problems.add(field, why);
+    }
+    let of_sentinel = sentinel.map(|it| (&it.secret_name, &it.password_key));
+    for (secret, key) in of_sentinel
+        .into_iter()
+        .chain([(&source.secret_name, &source.password_key)])
+    {
+        if key
+            .as_ref()
+            .is_some_and(|key| secret.is_none() || !is_name(key))
+        {
+            problems.add(
+                field,
+                "passwordKey must name a key of the Secret in secretName",
+            );
+        }
+    }
+    source
+}
+
+fn is_address(text: &str) -> bool {
+    text.rsplit_once(':').is_some_and(|(host, port)| {
+        let is_host = is_name(host) || text.parse::<SocketAddr>().is_ok();
+        is_host && port.parse::<u16>().is_ok_and(|port| port > 0)
+    })
+}
+
+fn is_name(text: &str) -> bool {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    !text.is_empty() && text.chars().all(is_plain)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::controller::resolve::{Defaults, resolve};
+
+    fn resolved(spec: &Value, status: &Value) -> Result<Resolved, String> {
+        let mut pipeline = Pipeline::new(
+            "tea",
+            serde_json::from_value(spec.clone()).map_err(|it| it.to_string())?,
+        );
+        pipeline.status = serde_json::from_value(status.clone()).map_err(|it| it.to_string())?;
+        resolve(&pipeline, &Defaults::default()).map_err(|it| it.to_string())
+    }
+
+    fn bootstrap(mut target: Value) -> Value {
+        target["store"] = json!({"claimName": "backups"});
+        json!({"bootstrap": target})
+    }
+
+    #[test]
+    fn each_target_is_parsed() {
+        let position = format!("{}:7", "a".repeat(40));
+        let noon = Target::Time("2027-01-01T12:00:00Z".parse().unwrap());
+        for (written, expected) in [
+            (json!({}), Target::LatestBackup),
+            (json!({"backup": "b1"}), Target::Backup("b1".to_owned())),
+            (json!({"time": "latest"}), Target::LatestTime),
+            (json!({"time": "2027-01-01T13:00:00+01:00"}), noon),
+            (json!({"before": "lastFlush"}), Target::BeforeLastFlush),
+            (
+                json!({"before": position}),
+                Target::Before(position.parse().unwrap()),
+            ),
+            (
+                json!({"rdb": "a/dump.rdb"}),
+                Target::Rdb("a/dump.rdb".to_owned()),
+            ),
+        ] {
+            let request = resolved(&bootstrap(written), &Value::Null).unwrap().follow;
+            assert!(matches!(*request.origin.unwrap(), Origin::Restore(_, it) if it == expected));
+        }
+    }
+
+    #[test]
+    fn bad_input_is_refused_without_echoing_credentials() {
+        let standby = |source: Value| json!({"standby": {"source": source}});
+        let mut both = bootstrap(json!({}));
+        both["standby"] = json!({"source": {"address": "old:6379"}});
+        for (spec, expected) in [
+            (bootstrap(json!({"time": "2027-01-01 12:00"})), "its zone"),
+            (bootstrap(json!({"before": "12"})), "lastFlush"),
+            (bootstrap(json!({"rdb": "../x"})), "within the store"),
+            (bootstrap(json!({"rdb": "x", "time": "latest"})), ONE_TARGET),
+            (standby(json!({"address": ""})), ONE_SOURCE),
+            (standby(json!({"address": "old"})), "host:port"),
+            (
+                standby(json!({"address": "redis://:hunter2@old:6379"})),
+                "host:port",
+            ),
+            (
+                standby(json!({"address": "[::1]:1", "secretName": "s", "passwordKey": "../x"})),
+                "passwordKey",
+            ),
+            (both, "remove one"),
+        ] {
+            let error = resolved(&spec, &Value::Null).unwrap_err();
+            assert!(
+                error.contains(expected) && !error.contains("hunter2"),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_section_can_be_removed_only_before_it_starts_or_after_promotion() {
+        for section in ["restore", "standby"] {
+            let is_valid =
+                |stage| resolved(&json!({}), &json!({section: {"stage": stage}})).is_ok();
+            let stages = ["Pending", "Demoting", "Following", "Promoting", "Promoted"];
+            assert_eq!(stages.map(is_valid), [true, false, false, false, true]);
+        }
+    }
+
+    #[test]
+    fn a_promoted_section_never_runs_again() {
+        let mut spec = bootstrap(json!({"backup": "another"}));
+        spec["standby"] = json!({"source": {"address": "old:6379"}, "promote": "Never"});
+        let status = json!({"restore": {"stage": "Promoted"}, "standby": {"stage": "Promoted"}});
+        assert_eq!(resolved(&spec, &status).unwrap().follow.origin, None);
+    }
+
+    #[test]
+    fn read_only_overrides_custom_directives_and_restarts_no_pod() {
+        let lines = ["min-slaves-to-write 1", "min-replicas-max-lag 0"];
+        let mut spec = json!({"pipeline": {"customConfig": lines}});
+        let writable = resolved(&spec, &Value::Null).unwrap();
+        spec["readOnly"] = json!(true);
+        let fenced = resolved(&spec, &Value::Null).unwrap();
+        assert_eq!(fenced.data.live()["min-replicas-to-write"], "999");
+        assert_eq!(fenced.data.live()["min-replicas-max-lag"], "10");
+        assert_eq!(fenced.template_hashes, writable.template_hashes);
+    }
+
+    #[test]
+    fn a_replication_user_needs_no_other_rights() {
+        let user = json!({"name": "dr", "passwordSecret": {"name": "dr"}, "replication": true});
+        let users = resolved(&json!({"auth": {"users": [user]}}), &Value::Null)
+            .unwrap()
+            .users;
+        let rights = &users[0].rights;
+        assert!(rights.starts_with("-acl "), "{rights}");
+        assert!(rights.find("+psync") > rights.find("-psync"), "{rights}");
+    }
+}
