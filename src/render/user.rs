@@ -49,8 +49,8 @@ const DUKE_RIGHTS: &str = "+ping +info +multi +exec +replicaof +client|kill +cli
      +client|pause +client|unpause";
 
 /// The rights of a replica at its master: following. Valkey asks for a copy by `SYNC` where it takes that by a second
-/// connection (`dual-channel-replication-enabled`). A replica's `PING` comes before its login.
-const REPLICA_RIGHTS: &str = "+psync +sync +replconf";
+/// connection (`dual-channel-replication-enabled`). A replica's `PING` comes before its login. Backups use this user, and read `INFO`.
+const REPLICA_RIGHTS: &str = "+psync +sync +replconf +info";
 
 /// The rights of the operator: watching, applying configuration and the users of clients, and seeding a
 /// group.

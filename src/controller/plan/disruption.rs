@@ -9,16 +9,20 @@
 //! A pod whose server never ran has nothing to lose. A pod whose server ran once may hold data, in
 //! memory or in its directory, whatever has become of it since.
 
+use pipeline_mover_api::link::{Cause, Status};
+
 use super::{
     config_file,
     situation::{Situation, current_revision},
     step::Removal,
 };
 use crate::{
-    api::directive,
+    api::{directive, follow::under_way, mover::Task},
     controller::observe::{DataPod, Hindrance, MainContainer},
     redis_client::node::{LastSave, NodeReport, WriteLog},
 };
+
+pub(super) mod shutdown;
 
 /// Why the only pod of a group is not evicted when nothing of its data stays.
 const ONLY_COPY: &str = "this pod has the only copy of the data and would lose it on eviction; set \
@@ -41,6 +45,9 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
         return Ok(());
     }
     nobody_else_leaves(now, Some(pod))?;
+    if can_be_copied_again(now, pod) {
+        return Ok(());
+    }
     if rests_on_its_volume(pod) && !is_volume_leaving(now, pod) {
         return Ok(());
     }
@@ -150,6 +157,29 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
 /// Why not, as a sentence for the status.
 pub fn those_who_stay_hold(now: &Situation<'_>) -> Result<(), String> {
     each_who_stays(now, None, keeps_a_copy)
+}
+
+/// Whether a pod holds only part of a restore, or belongs to a standby and has no copy yet.
+fn can_be_copied_again(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let followed = under_way(&now.seen.status).filter(|_| now.is_following());
+    followed.is_some_and(|(task, progress)| {
+        let never_synced = progress.lag_seconds.is_none() && pod.facts.role.is_none();
+        task == Task::Restore || (!now.says_in_sync(pod) && (never_synced || is_empty(pod)))
+    })
+}
+
+/// Whether the source of a restore or a standby still has the data.
+fn the_source_holds(now: &Situation<'_>) -> Result<(), String> {
+    let has_data = |link: Status| {
+        // New pods, with another image or more memory, are the remedy for these.
+        let local = [Cause::IncompatibleSource, Cause::SyncFailed];
+        link.master.is_some() && link.problem.is_none_or(|it| local.contains(&it.cause))
+    };
+    match now.followed_task() {
+        Some(Task::Restore) => Ok(()),
+        Some(task) if now.mover_status(task).is_some_and(has_data) => Ok(()),
+        Some(_) | None => Err("the source of the data is not available".to_owned()),
+    }
 }
 
 /// Whether a pod's server is down, so that all it has is on a volume that stays.
@@ -310,6 +340,9 @@ fn nobody_else_leaves(now: &Situation<'_>, pod: Option<&DataPod>) -> Result<(), 
 
 /// Whether a majority of the Dukes has a master that answers, and no other plans.
 fn the_dukes_hold(now: &Situation<'_>) -> Result<(), String> {
+    if now.is_following() {
+        return the_source_holds(now);
+    }
     if !now.has_majority() {
         return Err("too few Dukes have election state".to_owned());
     }
@@ -370,7 +403,7 @@ fn holds(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
 /// Whether a pod's server has all the data, and could be promoted.
 fn has_all_data(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     let name = &pod.facts.name;
-    if !is_admitted(now, pod) {
+    if !now.is_following() && !is_admitted(now, pod) {
         return Err(format!("too few Dukes monitor {name} yet"));
     }
     if !is_master(now, pod) && !now.keeps_up(pod) {

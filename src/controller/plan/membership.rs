@@ -42,7 +42,7 @@ impl Membership {
         let count = u32::try_from(members.len()).unwrap_or(u32::MAX);
         let is_begun = now.newest.is_some();
         let enough = majority(now.wanted.dukes);
-        (is_begun || members.len() >= enough).then(|| Self {
+        (!now.is_following() && (is_begun || members.len() >= enough)).then(|| Self {
             quorum: now.wanted.quorum_of(count),
             members,
             nodes: data_nodes::of_record(now),
@@ -216,15 +216,22 @@ pub fn dukes_are_updated(now: &Situation<'_>, deployment: Option<&Deployment>) -
         };
         let count = i32::try_from(now.wanted.dukes).ok();
         status.observed_generation >= live.metadata.generation
-            && status.updated_replicas == count
-            && status.replicas == count
+            && status.updated_replicas.or(Some(0)) == count
+            && status.replicas.or(Some(0)) == count
     })
 }
 
 /// Whether an update may replace all Dukes at once. Either they have no election state, or they are of the first release and
 /// cannot pass it on to later Dukes. The operator then bootstraps the new Dukes with the running master.
 pub(super) fn may_replace_all(now: &Situation<'_>) -> bool {
-    now.is_fresh() || now.cannot_be_seeded() || now.answering().any(|(_, duke)| duke.is_legacy())
+    if now.wanted.dukes == 0 {
+        // The API server refuses a strategy that may replace no pod.
+        return false;
+    }
+    now.is_fresh()
+        || now.is_following()
+        || now.cannot_be_seeded()
+        || now.answering().any(|(_, duke)| duke.is_legacy())
 }
 
 /// How many Dukes there should be for the moment: on the way down one less at a time, so that the

@@ -11,7 +11,10 @@ use super::{
     step::{Action, Step},
 };
 use crate::{
-    api::label::{ROLE_DUKE, ROLE_MASTER, ROLE_OUT_OF_SYNC, ROLE_REPLICA},
+    api::{
+        label::{ROLE_DUKE, ROLE_MASTER, ROLE_OUT_OF_SYNC, ROLE_REPLICA},
+        mover::Task,
+    },
     controller::observe::{Answer, DataPod, DukePod, PodFacts},
     redis_client::{
         duke::KnownNode,
@@ -34,7 +37,7 @@ pub struct Endpoints {
 /// The pod that takes writes, as far as anybody knows.
 #[must_use]
 pub fn master_pod<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
-    if now.agreed.is_some() {
+    if now.agreed.is_some() || now.is_following() {
         return now.master;
     }
     let last = now.seen.status.last_master.as_ref()?;
@@ -157,6 +160,9 @@ fn role_of_duke(now: &Situation<'_>, pod: &DukePod) -> &'static str {
 
 /// The old master's label comes first, so that the Service of the master never leads to two.
 fn label_data(now: &Situation<'_>) -> Vec<Step> {
+    if now.is_following() {
+        return label_followers(now);
+    }
     let Some(master) = master_pod(now) else {
         return Vec::new();
     };
@@ -186,6 +192,19 @@ fn label_data(now: &Situation<'_>) -> Vec<Step> {
         steps.push(step(&master.facts, Some(ROLE_MASTER), why));
     }
     steps
+}
+
+/// A standby's pods serve reads once they have a copy. No Service selects a pod during a restore.
+fn label_followers(now: &Situation<'_>) -> Vec<Step> {
+    let is_standby = now.followed_task() == Some(Task::Link);
+    let relabel = |pod: &DataPod| {
+        let present = pod.facts.role.as_deref();
+        let has_copy = now.keeps_up(pod) || present == Some(ROLE_REPLICA);
+        let role = (is_standby && has_copy).then_some(ROLE_REPLICA);
+        let why = format!("{} follows a source outside the group", pod.facts.name);
+        (present != role && !pod.facts.is_over()).then(|| step(&pod.facts, role, why))
+    };
+    now.seen.data.iter().filter_map(relabel).collect()
 }
 
 /// The label of a pod that is not the master's; nothing if it stays as it is.

@@ -42,6 +42,7 @@ mod choice;
 pub(super) mod confirmed;
 mod evidence;
 mod lineage;
+pub(super) mod promotion;
 pub(super) mod record;
 
 /// In the reason of a seeding: what follows is lost by it.
@@ -96,7 +97,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
     };
     // Where the evidence is enough a human need not choose, and is told so when the group has its master.
     let choice = if has_to_choose {
-        choice::choose(now, memory)
+        promotion::choose(now).unwrap_or_else(|| choice::choose(now, memory))
     } else {
         Choice::Wait(String::new())
     };
@@ -150,7 +151,7 @@ pub fn is_needed(now: &Situation<'_>) -> bool {
     if now.has_majority() {
         return is_orphaned(now) || is_half_seeded(now);
     }
-    !now.may_have_majority()
+    !now.is_following() && !now.may_have_majority()
 }
 
 /// Whether the Dukes cannot make a master, or miss witnesses of which only disks can tell.
@@ -283,6 +284,8 @@ fn steps(
         let cause = chosen.lost.map_or(Cause::Routine, |_| Cause::DataLoss);
         let occasion = if now.is_fresh() {
             "the group is new"
+        } else if now.stage().is_some() {
+            "the group has stopped following its source"
         } else {
             "the Dukes cannot elect a master"
         };

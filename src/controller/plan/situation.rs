@@ -1,17 +1,22 @@
 //! What the observation means, before anything is decided: who is master in the Dukes' eyes, and
 //! whether a majority of them can speak. Pure.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
-use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Service};
+use serde::de::DeserializeOwned;
 
 use super::Requirements;
 use crate::{
-    api::{Durability, resolved::default_durability},
+    api::{
+        Durability, FollowStage, follow::under_way, label::ROLE_MASTER, mover::Task,
+        resolved::default_durability,
+    },
     controller::observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase},
+    kubernetes::kind::{Kind, ObjectId},
     redis_client::{
         duke::{DukeReport, KnownNode},
-        node::{NodeReport, Product, Role},
+        node::{NodeReport, RdbFormat, Role},
     },
 };
 
@@ -48,9 +53,10 @@ impl<'a> Situation<'a> {
     /// Reads an observation.
     #[must_use]
     pub fn of(wanted: &'a Requirements, seen: &'a Observation) -> Self {
-        let newest = newest(seen);
+        let is_managed = !is_following(wanted, seen);
+        let newest = newest(seen).filter(|_| is_managed);
         let size = newest.map_or(wanted.dukes, electors);
-        let agreed = agreed(seen, newest, size);
+        let agreed = agreed(seen, newest, size).filter(|_| is_managed);
         let master = agreed.and_then(|agreed| pod_of(seen, agreed));
         Self {
             wanted,
@@ -60,6 +66,59 @@ impl<'a> Situation<'a> {
             agreed,
             master,
         }
+    }
+
+    /// Whether the group has no master by design, because it is being restored or is a standby.
+    pub(crate) fn is_following(&self) -> bool {
+        is_following(self.wanted, self.seen)
+    }
+
+    /// The recorded stage of a restore or standby that is under way.
+    pub(super) fn stage(&self) -> Option<FollowStage> {
+        Some(under_way(&self.seen.status)?.1.stage)
+    }
+
+    /// The mover of that restore or standby.
+    pub(super) fn followed_task(&self) -> Option<Task> {
+        Some(under_way(&self.seen.status)?.0)
+    }
+
+    /// The address of that mover's Service.
+    pub(super) fn mover_address(&self) -> Option<IpAddr> {
+        let id = ObjectId {
+            kind: Kind::Service,
+            name: self.followed_task()?.name(&self.wanted.names),
+        };
+        let service: &Service = self.seen.live.get(&id)?.downcast()?;
+        service.spec.as_ref()?.cluster_ip.as_ref()?.parse().ok()
+    }
+
+    /// The status that a mover reported.
+    pub(super) fn mover_status<T: DeserializeOwned>(&self, task: Task) -> Option<T> {
+        self.seen.mover(task)?.status()
+    }
+
+    /// How many data pods should be replicas.
+    pub(super) fn replicas_wanted(&self) -> u16 {
+        self.wanted
+            .data
+            .saturating_sub((!self.is_following()).into())
+    }
+
+    /// The data pods that respond and are not being deleted, with their reports.
+    pub(super) fn servers(&self) -> impl Iterator<Item = (&'a DataPod, &'a NodeReport)> + use<'a> {
+        let living = self.seen.data.iter().filter(|pod| pod.facts.is_living());
+        living.filter_map(|pod| Some((pod, pod.answer.given()?)))
+    }
+
+    /// The name of a desired data pod that is not among [`Self::servers`].
+    pub(super) fn silent_server(&self) -> Option<String> {
+        let is_silent = |ordinal: &u16| self.servers().all(|(pod, _)| pod.ordinal != *ordinal);
+        Some(
+            self.wanted
+                .names
+                .pod((0..self.wanted.data).find(is_silent)?),
+        )
     }
 
     /// How many Dukes make a majority.
@@ -153,10 +212,10 @@ impl<'a> Situation<'a> {
         self.seen.dukes.iter().filter(|duke| is_silent(duke))
     }
 
-    /// Whether the group was ever seeded.
+    /// Whether the group was never seeded, and has copied no data from elsewhere.
     #[must_use]
     pub fn is_fresh(&self) -> bool {
-        self.generation() == 0 && self.remembering().next().is_none()
+        self.stage().is_none() && self.generation() == 0 && self.remembering().next().is_none()
     }
 
     /// Whether the group can get no master before other Dukes run: too few answer, and none that there is can remember
@@ -257,6 +316,12 @@ impl<'a> Situation<'a> {
     pub fn live_data(&self) -> Option<u16> {
         let live = self.seen.stateful_set(&self.wanted.names);
         let replicas = live.and_then(|live| u16::try_from(live.spec.replicas?).ok());
+        if replicas == Some(0) {
+            // A group wakes with all its volumes, because any of them may have the newest data.
+            let recorded = self.seen.status.data_nodes.iter();
+            let ordinals = recorded.filter_map(|node| self.wanted.names.ordinal(&node.pod));
+            return Some(ordinals.max().map_or(0, |last| last.saturating_add(1)));
+        }
         let pods = self.seen.data.iter();
         replicas.or_else(|| pods.map(|pod| pod.ordinal.saturating_add(1)).max())
     }
@@ -301,7 +366,8 @@ impl<'a> Situation<'a> {
     pub fn why_unreadable(&self, pod: &DataPod) -> Option<String> {
         let server = pod.answer.given()?;
         let master = self.master?.answer.given()?;
-        (!reads(server, master)).then(|| {
+        let is_readable = RdbFormat::of(server)?.reads(RdbFormat::of(master)?);
+        (!is_readable).then(|| {
             format!(
                 "its server, {:?} {}, may not be able to load the RDB format of the master, {:?} {}; \
                  use the master's image",
@@ -310,15 +376,20 @@ impl<'a> Situation<'a> {
         })
     }
 
-    /// Whether a data pod says that it follows the agreed master with nothing left to copy.
+    /// Whether a data pod says that it follows the agreed master, or the mover, with nothing left to copy.
     #[must_use]
     pub fn says_in_sync(&self, pod: &DataPod) -> bool {
-        let Some(agreed) = self.agreed else {
+        let master = if self.is_following() {
+            self.mover_address()
+        } else {
+            self.agreed.map(|agreed| agreed.address.ip())
+        };
+        let Some(master) = master else {
             return false;
         };
         pod.answer
             .given()
-            .is_some_and(|report| report.is_in_sync_with(agreed.address.ip()))
+            .is_some_and(|report| report.is_in_sync_with(master))
     }
 
     /// Whether it hears that master, too. One that is cut off from it says for a minute that it is in sync.
@@ -345,20 +416,22 @@ impl<'a> Situation<'a> {
     }
 }
 
-/// Whether a server reads the data of another. Redis changed the form of its files in 7.4, Valkey in 9.0.
-fn reads(server: &NodeReport, other: &NodeReport) -> bool {
-    let (own, foreign) = (release(&server.version), release(&other.version));
-    match (server.product, other.product) {
-        (Product::Redis, Product::Redis) | (Product::Valkey, Product::Valkey) => own >= foreign,
-        (Product::Valkey, Product::Redis) => foreign < vec![7, 4],
-        (Product::Redis, Product::Valkey) => own >= vec![7, 2] && foreign < vec![9, 0],
+/// A group with a master keeps it until the stage `Demoting` records a user's consent.
+fn is_following(wanted: &Requirements, seen: &Observation) -> bool {
+    let is_master = |pod: &DataPod| pod.answer.given().is_some_and(|it| it.role == Role::Master);
+    let has_master = || seen.data.iter().any(is_master) || reports(seen).any(|it| it.memory);
+    let is_labelled = |pod: &DataPod| pod.facts.role.as_deref() == Some(ROLE_MASTER);
+    match under_way(&seen.status).map(|(_, progress)| progress.stage) {
+        Some(FollowStage::Demoting) => true,
+        Some(FollowStage::Following) => !has_master(),
+        Some(FollowStage::Promoting | FollowStage::Promoted) => false,
+        Some(FollowStage::Pending) | None => {
+            wanted.follow.origin.is_some()
+                && seen.status.last_master.is_none()
+                && !has_master()
+                && !seen.data.iter().any(is_labelled)
+        }
     }
-}
-
-/// The numbers of a version that say what its files are like.
-fn release(version: &str) -> Vec<u32> {
-    let numbers = version.split('.').take(2);
-    numbers.filter_map(|number| number.parse().ok()).collect()
 }
 
 /// The revision that new pods get, once the controller manager has seen the present template.
