@@ -17,9 +17,13 @@ use super::{Connection, Credentials, Error, history::History, info::Info};
 use crate::{api::access::Logins, render::hash};
 
 pub use client_access::{delete_user, set_client_access, set_own_users, set_user};
+pub(crate) use format::RdbFormat;
+pub(crate) use replicate::replicate;
 pub(crate) use usage::Usage;
 
 mod client_access;
+mod format;
+mod replicate;
 mod usage;
 
 /// The directive with the password that a node shows to its master. Its value is told by its hash.

@@ -40,6 +40,10 @@ pub const DATA_FOLDER: &str = "/data";
 /// The directive that holds a text's name: a server that is no member of a cluster tells it and
 /// makes no other use of it, and nobody can change it while the server runs.
 pub const NAME_DIRECTIVE: &str = "cluster-config-file";
+/// Makes an empty replica load a full sync from the socket, without writing it to disk first.
+pub(crate) const DISKLESS_LOAD: (&str, &str) = ("repl-diskless-load", "on-empty-db");
+/// Spares the master the CPU time of compressing a full sync. Snapshots get larger.
+pub(crate) const NO_COMPRESSION: (&str, &str) = ("rdbcompression", "no");
 
 /// Where server and agent have the data.
 pub(super) fn data_folder(storage: &Storage) -> VolumeMount {

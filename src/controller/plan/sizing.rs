@@ -13,20 +13,20 @@ use self::{
 use crate::{
     api::{MemoryStatus, condition::Reason, directive::is_same},
     controller::{
-        memory::{Memory, Setting},
+        memory::Memory,
         observe::{DataPod, incident::Incident},
         plan::{
             Requirements, config_file,
             roll::Roll,
+            settings,
             situation::{Situation, positive},
-            step::{Action, Step},
+            step::Step,
         },
     },
-    redis_client::node::{NodeReport, Role, Usage},
+    redis_client::node::{NodeReport, RdbFormat, Role, Usage},
 };
 
 mod budget;
-mod format;
 mod request;
 
 /// Marks the configuration of a group whose memory the operator sizes. A group that ran under a limit without this line may
@@ -85,7 +85,8 @@ impl Sizing {
             write_rate: memory.replication.write_rate(),
         };
         let before = now.seen.status.memory.unwrap_or_default();
-        let backlog = budget.backlog(positive(before.backlog_bytes));
+        let floor = now.wanted.backup.as_ref().map_or(0, super::backup::Request::backlog_floor);
+        let backlog = budget.backlog(positive(before.backlog_bytes).max(floor));
         let buffer = positive(before.replica_buffer_bytes);
         let buffer = budget.replica_buffer(buffer, has_overrun(now, memory));
         // An upgrade must not break syncs that worked with the default.
@@ -109,6 +110,9 @@ impl Sizing {
     pub(crate) fn applied_to(&self, wanted: &Requirements) -> Requirements {
         let mut wanted = wanted.clone();
         if self.is_managed {
+            for (name, value) in wanted.sizing.iter().flat_map(|it| &it.fast_sync) {
+                wanted.file.text.extend([*name, " ", *value, "\n"]);
+            }
             wanted.file.text.push_str(MANAGED);
         }
         if let Some(size) = self.max_memory.map(|size| size.to_string()) {
@@ -177,24 +181,13 @@ pub(crate) fn mebibytes(size: u64) -> String {
 
 /// The step that gives a server a value, unless it has the value or has refused it.
 fn set(pod: &DataPod, directive: &str, value: String, memory: &Memory) -> Option<Step> {
-    let report = pod.answer.given().filter(|_| pod.facts.is_living())?;
-    let setting = Setting {
-        run_id: report.run_id.clone(),
-        directive: directive.to_owned(),
-    };
-    let tried = memory.attempts.get(&setting);
+    let report = pod.answer.given()?;
+    let tried = settings::last_attempt(memory, report, directive);
     let is_refused = tried.is_some_and(|tried| tried.refusal.is_some());
-    if report.loading || is_refused || is_same(directive, &value, report.config.get(directive)?) {
+    if is_refused || is_same(directive, &value, report.config.get(directive)?) {
         return None;
     }
-    let why = format!("{} needs {directive} {value}", pod.facts.name);
-    let action = Action::SetNode {
-        node: pod.address()?,
-        run_id: setting.run_id,
-        directive: setting.directive,
-        value,
-    };
-    Some(Step::new(action, why))
+    settings::set(pod, directive, value)
 }
 
 fn master<'a>(now: &Situation<'a>) -> Option<&'a NodeReport> {
@@ -234,23 +227,43 @@ fn is_managed(now: &Situation<'_>, request: &Request) -> bool {
 
 /// The derived `maxmemory` if it costs neither writes nor keys, and else the present one.
 ///
-/// The one exception is a cache whose spec asks for less memory: it shrinks by eviction.
+/// The one exception is a cache whose spec asks for less memory: it shrinks by eviction. Creating a Pipeline over retained
+/// volumes is not such a request.
 fn safe_max_memory(now: &Situation<'_>, request: &Request, derived: u64) -> Option<u64> {
-    let Some((_, NodeReport { usage, .. })) = fullest(now) else {
-        let may_hold_data = now.seen.status.last_master.is_some()
-            || now.seen.claims.values().any(|claim| claim.inherited);
+    let Some((pod, NodeReport { usage, .. })) = fullest(now) else {
+        let may_hold_data = now.seen.status.last_master.is_some() || is_recreated(now);
         return if may_hold_data {
             configured_max_memory(now)
         } else {
             Some(derived)
         };
     };
-    let is_requested = request.limit.and_then(|it| request.max_memory(it)) == Some(derived);
-    let is_safe = (1..=derived).contains(&usage.max_memory)
-        || fits(usage, derived)
-        || (is_requested && usage.evicts_any_key());
-    let size = if is_safe { derived } else { usage.max_memory };
-    (size > 0).then_some(size)
+    if (1..=derived).contains(&usage.max_memory) || fits(usage, derived) {
+        return Some(derived);
+    }
+    let present = Some(usage.max_memory).filter(|size| *size > 0);
+    let requested = request
+        .limit
+        .filter(|it| request.max_memory(*it) == Some(derived));
+    let Some(limit) = requested.filter(|_| usage.evicts_any_key()) else {
+        return present;
+    };
+    let is_edited = request.percent.is_some() && now.seen.spec_generation > Some(1);
+    if !is_recreated(now) || is_edited || is_lowered(pod, limit) {
+        return Some(derived);
+    }
+    // Without any `maxmemory` the cache would grow until it is killed. The backlog takes an eighth at most.
+    let needed = (usage.dataset / 7 * 8).next_multiple_of(MIB) + MIB;
+    present.or(Some(needed.min(request.usable(limit) / 10 * 9)))
+}
+
+/// Whether the group was created over existing volumes, whose data was written under another spec.
+fn is_recreated(now: &Situation<'_>) -> bool {
+    now.seen.claims.values().any(|claim| claim.inherited)
+}
+
+fn is_lowered(pod: &DataPod, limit: u64) -> bool {
+    pod.facts.memory_limit.is_none_or(|present| limit < present)
 }
 
 /// The `maxmemory` that the operator wrote into the configuration file.
@@ -292,8 +305,7 @@ fn too_small(now: &Situation<'_>, request: &Request, is_managed: bool) -> Option
     let ((pod, report), limit) = (fullest(now)?, request.limit?);
     let derived = request.max_memory(limit).filter(|_| is_managed);
     let room = derived.unwrap_or_else(|| request.usable(limit) / 10 * 9);
-    let is_lower = pod.facts.memory_limit.is_none_or(|present| limit < present);
-    (is_lower && !fits(&report.usage, room)).then(|| {
+    (is_lowered(pod, limit) && !fits(&report.usage, room)).then(|| {
         let message = format!(
             "the data does not fit into the {} that a memory limit of {} leaves for it, so the operator does not update the \
              data pods; raise spec.pipeline.resources.limits.memory or delete keys",
@@ -310,7 +322,8 @@ fn incompatible_image(now: &Situation<'_>, request: &Request) -> Option<(Reason,
     let (present, image) = (pod.facts.image.as_ref()?, &request.image);
     // Admission may have moved the pod's image to a mirror.
     let is_changed = present.rsplit('/').next() != image.rsplit('/').next();
-    (is_changed && format::cannot_read(image, report)).then(|| {
+    let is_readable = RdbFormat::of_image(image)?.reads(RdbFormat::of(report)?);
+    (is_changed && !is_readable).then(|| {
         let message = format!(
             "{image} cannot read the RDB format of {:?} {}, so the operator does not update the data pods; set \
              spec.pipeline.image back to {present}, or copy the keys into a new Pipeline",

@@ -1,8 +1,12 @@
 //! What the spec asks of the servers' memory.
 
-use crate::api::{
-    quantity,
-    resolved::{Data, Storage},
+use super::budget::MIB;
+use crate::{
+    api::{
+        quantity,
+        resolved::{Data, Storage},
+    },
+    render::server_config::{DISKLESS_LOAD, NO_COMPRESSION},
 };
 
 /// The directive that limits the data.
@@ -17,6 +21,8 @@ pub(super) const SYNC_DELAY: &str = "repl-diskless-sync-delay";
 pub(crate) const DERIVED: [&str; 4] = [MAX_MEMORY, BACKLOG, BUFFERS, SYNC_DELAY];
 /// The default of `spec.pipeline.memory.maxMemoryPercent`.
 const DEFAULT_PERCENT: u64 = 50;
+/// Below this memory limit, a full sync takes only seconds with the default settings.
+const FAST_SYNC_LIMIT: u64 = 512 * MIB;
 
 /// The parts of the spec that decide whether and how the data fits into new pods. Sizes are in bytes.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -33,6 +39,8 @@ pub(crate) struct Request {
     pub(crate) percent: Option<u64>,
     /// Those of [`DERIVED`] that the spec sets.
     pub(crate) custom: Vec<&'static str>,
+    /// The directives and values that speed up full syncs and are safe with this storage.
+    pub(crate) fast_sync: Vec<(&'static str, &'static str)>,
 }
 
 impl Request {
@@ -56,6 +64,7 @@ impl Request {
                 percent.map_or(DEFAULT_PERCENT, |it| it.unsigned_abs().into())
             }),
             custom: DERIVED.into_iter().filter(|it| sets(data, it)).collect(),
+            fast_sync: fast_sync(data),
         }
     }
 
@@ -75,6 +84,21 @@ impl Request {
         let derived = self.usable(limit).saturating_mul(percent) / 100;
         (derived > 0 && self.leaves(MAX_MEMORY)).then_some(derived)
     }
+}
+
+/// A replica with a PVC must store the RDB file that it receives, and uncompressed files must not exceed a storage limit.
+fn fast_sync(data: &Data) -> Vec<(&'static str, &'static str)> {
+    let limits = data.container.resources.limits.as_ref();
+    let directory = match &data.storage {
+        Storage::EmptyDir(it) if quantity::memory(limits) >= Some(FAST_SYNC_LIMIT) => it,
+        Storage::EmptyDir(_) | Storage::Claim(_) => return Vec::new(),
+    };
+    let has_room = directory.size_limit.is_none()
+        && directory.medium.as_deref().is_none_or(str::is_empty)
+        && limits.is_none_or(|limits| !limits.contains_key("ephemeral-storage"));
+    let safe = [Some(DISKLESS_LOAD), has_room.then_some(NO_COMPRESSION)];
+    let safe = safe.into_iter().flatten();
+    safe.filter(|(name, _)| !sets(data, name)).collect()
 }
 
 /// Whether the spec sets a directive, in the configuration or on the command line.
