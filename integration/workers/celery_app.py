@@ -18,6 +18,9 @@ app.conf.broker_transport_options = {
     "visibility_timeout": 10,
     "unacked_restore_throttle": 1,
 }
+# With retry_on_timeout, kombu 5.7 reopens a closed Pub/Sub connection without
+# subscribing, and then waits on it for ever. This and --without-gossip avoid Pub/Sub.
+app.conf.worker_enable_remote_control = False
 if jobs.USES_SENTINEL:
     app.conf.broker_transport_options["master_name"] = "mymaster"
 complete = app.task(jobs.complete)

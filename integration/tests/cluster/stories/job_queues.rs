@@ -23,7 +23,7 @@ use crate::bed::{Bed, SETTLE};
 const FRAMEWORKS: [[&str; 3]; 3] = [
     [
         "Celery",
-        "python3 -m celery --app celery_app worker --concurrency 1",
+        "python3 -m celery --app celery_app worker --concurrency 1 --without-gossip --without-mingle",
         "python3 celery_app.py",
     ],
     [
