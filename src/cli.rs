@@ -1,6 +1,6 @@
 //! Arguments and environment of the operator.
 
-use std::net::SocketAddr;
+use std::{collections::BTreeSet, net::SocketAddr};
 
 use clap::{Args, Parser, Subcommand, builder::NonEmptyStringValueParser};
 
@@ -70,7 +70,7 @@ pub struct Run {
     /// Default exporter image. Existing Pipelines get it with their next rolling update.
     #[arg(long, env = "EXPORTER_IMAGE", default_value = image::EXPORTER, value_parser = NonEmptyStringValueParser::new(), global = true)]
     pub exporter_image: String,
-    /// Namespace to watch. Empty watches all namespaces.
+    /// Namespaces to watch, separated by commas. Empty watches all namespaces.
     #[arg(long, env = "WATCH_NAMESPACE", default_value = "", global = true)]
     pub watch_namespace: String,
     /// Name of the operator's pod, used in leader election and events.
@@ -97,6 +97,26 @@ pub struct Run {
     pub listen: SocketAddr,
 }
 
+impl Run {
+    /// The namespaces to watch. None means all.
+    pub(crate) fn namespaces(&self) -> anyhow::Result<BTreeSet<String>> {
+        if self.watch_namespace.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+        // An empty entry is an error: "$A,$B" with unset variables must not come to mean all namespaces.
+        let names = self.watch_namespace.split(',').map(str::trim).map(|name| {
+            anyhow::ensure!(
+                (1..=63).contains(&name.len()) && name.chars().all(is_allowed),
+                "--watch-namespace (WATCH_NAMESPACE): {name:?} is not a namespace name; separate \
+                 names with commas, or leave the value empty to watch all namespaces"
+            );
+            Ok(name.to_owned())
+        });
+        names.collect()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory as _;
@@ -106,6 +126,21 @@ mod tests {
     #[test]
     fn the_arguments_are_consistent() {
         Arguments::command().debug_assert();
+    }
+
+    #[test]
+    fn namespaces_are_a_comma_separated_set() {
+        let parse = |list| {
+            let arguments = Arguments::parse_from(["pipeline-operator", "--watch-namespace", list]);
+            arguments.run.namespaces().map(Vec::from_iter)
+        };
+        assert!(parse("").unwrap().is_empty());
+        assert_eq!(parse("shop").unwrap(), ["shop"]);
+        assert_eq!(parse("shop, jobs,shop").unwrap(), ["jobs", "shop"]);
+        for list in [",", "shop,", "shop jobs", "shop;jobs", "*", "Shop"] {
+            let error = parse(list).unwrap_err().to_string();
+            assert!(error.contains("not a namespace name"), "{list}: {error}");
+        }
     }
 
     #[test]

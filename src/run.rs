@@ -4,7 +4,7 @@
 //! server after another replica has begun. If none has, it goes on with what it knows; otherwise it
 //! forgets everything and stands again. One that reaches too few pods gives the Lease back: another node may be better off.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use kube::{Client, Config};
@@ -14,7 +14,7 @@ use tracing::{error, info, warn};
 
 use crate::{
     cli::Run,
-    controller::{Controller, Setup, resolve::Defaults},
+    controller::{Setup, namespaces::Controllers, resolve::Defaults},
     kubernetes,
     leadership::{Leader, LeaseLost, isolation::Isolation},
     metrics::Metrics,
@@ -44,8 +44,9 @@ enum Ended {
 /// Runs until a signal.
 ///
 /// # Errors
-/// When the API server cannot be found, or the address for HTTP is taken.
+/// When a namespace name is invalid, the API server cannot be found, or the address for HTTP is taken.
 pub async fn run(arguments: Run) -> anyhow::Result<()> {
+    let namespaces = arguments.namespaces()?;
     let stop = shutdown::on_signal().context("watching for signals")?;
     allow_all_files();
     let config = Config::infer().await.context("finding the API server")?;
@@ -72,7 +73,7 @@ pub async fn run(arguments: Run) -> anyhow::Result<()> {
     let mut setup = Setup {
         requests,
         watches,
-        namespace: Some(arguments.watch_namespace).filter(|namespace| !namespace.is_empty()),
+        namespace: None,
         defaults: Defaults {
             duke_image: arguments.duke_image,
             redis_image: arguments.redis_image,
@@ -83,14 +84,14 @@ pub async fn run(arguments: Run) -> anyhow::Result<()> {
         metrics: Arc::clone(&metrics),
         instance,
     };
-    info!(version = env!("CARGO_PKG_VERSION"), "started");
+    info!(version = env!("CARGO_PKG_VERSION"), ?namespaces, "started");
     let working = async {
         if let Some(found) = stop
             .run_until_cancelled(is_openshift(&setup.requests))
             .await
         {
             setup.defaults.fixed_ids = !found;
-            lead(&mut leader, &setup, &readiness, &stop).await;
+            lead(&mut leader, &setup, &namespaces, &readiness, &stop).await;
         }
     };
     tokio::select! {
@@ -130,14 +131,20 @@ fn allow_all_files() {
 }
 
 /// Waits for the lead and works while it lasts, again and again until `stop` is cancelled.
-async fn lead(leader: &mut Leader, setup: &Setup, readiness: &Readiness, stop: &CancellationToken) {
+async fn lead(
+    leader: &mut Leader,
+    setup: &Setup,
+    namespaces: &BTreeSet<String>,
+    readiness: &Readiness,
+    stop: &CancellationToken,
+) {
     let mut isolation = Isolation::default();
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
             () = leader.stand(|| readiness.set_ready()) => {}
         }
-        let mut controller = Controller::new(setup.clone());
+        let mut controller = Controllers::new(setup, namespaces);
         loop {
             match work(
                 leader,
@@ -170,7 +177,7 @@ async fn lead(leader: &mut Leader, setup: &Setup, readiness: &Readiness, stop: &
 /// Works until `stop` is cancelled, the lead is lost, or pods have been out of reach for too long.
 async fn work(
     leader: &mut Leader,
-    controller: &mut Controller,
+    controller: &mut Controllers,
     metrics: &Metrics,
     isolation: &mut Isolation,
     stop: &CancellationToken,

@@ -23,6 +23,9 @@ exporterImage: ""
 # Watch only the release's namespace. No ClusterRole is created.
 namespaced: false
 
+# Watch only these namespaces, which must exist. Each gets a Role instead of the ClusterRole.
+watchNamespaces: []
+
 log:
   # trace, debug, info, warn, error, or target=level,…
   level: info
@@ -45,6 +48,9 @@ serviceAccount:
 rbac:
   # Create the roles and role bindings.
   create: true
+  # With namespaced or watchNamespaces, also let the operator read Nodes and their Leases. It then
+  # recovers a group whose master and Dukes were force-deleted without asking you.
+  readNodes: false
 
 metrics:
   # Create a Service for /metrics of all replicas.

@@ -31,3 +31,14 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "pipelineoperator.image" -}}
 {{- printf "%s:%s" .Values.image.repository (default .Chart.AppVersion .Values.image.tag) -}}
 {{- end -}}
+
+{{/* The watched namespaces, separated by commas. Empty means all. */}}
+{{- define "pipelineoperator.namespaces" -}}
+{{- if and .Values.namespaced .Values.watchNamespaces -}}
+{{- fail "set either namespaced or watchNamespaces; to watch the release's namespace too, add it to watchNamespaces" -}}
+{{- else if .Values.namespaced -}}
+{{- .Release.Namespace -}}
+{{- else -}}
+{{- .Values.watchNamespaces | default list | uniq | join "," -}}
+{{- end -}}
+{{- end -}}

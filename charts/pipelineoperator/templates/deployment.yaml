@@ -83,9 +83,9 @@ spec:
             - name: EXPORTER_IMAGE
               value: {{ . | quote }}
             {{- end }}
-            {{- if .Values.namespaced }}
+            {{- with include "pipelineoperator.namespaces" . }}
             - name: WATCH_NAMESPACE
-              value: {{ .Release.Namespace | quote }}
+              value: {{ . | quote }}
             {{- end }}
             - name: LOG_LEVEL
               value: {{ .Values.log.level | quote }}

@@ -33,7 +33,10 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- if not .Values.namespaced }}
+  {{- if .Values.watchNamespaces }}
+  namespaceSelector:
+    matchNames: {{ toJson .Values.watchNamespaces }}
+  {{- else if not .Values.namespaced }}
   namespaceSelector:
     any: true
   {{- end }}

@@ -12,10 +12,11 @@ metadata:
     {{- end }}
 spec:
   {{- $rules := $.Files.Get "files/alerts.yaml" | replace "docs/runbooks" (default "docs/runbooks" .runbooks | trimSuffix "/") }}
-  {{- if $.Values.namespaced }}
+  {{- with include "pipelineoperator.namespaces" $ }}
   {{- /* Another operator that works says nothing of this one, nor of its groups. */}}
   {{- $own := printf "{namespace=%q}" $.Release.Namespace }}
-  {{- $rules = $rules | replace "pipeline_operator_leading" (print "pipeline_operator_leading" $own) | replace "duke_memory" (print "duke_memory" $own) }}
+  {{- $watched := printf "{namespace=~%q}" (replace "," "|" .) }}
+  {{- $rules = $rules | replace "pipeline_operator_leading" (print "pipeline_operator_leading" $own) | replace "duke_memory" (print "duke_memory" $watched) }}
   {{- end }}
   {{- $rules | nindent 2 }}
 {{- end }}

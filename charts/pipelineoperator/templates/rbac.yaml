@@ -1,35 +1,39 @@
 {{- if .Values.rbac.create }}
-{{- $cluster := ternary "" "Cluster" .Values.namespaced }}
+{{- $watched := include "pipelineoperator.namespaces" . }}
+{{- $cluster := ternary "Cluster" "" (empty $watched) }}
+{{- /* An empty string splits into one item, for the ClusterRole. */}}
+{{- range $namespace := splitList "," $watched }}
 # files/rules.yaml explains each permission.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $cluster }}Role
 metadata:
-  name: {{ include "pipelineoperator.name" . }}
-  {{- if .Values.namespaced }}
-  namespace: {{ .Release.Namespace | quote }}
+  name: {{ include "pipelineoperator.name" $ }}
+  {{- if $watched }}
+  namespace: {{ $namespace | quote }}
   {{- end }}
   labels:
-    {{- include "pipelineoperator.labels" . | nindent 4 }}
-{{ .Files.Get "files/rules.yaml" }}
+    {{- include "pipelineoperator.labels" $ | nindent 4 }}
+{{ $.Files.Get "files/rules.yaml" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $cluster }}RoleBinding
 metadata:
-  name: {{ include "pipelineoperator.name" . }}
-  {{- if .Values.namespaced }}
-  namespace: {{ .Release.Namespace | quote }}
+  name: {{ include "pipelineoperator.name" $ }}
+  {{- if $watched }}
+  namespace: {{ $namespace | quote }}
   {{- end }}
   labels:
-    {{- include "pipelineoperator.labels" . | nindent 4 }}
+    {{- include "pipelineoperator.labels" $ | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: {{ $cluster }}Role
-  name: {{ include "pipelineoperator.name" . }}
+  name: {{ include "pipelineoperator.name" $ }}
 subjects:
   - kind: ServiceAccount
-    name: {{ include "pipelineoperator.account" . }}
-    namespace: {{ .Release.Namespace | quote }}
+    name: {{ include "pipelineoperator.account" $ }}
+    namespace: {{ $.Release.Namespace | quote }}
 ---
+{{- end }}
 # Leader election, in the operator's namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -69,7 +73,7 @@ subjects:
   - kind: ServiceAccount
     name: {{ include "pipelineoperator.account" . }}
     namespace: {{ .Release.Namespace | quote }}
-{{- if not .Values.namespaced }}
+{{- if not $watched }}
 ---
 # Lets the built-in view, edit and admin roles read Pipelines.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -112,6 +116,36 @@ rules:
   - apiGroups: [kubernetes.lol]
     resources: [pipeline]
     verbs: [get, list, watch]
+{{- else if .Values.rbac.readNodes }}
+---
+# A Role cannot grant this rule of files/rules.yaml.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "pipelineoperator.name" . }}-{{ .Release.Namespace }}-nodes
+  labels:
+    {{- include "pipelineoperator.labels" . | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ include "pipelineoperator.name" . }}-{{ .Release.Namespace }}-nodes
+  labels:
+    {{- include "pipelineoperator.labels" . | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ include "pipelineoperator.name" . }}-{{ .Release.Namespace }}-nodes
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "pipelineoperator.account" . }}
+    namespace: {{ .Release.Namespace | quote }}
+{{- end }}
+{{- if or (not $watched) .Values.rbac.readNodes }}
 ---
 # Read the last kubelet heartbeat of a node whose data pod disappeared.
 apiVersion: rbac.authorization.k8s.io/v1

@@ -1,0 +1,41 @@
+//! One controller per watched namespace.
+//!
+//! Kubernetes can watch one namespace or all, but not a list. Separate caches also keep a namespace
+//! that is deleted, or whose Role is missing, from delaying the others.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use futures::future::join_all;
+use tokio_util::sync::CancellationToken;
+
+use super::{Controller, Groups, Setup, reaches};
+
+/// The controllers of one operator process.
+#[derive(Debug)]
+pub(crate) struct Controllers(Vec<Controller>);
+
+impl Controllers {
+    /// Starts the watches of each namespace. An empty set keeps the scope of `setup`.
+    pub(crate) fn new(setup: &Setup, namespaces: &BTreeSet<String>) -> Self {
+        if namespaces.is_empty() {
+            return Self(vec![Controller::new(setup.clone())]);
+        }
+        let scoped = namespaces.iter().map(|namespace| Setup {
+            namespace: Some(namespace.clone()),
+            ..setup.clone()
+        });
+        Self(scoped.map(Controller::new).collect())
+    }
+
+    /// Like [`Controller::reach`], over the groups of all namespaces.
+    pub(crate) fn reach(&self) -> impl Fn() -> Option<bool> + use<> {
+        let groups = self.0.iter().map(|it| Arc::clone(&it.context.groups));
+        let groups: Vec<Arc<Groups>> = groups.collect();
+        move || reaches(&groups)
+    }
+
+    /// Runs [`Controller::work`] for all namespaces concurrently.
+    pub(crate) async fn work(&mut self, stop: CancellationToken) {
+        join_all(self.0.iter_mut().map(|it| it.work(stop.clone()))).await;
+    }
+}
