@@ -31,7 +31,9 @@ jobs:
           rustup target add aarch64-unknown-linux-gnu
           sudo apt-get update
           sudo apt-get install --yes gcc-aarch64-linux-gnu qemu-user
-      - run: cargo testbed release --twice
+      - run: >-
+          cargo testbed release --twice
+          --download-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME"
       - name: Create a draft release
         env:
           GH_TOKEN: ${{ github.token }}

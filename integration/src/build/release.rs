@@ -28,6 +28,7 @@ use crate::{
 
 mod bill;
 pub mod bundle;
+mod krew;
 mod program;
 
 use self::program::Platform;
@@ -46,6 +47,9 @@ pub struct Plan {
     /// Build everything a second time in another folder, and fail unless the same image comes out.
     #[arg(long)]
     twice: bool,
+    /// The URL below which the files will be published, for the krew manifest. Without it, krew needs `--archive`.
+    #[arg(long, default_value = ".")]
+    download_url: String,
 }
 
 /// Makes a release.
@@ -80,6 +84,8 @@ pub async fn run(plan: &Plan) -> Result<()> {
         ensure!(digest == second, "two builds differ: {digest}, {second}");
         progress::say("a second build in another folder gave the same image");
     }
+    let architectures: Vec<&str> = platforms.iter().map(|it| it.architecture).collect();
+    krew::write(&source.folder, &architectures, &plan.download_url, &output)?;
     bill::write(&source, &output).await?;
     write_manifests(&source, &output).await?;
     let folder = output.join("bundle");

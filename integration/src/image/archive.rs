@@ -136,7 +136,7 @@ impl Layer {
     }
 
     /// The layer's bytes: equal for equal files.
-    pub(super) fn into_tar(mut self) -> Result<Vec<u8>> {
+    pub(crate) fn into_tar(mut self) -> Result<Vec<u8>> {
         for folder in self.implied() {
             self.folder(&folder, 0o755, 0);
         }
