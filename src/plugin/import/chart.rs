@@ -6,7 +6,7 @@
 use serde_json::Value;
 
 use super::{
-    conversion::Conversion,
+    conversion::Conversion, follow,
     placement, pods, server,
     tree::{self, join},
 };
@@ -25,7 +25,7 @@ const INTERNAL: &str = "nameOverride fullnameOverride kubeVersion apiVersions gl
     rbac volumePermissions defaultInitContainers kubectl podSecurityContext.enabled containerSecurityContext.enabled \
     sentinel.image sentinel.persistence sentinel.persistentVolumeClaimRetentionPolicy getMasterTimeout getPrimaryTimeout \
     automateClusterRecovery redisShutdownWaitFailover valkeyShutdownWaitFailover replicaSyncCheck createMaster createPrimary \
-    metrics.image metrics.service.enabled redisTargetHost valkeyTargetHost serviceMonitor.port podMonitor.port";
+    podDisruptionBudget metrics.image metrics.service.enabled redisTargetHost valkeyTargetHost serviceMonitor.port podMonitor.port";
 
 /// Defaults of the charts, for which a Pipeline uses its own.
 const DEFAULTS: &str = "clusterDomain=cluster.local pullPolicy=IfNotPresent registry=docker.io registry=registry-1.docker.io \
@@ -34,7 +34,8 @@ const DEFAULTS: &str = "clusterDomain=cluster.local pullPolicy=IfNotPresent regi
     podAntiAffinityPreset=soft persistence.size=8Gi accessModes=[\"ReadWriteOnce\"] type=ClusterIP externalTrafficPolicy=Cluster \
     internalTrafficPolicy=Cluster sessionAffinity=None terminationGracePeriodSeconds=30 quorum=2 downAfterMilliseconds=60000 \
     failoverTimeout=180000 parallelSyncs=1 allowExternal=true allowExternalEgress=true honorLabels=false sampleLimit=false \
-    targetLimit=false whenScaled=Retain";
+    targetLimit=false whenScaled=Retain redisPort=6379 sentinelPort=26379 service.port=6379 replica.port=6379 \
+    sentinel.port=26379 command=/run.sh securityContext.enabled";
 
 const AUTOSCALER: &str = "point your own autoscaler at the Pipeline's scale subresource";
 const UNSUPPORTED: &[(&str, &str)] = &[
@@ -50,6 +51,10 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     (
         "existingClaim",
         "each data pod has its own PVC; restore the data into data-pipeline-<NAME>-0 first",
+    ),
+    (
+        "metrics.service",
+        "there is no separate Service for metrics; scrape the pods with spec.monitoring.podMonitor",
     ),
     (
         "externalAccess masterService service useExternalDNS",
@@ -131,6 +136,7 @@ impl Chart {
 
 pub(super) fn convert(mut job: Conversion, chart: Chart) -> Conversion {
     let is_legacy = rename_legacy(&mut job);
+    job.endpoints = follow::bitnami(&job, chart == Chart::Valkey);
     for patterns in [INTERNAL, DEFAULTS, pods::RESTRICTED] {
         job.prune(patterns);
     }
@@ -160,6 +166,9 @@ pub(super) fn convert(mut job: Conversion, chart: Chart) -> Conversion {
         if job.take::<i32>(&path).is_some_and(|count| count != 1) {
             job.omit(&path, "a Pipeline has exactly one master");
         }
+    }
+    if job.peek("auth.enabled").is_none_or(|it| it == true) {
+        server::load_balancer(&mut job, &join(master, "service"), "type");
     }
     image(&mut job, chart);
     configuration::convert(&mut job, master);

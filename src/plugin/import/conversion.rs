@@ -13,6 +13,17 @@ use crate::api::{GROUP, PipelineSpec};
 const UNKNOWN: &str = "unknown or unsupported setting; check its spelling";
 const WRONG_TYPE: &str = "cannot be read, because its type or structure is wrong; correct it";
 
+/// The objects through which the old deployment is reached.
+#[derive(Debug, Default)]
+pub(super) struct Endpoints {
+    /// The addresses in `spec.standby.source`.
+    pub(super) source: Value,
+    /// The name and key of the Secret in which a chart stores an inline or generated password.
+    pub(super) chart_password: Option<(String, String)>,
+    /// The Secret with a chart's generated certificate.
+    pub(super) chart_certificate: Option<String>,
+}
+
 /// A source object whose settings are being converted.
 #[derive(Debug)]
 pub(super) struct Conversion {
@@ -22,6 +33,7 @@ pub(super) struct Conversion {
     source: Value,
     pub(super) metadata: Value,
     spec: Value,
+    pub(super) endpoints: Endpoints,
     pub(super) omitted: Omissions,
 }
 
@@ -33,6 +45,7 @@ impl Conversion {
             source,
             metadata,
             spec: json!({}),
+            endpoints: Endpoints::default(),
             omitted: Omissions::default(),
         }
     }
@@ -92,6 +105,12 @@ impl Conversion {
         if let Some(value) = tree::remove(&mut self.source, from) {
             tree::insert(&mut self.source, to, value);
         }
+    }
+
+    /// Replaces a source value.
+    pub(super) fn replace(&mut self, path: &str, value: Value) {
+        self.discard(path);
+        tree::insert(&mut self.source, path, value);
     }
 
     /// Discards matching settings: defaults, and internals of the old deployment.

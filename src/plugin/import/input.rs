@@ -58,20 +58,37 @@ pub(super) fn objects(text: &str, omitted: &mut Omissions) -> anyhow::Result<Vec
         );
         documents = parse(DuplicateKeyPolicy::LastWins);
     }
-    let documents = documents.map_err(|error| refusal(&error))?;
+    let documents = documents.map_err(|error| refusal(&error, &text))?;
     Ok(documents.into_iter().flat_map(flattened).collect())
 }
 
-fn refusal(error: &Error) -> anyhow::Error {
+fn refusal(error: &Error, text: &str) -> anyhow::Error {
     let at = error.location();
     let at = at.map_or_else(String::new, |at| {
         format!(" at line {}, column {}", at.line(), at.column())
     });
+    let hint = paste_damage(text).unwrap_or_default();
     // The parser reports some exceeded limits as syntax or alias errors.
     anyhow!(
-        "reading YAML failed{at}; check the syntax, and render any Helm templates first. The input is limited to \
+        "reading YAML failed{at}{hint}; check the syntax, and render any Helm templates first. The input is limited to \
          {DEPTH_MAX} levels, {DOCUMENTS_MAX} documents and {NODES_MAX} values"
     )
+}
+
+/// Points to the first character that an editor or a web page may have added.
+fn paste_damage(text: &str) -> Option<String> {
+    text.lines().zip(1_usize..).find_map(|(line, number)| {
+        let what = if line.starts_with("```") {
+            "is a Markdown code fence"
+        } else if line.trim_start_matches(' ').starts_with('\t') {
+            "is indented with a tab"
+        } else if line.contains('\u{a0}') {
+            "has a non-breaking space"
+        } else {
+            return None;
+        };
+        Some(format!(" (line {number} {what})"))
+    })
 }
 
 fn flattened(mut document: Value) -> Vec<Value> {

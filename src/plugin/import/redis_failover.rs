@@ -2,12 +2,16 @@
 
 use serde_json::{Value, json};
 
-use super::{conversion::Conversion, manifest, placement, pods, server, tree::join};
-use crate::{api::label::Component, controller::resolve::SERVER_CONFIG};
+use super::{conversion::Conversion, follow, manifest, placement, pods, server, tree::join};
+use crate::{
+    api::{image::EXPORTER, label::Component},
+    controller::resolve::SERVER_CONFIG,
+};
 
 /// Defaults, and settings of the Sentinel image that Duke replaces.
 const UNNEEDED: &str = "redis.port=6379 sentinel.port=26379 dnsPolicy=ClusterFirst terminationGracePeriod=0 redis.replicas=0 \
-    sentinel.configCopy sentinel.image sentinel.imagePullPolicy sentinel.version";
+    sentinel.configCopy sentinel.image sentinel.imagePullPolicy sentinel.version \
+    sentinel.command=[\"redis-server\",\"/redis/sentinel.conf\",\"--sentinel\",\"--protected-mode\",\"no\"]";
 
 const UNSUPPORTED: &[(&str, &str)] = &[
     (
@@ -27,6 +31,7 @@ const UNSUPPORTED: &[(&str, &str)] = &[
 
 pub(super) fn convert(origin: String, object: Value) -> Conversion {
     let mut job = manifest::start(origin, object);
+    job.endpoints = follow::redis_failover(&job);
     job.prune(UNNEEDED);
     job.copy_keys("spec", "", "hardAntiAffinity nodeAffinity tolerations");
     job.copy("spec.auth.secretPath", "auth.secret.name");
@@ -128,11 +133,29 @@ fn exporter(job: &mut Conversion, from: &str, kind: Component) {
         .and_then(Value::as_str)
         .filter(|it| !it.is_empty());
     if name.is_none_or(|name| name.contains("redis_exporter")) {
+        if name
+            .and_then(version)
+            .is_some_and(|it| Some(it) < version(EXPORTER))
+        {
+            job.discard(&image);
+            job.omit(
+                &image,
+                format!("replaced by {EXPORTER}, because older versions may fail to log in"),
+            );
+        }
         job.copy_keys(from, &to, "image args env");
     } else {
         job.discard(from);
         job.omit(&image, "replaced, with its arguments and variables, by the default redis_exporter; check your dashboards");
     }
+}
+
+/// The major and minor version in an image's tag.
+fn version(image: &str) -> Option<(u32, u32)> {
+    let mut numbers = server::tag(image)?
+        .trim_start_matches('v')
+        .split(['.', '-']);
+    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
 }
 
 /// Early versions have the tag in `version`, and forks select Valkey with an engine field.

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::{conversion::Conversion, placement, pods, server, tree};
+use super::{conversion::Conversion, follow, input, placement, pods, server, tree};
 use crate::api::{MASTER_NAME, label::Component};
 
 /// Defaults, and settings of the chart's own objects and scripts.
@@ -13,7 +13,7 @@ const UNNEEDED: &str = "nameOverride fullnameOverride global.compatibility podMa
     sentinel.quorum=2 sentinel.authKey resolveHostnames announceHostnames tlsReplication config.maxmemory=0 \
     config.down-after-milliseconds=10000 config.failover-timeout=180000 config.parallel-syncs=5 config.maxclients=10000 \
     exporter.image exporter.tag exporter.port=9121 exporter.portName exporter.address scrapePath=/metrics disableAPICheck \
-    hostPath.chown restore.timeout restore.existingSecret=false prometheusRule.interval \
+    hostPath.chown restore.timeout restore.existingSecret=false prometheusRule.interval podSecurityPolicy source=false \
     preStop.exec.command=[\"/bin/sh\",\"/readonly-config/trigger-failover-if-master.sh\"]";
 
 /// The chart's directives that differ from a Pipeline's defaults.
@@ -68,6 +68,7 @@ pub(super) fn is_known(values: &Value) -> bool {
 }
 
 pub(super) fn convert(mut job: Conversion) -> Conversion {
+    job.endpoints = follow::redis_ha(&job);
     job.prune(UNNEEDED);
     job.prune(pods::RESTRICTED);
     let replicas = job.take("replicas").unwrap_or(3);
@@ -128,6 +129,12 @@ fn access(job: &mut Conversion) {
     let paths = ["existingSecret", "authKey", "redisPassword"];
     if job.take("auth") == Some(true) {
         server::password(job, paths, "auth");
+        if job.peek("haproxy.enabled").is_some_and(|it| it == true) {
+            server::load_balancer(job, "haproxy.service", "type");
+        }
+    }
+    if job.peek("sentinel.auth").is_none_or(|it| it == false) {
+        job.prune("sentinel.password sentinel.existingSecret");
     }
     if job.discard("redis.tlsPort") {
         let client_auth = match job
@@ -162,6 +169,20 @@ fn access(job: &mut Conversion) {
     }
 }
 
+/// The chart takes `affinity` as a string of YAML, which replaces its other affinity settings.
+fn parse_affinity(job: &mut Conversion) {
+    let text = job.peek("affinity").and_then(Value::as_str);
+    let text = text.filter(|it| !it.contains("{{")).map(str::to_owned);
+    match text.and_then(|it| input::objects(&it, &mut job.omitted).ok()?.pop()) {
+        Some(affinity) => {
+            job.replace("affinity", affinity);
+            job.discard("additionalAffinities");
+            job.discard("hardAntiAffinity");
+        }
+        None => job.set("pipeline.hardAntiAffinity", true),
+    }
+}
+
 fn templates(job: &mut Conversion) {
     let kind = Component::Data;
     if job.is_enabled("topologySpreadConstraints", false) {
@@ -176,7 +197,7 @@ fn templates(job: &mut Conversion) {
             json!([constraint]),
         );
     }
-    job.set("pipeline.hardAntiAffinity", true);
+    parse_affinity(job);
     job.copy_keys("global", "pipeline.podTemplate.spec", "priorityClassName");
     placement::convert(job, "", kind);
     placement::affinity(job, "additionalAffinities", kind);

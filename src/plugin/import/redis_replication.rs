@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{
-    conversion::Conversion,
+    conversion::Conversion, follow,
     manifest, placement, pods, server,
     tree::{self, join},
 };
@@ -15,22 +15,29 @@ const UNNEEDED: &str = "updateStrategy podManagementPolicy ignoreAnnotations min
     sentinel.imagePullPolicy redisPort=6379 redisReplicationName redisReplicationPassword resolveHostnames announceHostnames \
     quorum=2 parallelSyncs=1 failoverTimeout=10000 downAfterMilliseconds=5000";
 
+const ADDITIONAL: &str = "spec.redisConfig.additionalRedisConfig";
+
 const UNSUPPORTED: &[(&str, &str)] = &[
     (
-        "additionalRedisConfig additionalSentinelConfig",
-        "this ConfigMap is not in the input; copy its directives to customConfig",
+        "additionalRedisConfig",
+        "this ConfigMap is not in the input; add it, or copy its directives to customConfig",
+    ),
+    (
+        "additionalSentinelConfig",
+        "set the failover timings in spec.duke",
     ),
     ("acl", "declare each user in spec.auth.users"),
     ("service", server::EXPOSED),
     ("initContainer", "add it to podTemplate.spec.initContainers"),
     (
         "persistentVolumeClaimRetentionPolicy",
-        "PVCs are kept; see spec.pipeline.storage.keepAfterDeletion",
+        "scaling down keeps the PVCs; delete them yourself",
     ),
 ];
 
-/// Embeds each `RedisSentinel` in the `RedisReplication` that it monitors.
-pub(super) fn with_sentinels(objects: Vec<Value>) -> Vec<Value> {
+/// Embeds each `RedisSentinel` in the `RedisReplication` that it monitors, and its ConfigMap too.
+pub(super) fn with_sentinels(mut objects: Vec<Value>) -> Vec<Value> {
+    embed_config_maps(&mut objects);
     let (sentinels, mut rest): (Vec<_>, Vec<_>) = objects
         .into_iter()
         .partition(|it| it["kind"] == "RedisSentinel");
@@ -62,8 +69,27 @@ pub(super) fn with_sentinels(objects: Vec<Value>) -> Vec<Value> {
     rest
 }
 
+/// Replaces each reference to a ConfigMap in the input with the lines of the file that servers include.
+fn embed_config_maps(objects: &mut [Value]) {
+    let maps: Vec<Value> = objects
+        .iter()
+        .filter(|it| it["kind"] == "ConfigMap")
+        .cloned()
+        .collect();
+    for object in objects {
+        let map = maps.iter().find(|map| {
+            tree::get(object, ADDITIONAL) == Some(&map["metadata"]["name"])
+                && object["metadata"]["namespace"] == map["metadata"]["namespace"]
+        });
+        if let Some(text) = map.and_then(|it| it["data"]["redis-additional.conf"].as_str()) {
+            tree::insert(object, ADDITIONAL, text.lines().collect());
+        }
+    }
+}
+
 pub(super) fn convert(origin: String, object: Value) -> Conversion {
     let mut job = manifest::start(origin, object);
+    job.endpoints = follow::redis_replication(&job);
     job.prune(UNNEEDED);
     section(&mut job, "spec", Component::Data);
     if job.peek("spec.sentinel").is_some() {
@@ -78,7 +104,11 @@ pub(super) fn convert(origin: String, object: Value) -> Conversion {
 }
 
 fn data(job: &mut Conversion) {
-    job.copy("spec.clusterSize", "pipeline.replicas");
+    let replicas = job.take::<i32>("spec.clusterSize");
+    job.set("pipeline.replicas", replicas);
+    if job.peek("spec.kubernetesConfig.redisSecret.name").is_some() {
+        server::load_balancer(job, "spec.kubernetesConfig.service", "serviceType");
+    }
     job.copy_keys("spec", "pipeline", "terminationGracePeriodSeconds");
     job.copy_keys(
         "spec.kubernetesConfig",
@@ -119,9 +149,17 @@ fn data(job: &mut Conversion) {
         "spec.storage.keepAfterDelete",
         "pipeline.storage.keepAfterDeletion",
     );
+    let on_deletion =
+        job.text("spec.kubernetesConfig.persistentVolumeClaimRetentionPolicy.whenDeleted");
+    if on_deletion.as_deref() == Some("Delete") {
+        job.set("pipeline.storage.keepAfterDeletion", false);
+    }
     // That operator enables the AOF whenever there is a volume.
     if job.result(server::CLAIM).is_some() {
         job.set("pipeline.customConfig", json!(["appendonly yes"]));
+    }
+    if job.peek(ADDITIONAL).is_some_and(Value::is_array) {
+        server::copy_directives(job, ADDITIONAL, "pipeline");
     }
     server::copy_directives(job, "spec.redisConfig.dynamicConfig", "pipeline");
 }
@@ -148,6 +186,13 @@ fn sentinel(job: &mut Conversion) {
 /// The fields that servers and Sentinels have in common.
 fn section(job: &mut Conversion, from: &str, kind: Component) {
     let to = kind.as_str();
+    // In early versions this is the pod's security context, not the container's.
+    if job.peek(&join(from, "securityContext.fsGroup")).is_some() {
+        job.rename(
+            &join(from, "securityContext"),
+            &join(from, "podSecurityContext"),
+        );
+    }
     placement::convert(job, from, kind);
     pods::copy(
         job,

@@ -8,12 +8,12 @@ use super::{
 };
 use crate::api::{MASTER_NAME, image, rule::DUKE_REPLICAS_MAX};
 
-const PASSWORD: &str = "a new password is generated in the Secret pipeline-<NAME>-auth; to keep yours, put it in a \
+pub(super) const PASSWORD: &str = "a new password is generated in the Secret pipeline-<NAME>-auth; to keep yours, put it in a \
                                    Secret and set spec.auth.secret";
 pub(super) const COMMANDS: &str = "the default user can run all data commands, including FLUSHALL and FLUSHDB; restrict clients \
                                    with spec.auth.users";
 pub(super) const EXPOSED: &str =
-    "only ClusterIP Services are created; add your own Service for other types and options";
+    "these Service options are not converted; see spec.services and spec.networking.external";
 pub(super) const CLAIM: &str = "pipeline.storage.persistentVolumeClaim";
 /// The Valkey version for sources that name none.
 const VALKEY_VERSION: &str = "8.1";
@@ -169,6 +169,34 @@ pub(super) fn tls(job: &mut Conversion, secret: &str, files: [&str; 3], client_a
         }
     }
     job.omit("tls", "servers accept TLS on port 6380, and the certificate must include the new Service names; update the clients");
+}
+
+/// Converts a load balancer for the master, whose type is in the field `key` of the section `from`.
+/// The caller checks that there is a password, without which a Pipeline cannot be exposed.
+pub(super) fn load_balancer(job: &mut Conversion, from: &str, key: &str) {
+    let (path, to) = (join(from, key), "networking.external");
+    // Dropping a templated restriction would open the group to more clients than before.
+    let has_template = job
+        .peek(from)
+        .is_some_and(|it| it.to_string().contains("{{"));
+    if has_template || job.peek(&path).is_none_or(|it| it != "LoadBalancer") {
+        return;
+    }
+    job.discard(&path);
+    job.set(to, json!({}));
+    job.copy_keys(
+        from,
+        to,
+        "annotations externalTrafficPolicy loadBalancerClass",
+    );
+    job.copy(
+        &join(from, "loadBalancerSourceRanges"),
+        &join(to, "sourceRanges"),
+    );
+    job.omit(
+        &path,
+        "a new load balancer exposes the master; give clients its address",
+    );
 }
 
 pub(super) fn master_name(job: &mut Conversion, from: &str, default: &str) {

@@ -318,3 +318,92 @@ fn oversized_input_is_refused_with_the_limit() {
     let deep = format!("master: {}{}", "[".repeat(100), "]".repeat(100));
     assert!(refusal(&deep).contains("64 levels"));
 }
+
+#[test]
+fn damage_from_pasting_is_named() {
+    for (text, cause) in [
+        ("```yaml\nkind: RedisFailover\n```", "line 1 is a Markdown"),
+        (
+            "spec:\n\tredis: {}\n\tsentinel: {}",
+            "line 2 is indented with a tab",
+        ),
+        (
+            "kind:\u{a0}RedisFailover\nspec: {}",
+            "line 1 has a non-breaking",
+        ),
+    ] {
+        assert!(refusal(text).contains(cause), "{text}");
+    }
+}
+
+#[test]
+fn a_load_balancer_is_converted_only_with_its_restrictions() {
+    let values = format!(
+        "{BITNAMI}master:
+  disableCommands: []
+  service: {{type: LoadBalancer, annotations: {{scheme: internal}}, loadBalancerSourceRanges: [10.0.0.0/8]}}"
+    );
+    let expected =
+        "networking: {external: {annotations: {scheme: internal}, sourceRanges: [10.0.0.0/8]}}";
+    check(&values, expected, &["a new load balancer"]);
+    let open = values.replace("existingSecret: login", "enabled: false");
+    check(&open, "networking: null", &["master.service"]);
+    let templated = values.replace("internal", "'{{ .Values.scheme }}'");
+    check(
+        &templated,
+        "networking: null",
+        &["template", "Service options"],
+    );
+}
+
+#[test]
+fn a_redis_replication_takes_its_config_map_from_the_input() {
+    let text = "kind: ConfigMap
+metadata: {name: tuning}
+data: {redis-additional.conf: \"# faster\\nhz 30\"}
+---
+kind: RedisReplication
+metadata: {name: shop}
+spec:
+  clusterSize: '2'
+  securityContext: {fsGroup: 7}
+  kubernetesConfig: {image: 'redis:7.2', persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}}
+  redisConfig: {additionalRedisConfig: tuning}";
+    let expected = "pipeline:
+  replicas: 2
+  customConfig: [hz 30]
+  storage: {keepAfterDeletion: false}
+  podTemplate: {spec: {securityContext: {fsGroup: 7}, containers: null}}";
+    check(text, expected, &["ConfigMap: this kind"]);
+}
+
+#[test]
+fn a_redis_ha_affinity_string_replaces_the_default_rule() {
+    let values = "image: {repository: redis, tag: 7.2.4}
+hardAntiAffinity: true
+sentinel: {auth: false, password: unused}
+restore: {s3: {source: false}}
+affinity: |
+  podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: rack}]}";
+    let expected = "pipeline:
+  hardAntiAffinity: null
+  affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: rack}]}}";
+    check(values, expected, &["disableCommands"]);
+}
+
+#[test]
+fn only_an_exporter_older_than_the_default_is_replaced() {
+    let old = format!(
+        "{FAILOVER}spec: {{redis: {{exporter: {{enabled: true, image: 'redis_exporter:v1.9.0', args: [-debug]}}}}}}"
+    );
+    check(
+        &old,
+        "pipeline: {exporter: {image: null, args: [-debug]}}",
+        &["older versions"],
+    );
+    check(
+        &old.replace("v1", "v2"),
+        "pipeline: {exporter: {image: 'redis_exporter:v2.9.0'}}",
+        &[],
+    );
+}
