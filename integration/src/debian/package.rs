@@ -81,6 +81,11 @@ const NEEDED: &[Package] = &[
         name: "tar",
         files: &["/usr/bin/tar", "/bin/tar"],
     },
+    // The client of the S3 server.
+    Package {
+        name: "curl",
+        files: &["/usr/bin/curl"],
+    },
     // Encrypts the keys that Duke is to open.
     Package {
         name: "openssl",
@@ -147,10 +152,25 @@ const FOR_DOCKERFILE: &[Package] = &[
         name: "mmdebstrap",
         files: &["/usr/bin/mmdebstrap"],
     },
+    // A registry for the result, and the tool that writes its password file.
+    Package {
+        name: "docker-registry",
+        files: &["/usr/bin/docker-registry"],
+    },
+    Package {
+        name: "apache2-utils",
+        files: &["/usr/bin/htpasswd"],
+    },
 ];
 
 /// Packages that have the machine run a server of their own from its next start on, unless somebody objects.
-const SERVERS: &[&str] = &["containerd", "prometheus", "redis-sentinel", "redis-server"];
+const SERVERS: &[&str] = &[
+    "containerd",
+    "docker-registry",
+    "prometheus",
+    "redis-sentinel",
+    "redis-server",
+];
 /// Decides what starts with the machine, where there is anything to decide.
 const SYSTEMCTL: &str = "/usr/bin/systemctl";
 

@@ -1,31 +1,46 @@
-# Stands in for `docker build` and `docker push` on a machine without a container engine and without a registry.
+# shellcheck shell=bash
+# Stands in for `docker build` and `docker push` on a machine without a container engine.
 #
-# Debian's buildah follows the Dockerfile. The image that it begins with is made here, under its usual name: Debian with a
-# compiler for C, this machine's Rust, and the crates that are in this machine's cache. What is pushed is written to
-# $WORK/image.tar, and nothing is kept anywhere but in $WORK.
+# buildah follows the Dockerfile. Its base image is made here under the usual name: Debian with a C compiler, plus mounts of the
+# host's Rust toolchain and crates. A push writes $WORK/image.tar. Debian's files and compiled crates are kept in
+# $CARGO_BUILD_BUILD_DIR, and the build inherits all CARGO_BUILD_* and CARGO_PROFILE_* variables.
 set -e
+
+rust=$(rustc --print sysroot)
+cargo_home=${CARGO_HOME:-$HOME/.cargo}
 
 buildah() {
     command buildah --root "$WORK/storage" --runroot "$WORK/run" --storage-driver vfs "$@"
 }
 
 make_base() {
-    local root=$WORK/root rust
-    rust=$(rustc --print sysroot)
-    mmdebstrap --quiet --variant=essential --include=gcc,libc6-dev bookworm "$root"
-    cp -a "$rust/bin" "$rust/lib" "$root/usr/local/"
-    cargo fetch --locked --quiet
-    mkdir -p "$root/root/.cargo/registry"
-    cp -a "${CARGO_HOME:-$HOME/.cargo}"/registry/{index,cache} "$root/root/.cargo/registry/"
-    buildah from --quiet --name base scratch
-    buildah add --quiet base "$root" /
-    buildah config --env CARGO_NET_OFFLINE=true --env PATH=/usr/local/bin:/usr/bin base
-    buildah commit --quiet --rm base "$(sed -n 's/^FROM \(.*\) AS build$/\1/p' Dockerfile)"
+    local debian=$CARGO_BUILD_BUILD_DIR/bookworm.tar name
+    if [ ! -e "$debian" ]; then
+        mmdebstrap --quiet --variant=essential --include=gcc,libc6-dev bookworm "$WORK/debian.tar" || return
+        mv "$WORK/debian.tar" "$debian"
+    fi
+    local settings=(--env CARGO_NET_OFFLINE=true --env "CARGO_HOME=$cargo_home" --env "PATH=$rust/bin:/usr/bin:/bin")
+    for name in "${!CARGO_BUILD_@}" "${!CARGO_PROFILE_@}"; do
+        settings+=(--env "$name=${!name}")
+    done
+    buildah from --quiet --name base scratch &&
+        buildah add --quiet base "$debian" / &&
+        buildah config "${settings[@]}" base &&
+        buildah commit --quiet --rm base "$(sed -n 's/^FROM \(.*\) AS build$/\1/p' Dockerfile)"
+}
+
+build() {
+    cargo fetch --locked --quiet &&
+        make_base &&
+        buildah build --isolation chroot --pull-never \
+            --volume "$rust:$rust:ro" \
+            --volume "$cargo_home/registry:$cargo_home/registry" \
+            --volume "$CARGO_BUILD_BUILD_DIR:$CARGO_BUILD_BUILD_DIR" "$@"
 }
 
 docker() {
     case $1 in
-        build) make_base && buildah build --isolation chroot --pull-never "${@:2}" ;;
+        build) build "${@:2}" ;;
         push) buildah push --quiet "$2" "docker-archive:$WORK/image.tar:$2" ;;
         *) echo "nothing stands in for docker $1" >&2 && return 2 ;;
     esac

@@ -4,9 +4,41 @@ use std::{ffi::OsString, path::Path};
 
 use anyhow::{Context, Result};
 use integration::{debian::package, image::Archive, place, process, progress};
+use tempfile::TempDir;
 use tokio::process::Command;
 
-use super::Bed;
+use super::{Bed, is_long};
+
+/// Variables for release builds in tests. Compiled crates are kept between runs, and only the long form optimises them.
+pub(crate) fn build_environment() -> Result<Vec<(&'static str, OsString)>> {
+    let cache = place::folder(place::target()?.join("install"))?;
+    let mut variables = vec![("CARGO_BUILD_BUILD_DIR", cache.into_os_string())];
+    if !is_long() {
+        variables.extend([
+            ("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16".into()),
+            ("CARGO_PROFILE_RELEASE_LTO", "off".into()),
+            ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0".into()),
+        ]);
+    }
+    Ok(variables)
+}
+
+/// Runs a line with `docker build` and `docker push`. The returned folder has the pushed image as `image.tar`.
+pub(crate) async fn docker(line: &str) -> Result<TempDir> {
+    package::ensure_for_dockerfile().await?;
+    let work = tempfile::tempdir_in(place::target()?)?;
+    let mut shell = Command::new("bash");
+    shell
+        .args([
+            "-c",
+            &format!(". integration/tests/cluster/bed/docker.sh; {line}"),
+        ])
+        .current_dir(place::workspace())
+        .envs(build_environment()?)
+        .env("WORK", work.path());
+    progress::step("building the Dockerfile", process::run(&mut shell)).await?;
+    Ok(work)
+}
 
 impl Bed {
     /// What `kubectl pipeline` prints, which kubectl finds in the path, as the plugin finds kubectl: their folders come
@@ -30,11 +62,7 @@ impl Bed {
 
     /// Types a line that builds an image by docker and pushes it as `tag`; then all nodes have that image.
     pub(crate) async fn docker(&self, line: &str, tag: &str) -> Result<()> {
-        package::ensure_for_dockerfile().await?;
-        let work = tempfile::tempdir_in(place::target()?)?;
-        let script = include_str!("docker.sh");
-        let script = format!("WORK='{}'\n{script}\n{line}", work.path().display());
-        progress::step(&format!("building {tag}"), self.shell(&script)).await?;
+        let work = docker(line).await?;
         let (tag, path) = (tag.to_owned(), work.path().join("image.tar"));
         self.cluster.load_images(&[Archive { tag, path }]).await
     }
