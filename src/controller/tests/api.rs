@@ -34,9 +34,11 @@ pub(super) enum EvictionRefusal {
     TwoBudgets,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct State {
     objects: BTreeMap<String, Value>,
+    /// The last server-side apply of each object.
+    applied: BTreeMap<String, Value>,
     insisted: BTreeMap<String, (String, Value)>,
     stamped: BTreeMap<String, String>,
     forbidden: Vec<String>,
@@ -77,6 +79,19 @@ impl Api {
             }
         });
         Client::new(service, "tea")
+    }
+
+    /// An independent copy.
+    pub(super) fn fork(&self) -> Self {
+        Self(Arc::new(Mutex::new(self.0.lock().unwrap().clone())))
+    }
+
+    /// How many write requests there were.
+    pub(super) fn writes(&self) -> usize {
+        self.requests()
+            .iter()
+            .filter(|it| !it.starts_with("GET"))
+            .count()
     }
 
     /// Puts an object there without a request.
@@ -153,10 +168,12 @@ impl Api {
     /// All objects of a kind.
     pub(super) fn list<K: DeserializeOwned>(&self, plural: &str) -> Vec<K> {
         let middle = format!("/{plural}/");
-        self.objects()
-            .into_iter()
+        let state = self.0.lock().unwrap();
+        state
+            .objects
+            .iter()
             .filter(|(path, _)| path.contains(&middle))
-            .map(|(_, object)| serde_json::from_value(object).unwrap())
+            .map(|(_, object)| K::deserialize(object).unwrap())
             .collect()
     }
 
@@ -214,6 +231,7 @@ impl State {
             return if !is_whole {
                 failure(404, "not found")
             } else if body["metadata"]["uid"].is_null() {
+                self.note_apply(path, &body);
                 (201, self.store(path, body))
             } else {
                 failure(409, "uid mismatch: no existing object was found")
@@ -225,8 +243,24 @@ impl State {
                 return failure(409, "is not what it was");
             }
         }
+        if !is_event
+            && body.get("kind").is_some()
+            && let Some(last) = self.note_apply(path, &body)
+        {
+            prune(&mut object, &last, &body);
+        }
         merge(&mut object, &body);
         (200, self.store(path, object))
+    }
+
+    /// Records an apply without its preconditions, and returns the previous one.
+    fn note_apply(&mut self, path: &str, body: &Value) -> Option<Value> {
+        let mut fields = body.clone();
+        merge(
+            &mut fields["metadata"],
+            &json!({ "resourceVersion": null, "uid": null }),
+        );
+        self.applied.insert(path.to_owned(), fields)
     }
 
     fn replace_status(&mut self, path: &str, body: &Value, managed: bool) -> (u16, Value) {
@@ -321,8 +355,22 @@ impl State {
     }
 }
 
+/// Removes the fields that the `last` apply set and the `next` one omits.
+fn prune(object: &mut Value, last: &Value, next: &Value) {
+    let (Some(fields), Some(last)) = (object.as_object_mut(), last.as_object()) else {
+        return;
+    };
+    fields.retain(|key, value| {
+        let Some(last) = last.get(key) else {
+            return true;
+        };
+        prune(value, last, &next[key]);
+        next.get(key).is_some() || value.as_object().is_some_and(|it| !it.is_empty())
+    });
+}
+
 /// Lays `patch` over `object`, lists whole; a `null` takes away (RFC 7386).
-fn merge(object: &mut Value, patch: &Value) {
+pub(super) fn merge(object: &mut Value, patch: &Value) {
     let Value::Object(patch) = patch else {
         return object.clone_from(patch);
     };

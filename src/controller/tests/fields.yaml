@@ -1,0 +1,130 @@
+# What fields.rs cannot derive from the CRD's schema. `0` in a path is the first item of a list.
+#
+#   values     Two valid values. Fields below this one are not visited, which suits Kubernetes' own types.
+#   with       What else the spec needs, as a merge patch.
+#   ignore     Patterns for the parts of objects that may differ.
+#   steps      How many of the changes a group without pods accepts. Later values are still tried at creation.
+#   needsPods  The field changes no object until pods run.
+#
+# `with`, `ignore` and `needsPods` also apply to the fields below.
+
+auth:
+  with: { auth: { secret: { name: one } } }
+auth.users:
+  with: { auth: { users: [{ name: app, passwordSecret: { name: two }, permissions: +ping }] } }
+auth.users.0.commands.allow: &commands { values: [[get], [set]] }
+auth.users.0.commands.deny: *commands
+auth.users.0.permissions: { values: [+get, +set] }
+
+durability:
+  with: { pipeline: { storage: { size: 1Gi } } }
+nodeAffinity:
+  values:
+    - &ssd { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions: [{ key: ssd, operator: Exists }] }] } }
+    - &arm { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1, preference: { matchExpressions: [{ key: arm, operator: Exists }] } }] }
+tolerations: &tolerations { values: [[{ key: one, operator: Exists }], [{ key: two, value: x }]] }
+
+pipeline.affinity: &affinity { values: [{ nodeAffinity: *ssd }, { nodeAffinity: *arm }] }
+pipeline.config: { values: [{ hz: 20 }, { databases: 4 }] }
+pipeline.customConfig: { values: [[databases 4], [hz 20]] }
+pipeline.exporter:
+  with: { pipeline: { exporter: { enabled: true } } }
+pipeline.exporter.env: &env { values: [[{ name: A, value: a }], [{ name: B, value: b }]] }
+pipeline.exporter.resources: &resources { values: [{ limits: { memory: 1Gi } }, { requests: { cpu: "1" } }] }
+pipeline.installerResources: *resources
+pipeline.memory:
+  with: { pipeline: { resources: { limits: { memory: 1Gi } } } }
+pipeline.modules.load:
+  with: { pipeline: { modules: { load: [{ path: /a.so }] } } }
+pipeline.modules.load.0.path: { values: [/b.so, /c.so] }
+pipeline.podTemplate.spec: &pod { values: [{ nodeSelector: { disk: ssd } }, { priorityClassName: high }] }
+# Scaling down waits for replicas that are in sync.
+pipeline.replicas: { steps: 2 }
+pipeline.resources: *resources
+pipeline.storage.emptyDir: { values: [{ medium: Memory }, { sizeLimit: 1Gi }] }
+pipeline.storage.keepAfterDeletion: &volume
+  with: { pipeline: { storage: { size: 1Gi } } }
+pipeline.storage.persistentVolumeClaim:
+  values:
+    - { spec: { resources: { requests: { storage: 1Gi } } } }
+    - { spec: { resources: { requests: { storage: 2Gi } }, storageClassName: fast } }
+pipeline.storage.size: { values: [1Gi, 2Gi] }
+pipeline.storage.storageClassName: *volume
+pipeline.tolerations: *tolerations
+
+duke.affinity: *affinity
+duke.customConfig: { values: [[down-after-milliseconds 500], [parallel-syncs 7]] }
+duke.exporter:
+  with: { duke: { exporter: { enabled: true } } }
+duke.exporter.env: *env
+duke.exporter.resources: *resources
+duke.podTemplate.spec: *pod
+duke.quorum: { values: [1, 3] }
+duke.resources: *resources
+duke.tolerations: *tolerations
+
+monitoring.podMonitor:
+  with: { monitoring: { podMonitor: { enabled: true } } }
+monitoring.podMonitor.interval: { values: [10s, 1m] }
+monitoring.prometheusRule:
+  with: { monitoring: { prometheusRule: { enabled: true } } }
+
+networking.clusterDomain:
+  with: { tls: { issuerRef: { name: ca } } }
+networking.external:
+  with: { auth: { secret: { name: one } }, networking: { external: {} } }
+networking.external.externalTrafficPolicy: { values: [Local, Cluster] }
+networking.external.sourceRanges: { values: [[192.0.2.0/24], [198.51.100.0/24]] }
+networking.external.type:
+  with: { networking: { external: { host: redis.example.com } } }
+networking.ipFamilies: { values: [[IPv4], [IPv6]] }
+networking.ipFamilyPolicy: { values: [SingleStack, PreferDualStack] }
+networking.networkPolicy:
+  with: { networking: { networkPolicy: { enabled: true } } }
+networking.networkPolicy.clients.0.namespaceSelector: &selector { values: [{ matchLabels: { team: a } }, {}] }
+networking.networkPolicy.clients.0.podSelector: *selector
+
+services.additional:
+  with: { services: { additional: [{ name: old, target: Master }] } }
+services.discovery.trafficDistribution: &distribution { values: [PreferClose, PreferSameNode] }
+services.master.trafficDistribution: *distribution
+services.replicas.trafficDistribution: *distribution
+
+tls:
+  with: { tls: {} }
+tls.issuerRef:
+  with: { tls: { issuerRef: { name: ca } } }
+
+backup:
+  with: { backup: { store: &bucket { url: "s3://bucket/a", secretName: one } } }
+backup.podTemplate.spec: *pod
+backup.resources: *resources
+backup.schedule: { values: ["0 1 * * *", "0 2 * * *"] }
+backup.store.claimName: &claim
+  with: { backup: { store: &on-claim { url: null, secretName: null, claimName: backups } } }
+backup.store.endpoint: &endpoint { values: ["https://one.example", "https://two.example"] }
+backup.store.path: *claim
+backup.store.url: &url { values: ["s3://bucket/b", "gs://bucket/c"] }
+backup.timeZone: { values: [Europe/Berlin, Asia/Tokyo] }
+
+bootstrap:
+  with: { bootstrap: { store: *bucket } }
+bootstrap.before: { values: [lastFlush, "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa:7"] }
+bootstrap.podTemplate.spec: *pod
+bootstrap.resources: *resources
+bootstrap.store.claimName: &from-claim
+  with: { bootstrap: { store: *on-claim } }
+bootstrap.store.endpoint: *endpoint
+bootstrap.store.path: *from-claim
+bootstrap.store.url: *url
+bootstrap.time: { values: [latest, "2027-01-01T12:00:00Z"] }
+
+standby:
+  with: { standby: { source: { address: "old:6379", secretName: one } } }
+standby.podTemplate.spec: *pod
+standby.resources: *resources
+standby.source.address: &address { values: ["one:6379", "two:6379"] }
+standby.source.replicaAddress: *address
+standby.source.sentinel:
+  with: { standby: { source: { address: null, sentinel: { addresses: ["old:26379"], secretName: one } } } }
+standby.source.sentinel.addresses: { values: [["one:26379"], ["two:26379"]] }
