@@ -1,0 +1,149 @@
+//! `pipeline-mover link`: relays a source's replication stream to the servers of a standby.
+//!
+//! The link holds no data. It monitors the source's master, and gives each server its own connection to a replica of
+//! the source, which hides the standby from the source's Sentinels. `state`, `guard` and `checks` are pure.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use duke_http::{Page, StatusCode, Uri};
+use jiff::Timestamp;
+use pipeline_mover_api::link::{Cause, Config, HEALTH_PATH, STATUS_PATH, Status};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
+
+use self::source::Monitor;
+use self::state::State;
+use crate::listener;
+
+mod checks;
+mod guard;
+mod relay;
+mod source;
+mod state;
+mod upstream;
+
+const RELOAD_INTERVAL: Duration = Duration::from_millis(250);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// Shorter, so that the link notices a fence that is lifted only briefly.
+const PROBE_INTERVAL_FENCED: Duration = Duration::from_millis(100);
+/// Bounds the load that status requests can put on the source.
+const PROBE_INTERVAL_MIN: Duration = Duration::from_millis(20);
+/// How long a request waits for a new probe.
+const PROBE_WAIT: Duration = Duration::from_millis(800);
+const HTTP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What the link's tasks share.
+struct Link {
+    state: Mutex<State>,
+    probe_requested: Notify,
+    probe_finished: Notify,
+}
+
+/// Runs the link with the configuration file at `path`. Returns only if it cannot start.
+pub(crate) async fn run(path: PathBuf) -> anyhow::Result<()> {
+    let config = read(&path)?;
+    let bind = |address| listener::bind(address).with_context(|| format!("listening at {address}"));
+    let (servers, http) = (bind(config.listen.address)?, bind(config.http)?);
+    let (port, http_port) = (servers.local_addr()?.port(), http.local_addr()?.port());
+    info!(port, http_port, "listening");
+    let link = Arc::new(Link {
+        state: Mutex::new(State::new(config)),
+        probe_requested: Notify::new(),
+        probe_finished: Notify::new(),
+    });
+    let (for_servers, for_http) = (Arc::clone(&link), Arc::clone(&link));
+    let listen = || link.state().config().listen.clone();
+    let relay = move |replica| relay::serve(Arc::clone(&for_servers), replica);
+    let pages = move |uri| Arc::clone(&for_http).page(uri);
+    tokio::select! {
+        never = listener::serve(servers, listen, relay) => never,
+        never = duke_http::serve(http, HTTP_TIMEOUT, Duration::ZERO, pages) => never,
+        never = link.monitor() => never,
+        never = link.reload(&path) => never,
+    }
+}
+
+fn read(path: &Path) -> anyhow::Result<Config> {
+    let context = || format!("reading the configuration {}", path.display());
+    serde_json::from_slice(&fs::read(path).with_context(context)?).with_context(context)
+}
+
+impl Link {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn reload(&self, path: &Path) -> ! {
+        let mut was_valid = true;
+        loop {
+            sleep(RELOAD_INTERVAL).await;
+            let result = read(path).map(|config| self.state().configure(config));
+            if was_valid && let Err(error) = &result {
+                warn!("keeping the previous configuration: {error:#}");
+            }
+            was_valid = result.is_ok();
+        }
+    }
+
+    async fn monitor(&self) -> ! {
+        let mut monitor = Monitor::default();
+        let (mut pause, mut reported) = (PROBE_INTERVAL_MIN, None);
+        loop {
+            let source = self.state().config().source.clone();
+            let probe = monitor.probe(&source).await;
+            pause = match probe.as_ref().map_err(|problem| problem.cause) {
+                Ok(_) => PROBE_INTERVAL_MIN,
+                // A failover of the source looks like this, and should not keep the standby waiting.
+                Err(Cause::SourceUnreachable) => (pause * 2).min(Duration::from_secs(2)),
+                Err(_) => (pause * 2).min(Duration::from_secs(15)),
+            };
+            self.state().record(probe, Instant::now(), Timestamp::now());
+            self.probe_finished.notify_waiters();
+            let Status { problem, fence, .. } = self.state().status(Instant::now());
+            match &problem {
+                _ if problem == reported => {}
+                Some(problem) => warn!(cause = ?problem.cause, "{}", problem.message),
+                None => info!("the source is available"),
+            }
+            reported = problem;
+            sleep(pause).await;
+            let interval = fence.map_or(PROBE_INTERVAL, |_| PROBE_INTERVAL_FENCED);
+            timeout(
+                interval.saturating_sub(pause),
+                self.probe_requested.notified(),
+            )
+            .await
+            .ok();
+        }
+    }
+
+    /// Requests a probe of the master, and returns whether one finished in time.
+    async fn refresh(&self) -> bool {
+        let finished = self.probe_finished.notified();
+        self.probe_requested.notify_one();
+        let is_failing = self.state().is_probe_failing();
+        !is_failing && timeout(PROBE_WAIT, finished).await.is_ok()
+    }
+
+    async fn page(self: Arc<Self>, uri: Uri) -> Page {
+        match uri.path() {
+            HEALTH_PATH => Page::line(StatusCode::OK, "ok"),
+            STATUS_PATH => {
+                let is_fresh = self.refresh().await;
+                let mut status = self.state().status(Instant::now());
+                status.fence = status.fence.filter(|_| is_fresh);
+                Page {
+                    status: StatusCode::OK,
+                    format: "application/json",
+                    text: serde_json::json!(status).to_string().into(),
+                }
+            }
+            _ => Page::missing(),
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Compares the source's master with the standby's servers.
+
+use pipeline_mover_api::link::{Cause, Check, Finding, Problem, Target};
+
+use crate::client::Info;
+
+const MIB: u64 = 1 << 20;
+
+/// Refuses a source whose RDB format or commands the standby may not understand.
+///
+/// A server discards its data before it finds a snapshot unreadable, so it must never receive one.
+pub(super) fn compatibility(source: &Info, target: &Target) -> Result<(), Problem> {
+    let refuse = |message| {
+        let cause = Cause::IncompatibleSource;
+        Err(Problem { cause, message })
+    };
+    if source.number("cluster_enabled") == Some(1) {
+        return refuse(
+            "the source runs in cluster mode; a standby can only follow an unsharded server"
+                .to_owned(),
+        );
+    }
+    let valkey = source.get("valkey_version");
+    let version = valkey
+        .or_else(|| source.get("redis_version"))
+        .unwrap_or_default();
+    let (theirs, ours) = (series(version), series(&target.version));
+    // Valkey forked from Redis 7.2 and kept its format until 9.0.
+    let is_readable = match (valkey.is_some(), target.valkey) {
+        (false, true) => theirs <= (7, 2),
+        (true, false) => theirs < (9, 0) && ours >= (7, 2),
+        _ => theirs <= ours,
+    };
+    if is_readable {
+        return Ok(());
+    }
+    let name = |is_valkey| if is_valkey { "Valkey" } else { "Redis" };
+    let source = format!("{} {}.{}", name(valkey.is_some()), theirs.0, theirs.1);
+    refuse(format!(
+        "{} {} cannot replicate from {source}; set spec.pipeline.image to {source} or newer",
+        name(target.valkey),
+        target.version
+    ))
+}
+
+fn series(version: &str) -> (u32, u32) {
+    let mut numbers = version.split('.').map_while(|number| number.parse().ok());
+    (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
+}
+
+/// A replica ignores `maxmemory`, so too much data shows only after promotion.
+pub(super) fn memory(source: &Info, target: &Target) -> Option<Finding> {
+    let buffers = [
+        "mem_clients_normal",
+        "mem_clients_slaves",
+        "mem_replication_backlog",
+        "mem_aof_buffer",
+    ];
+    let buffers = buffers.iter().filter_map(|key| source.number(key)).sum();
+    let data = source.number("used_memory")?.saturating_sub(buffers);
+    (target.maxmemory > 0 && data > target.maxmemory).then(|| Finding {
+        check: Check::Memory,
+        message: format!(
+            "the source's data exceeds maxmemory ({} MiB), so the new master would evict keys or refuse writes; \
+             raise the memory limit or maxmemory ({} MiB of maxmemory is enough)",
+            target.maxmemory / MIB,
+            data.div_ceil(MIB).next_power_of_two()
+        ),
+    })
+}
+
+pub(super) fn modules(source: &Info, target: &Target) -> Option<Finding> {
+    let mut missing: Vec<&str> = source
+        .records("module")
+        .filter_map(|module| module.get("name").copied())
+        .filter(|name| !target.modules.iter().any(|loaded| loaded == name))
+        .collect();
+    missing.sort_unstable();
+    (!missing.is_empty()).then(|| Finding {
+        check: Check::Modules,
+        message: format!(
+            "the standby lacks the source's modules {}, and cannot replicate their data; add them to spec.pipeline.modules",
+            missing.join(", ")
+        ),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_source_must_not_be_newer_or_from_beyond_the_fork() {
+        for (source, valkey, version, expected) in [
+            ("redis_version:6.2.6", false, "7.0.15", true),
+            ("redis_version:7.2.9", false, "7.2.1", true),
+            ("redis_version:8.10.0", false, "8.8.0", false),
+            ("redis_version:7.2.4", true, "9.1.0", true),
+            ("redis_version:7.4.0", true, "9.1.0", false),
+            (
+                "redis_version:7.2.4\nvalkey_version:8.1.0",
+                false,
+                "7.2.0",
+                true,
+            ),
+            (
+                "redis_version:7.2.4\nvalkey_version:8.1.0",
+                false,
+                "7.0.0",
+                false,
+            ),
+            (
+                "redis_version:7.2.4\nvalkey_version:9.0.0",
+                false,
+                "8.8.0",
+                false,
+            ),
+            (
+                "redis_version:7.2.4\nvalkey_version:9.0.0",
+                true,
+                "8.1.0",
+                false,
+            ),
+            (
+                "redis_version:7.2.4\ncluster_enabled:1",
+                false,
+                "7.2.4",
+                false,
+            ),
+        ] {
+            let target = Target {
+                valkey,
+                version: version.to_owned(),
+                ..Target::default()
+            };
+            let result = compatibility(&Info::parse(source), &target);
+            assert_eq!(result.is_ok(), expected, "{source} to {target:?}");
+        }
+    }
+
+    #[test]
+    fn buffers_do_not_count_as_data() {
+        let source = Info::parse("used_memory:300\nmem_replication_backlog:100");
+        let fits = |maxmemory| {
+            memory(
+                &source,
+                &Target {
+                    maxmemory,
+                    ..Target::default()
+                },
+            )
+            .is_none()
+        };
+        assert_eq!([0, 199, 200].map(fits), [true, false, true]);
+    }
+
+    #[test]
+    fn missing_modules_are_named() {
+        let source =
+            Info::parse("module:name=search,ver=1\nmodule:name=bf,ver=1\nmodule:name=ReJSON,ver=2");
+        let target = Target {
+            modules: vec!["bf".to_owned()],
+            ..Target::default()
+        };
+        let message = modules(&source, &target).unwrap().message;
+        assert!(message.contains("modules ReJSON, search,"), "{message}");
+    }
+}

@@ -1,0 +1,225 @@
+//! Finds and queries the source's servers. The link never changes them.
+
+use std::time::{Duration, Instant};
+
+use duke_resp::Frame;
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use pipeline_mover_api::link::{Cause, Discovery, FENCE_REPLICAS, Problem, Sentinels, Source};
+
+use crate::client::{Client, Error, Info};
+
+/// How long one Sentinel is asked. A partitioned one would keep naming a former master.
+const SENTINEL_TURN: Duration = Duration::from_secs(10);
+
+/// One look at the source's master.
+#[derive(Clone, Debug)]
+pub(super) struct Probe {
+    pub(super) address: String,
+    /// Whether it refused writes just before `info`; `None` if it forbids `CONFIG GET`.
+    pub(super) fenced: Option<bool>,
+    pub(super) info: Info,
+}
+
+impl Probe {
+    pub(super) fn history(&self) -> &str {
+        self.info.get("master_replid").unwrap_or_default()
+    }
+
+    pub(super) fn offset(&self) -> u64 {
+        self.info.number("master_repl_offset").unwrap_or_default()
+    }
+}
+
+/// Keeps connections open between probes, and drops them after any failure.
+#[derive(Default)]
+pub(super) struct Monitor {
+    source: Option<Source>,
+    sentinel: Option<(Client, Instant)>,
+    master: Option<(String, Client)>,
+}
+
+impl Monitor {
+    pub(super) async fn probe(&mut self, source: &Source) -> Result<Probe, Problem> {
+        // A server may have closed a kept connection, which says nothing about its health.
+        if self.source.as_ref() == Some(source)
+            && let Ok(probe) = self.query(source).await
+        {
+            return Ok(probe);
+        }
+        *self = Self::default();
+        let probe = self.query(source).await?;
+        self.source = Some(source.clone());
+        Ok(probe)
+    }
+
+    async fn query(&mut self, source: &Source) -> Result<Probe, Problem> {
+        let address = match &source.master {
+            Discovery::Address(address) => address.clone(),
+            Discovery::Sentinel(sentinels) => self.discover(sentinels).await?,
+        };
+        let failed = |error| server_problem(&address, &error);
+        let mut client = match self.master.take() {
+            Some((known, client)) if known == address => client,
+            _ => Client::connect(&address, &source.access)
+                .await
+                .map_err(failed)?,
+        };
+        let (fenced, info) = inspect(&mut client).await.map_err(failed)?;
+        if !info.is_master() {
+            return Err(Problem {
+                cause: Cause::SourceUnreachable,
+                message: format!(
+                    "{address} is not a master; unless the source is failing over, correct spec.standby.source"
+                ),
+            });
+        }
+        self.master = Some((address.clone(), client));
+        Ok(Probe {
+            address,
+            fenced,
+            info,
+        })
+    }
+
+    async fn discover(&mut self, sentinels: &Sentinels) -> Result<String, Problem> {
+        if let Some((client, since)) = &mut self.sentinel
+            && since.elapsed() < SENTINEL_TURN
+            && let Ok(address) = master_address(client, sentinels).await
+        {
+            return Ok(address);
+        }
+        let (client, address) = first_sentinel(sentinels).await?;
+        self.sentinel = Some((client, Instant::now()));
+        Ok(address)
+    }
+}
+
+/// Reads the fence before the offset, so that the offset covers every write before the fence.
+async fn inspect(master: &mut Client) -> Result<(Option<bool>, Info), Error> {
+    master.send(&["CONFIG", "GET", "min-replicas-*"]).await?;
+    master.send(&["INFO"]).await?;
+    let fenced = match master.reply("CONFIG").await {
+        Ok(settings) => {
+            let number = |name| field(&settings, name)?.parse::<u64>().ok();
+            // A maximum lag of 0 disables `min-replicas-to-write`.
+            number("min-replicas-to-write")
+                .zip(number("min-replicas-max-lag"))
+                .map(|(replicas, lag)| replicas >= FENCE_REPLICAS && lag > 0)
+        }
+        Err(Error::Refused { .. }) => None,
+        Err(error) => return Err(error),
+    };
+    Ok((fenced, Info::from_reply(&master.reply("INFO").await?)?))
+}
+
+/// The first Sentinel that names a master, and that master's address.
+async fn first_sentinel(sentinels: &Sentinels) -> Result<(Client, String), Problem> {
+    let attempts = sentinels.addresses.iter().map(|address| async move {
+        let mut client = Client::connect(address, &sentinels.access).await?;
+        let master = master_address(&mut client, sentinels).await?;
+        Ok((client, master))
+    });
+    let mut attempts: FuturesUnordered<_> = attempts.collect();
+    let mut failure = Error::Unreachable("no address".to_owned());
+    while let Some(attempt) = attempts.next().await {
+        match attempt {
+            Ok(found) => return Ok(found),
+            // A Sentinel that answered says more than one that is down.
+            Err(error) if matches!(failure, Error::Unreachable(_)) => failure = error,
+            Err(_) => {}
+        }
+    }
+    Err(problem(
+        "the source's Sentinel",
+        "spec.standby.source.sentinel",
+        &failure,
+    ))
+}
+
+async fn master_address(sentinel: &mut Client, sentinels: &Sentinels) -> Result<String, Error> {
+    let name = &sentinels.master_name;
+    let reply = sentinel
+        .call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])
+        .await?;
+    let address = match reply.as_array() {
+        Some([host, port]) => text(host)
+            .zip(text(port))
+            .map(|(host, port)| join(host, port)),
+        _ => None,
+    };
+    address.ok_or_else(|| Error::Protocol(format!("no master is named {name}")))
+}
+
+/// The addresses of the replicas to copy from; `None` if the master is the only address.
+pub(super) async fn replicas(source: &Source) -> Option<Vec<String>> {
+    match (&source.replica_address, &source.master) {
+        (Some(address), _) => Some(vec![address.clone()]),
+        (None, Discovery::Sentinel(sentinels)) => {
+            Some(listed_replicas(sentinels).await.unwrap_or_default())
+        }
+        (None, Discovery::Address(_)) => None,
+    }
+}
+
+async fn listed_replicas(sentinels: &Sentinels) -> Option<Vec<String>> {
+    let (mut sentinel, _) = first_sentinel(sentinels).await.ok()?;
+    let reply = sentinel
+        .call(&["SENTINEL", "REPLICAS", &sentinels.master_name])
+        .await
+        .ok()?;
+    let replicas = reply.as_array()?.iter();
+    let mut addresses: Vec<String> = replicas
+        .filter(|replica| field(replica, "flags").is_some_and(|flags| !flags.contains("down")))
+        // Sentinels list the link itself, with port 0, once it has copied from the master.
+        .filter(|replica| field(replica, "port") != Some("0"))
+        .filter_map(|replica| Some(join(field(replica, "ip")?, field(replica, "port")?)))
+        .collect();
+    // All servers then pick the same replica, where they can share one fork.
+    addresses.sort();
+    Some(addresses)
+}
+
+pub(super) fn server_problem(address: &str, error: &Error) -> Problem {
+    problem(&format!("source {address}"), "spec.standby.source", error)
+}
+
+fn problem(peer: &str, section: &str, error: &Error) -> Problem {
+    let (cause, remedy) = match error {
+        Error::Login(_) => (Cause::LoginRefused, format!("check {section}.secretName and passwordKey")),
+        Error::Tls(_) => (
+            Cause::TlsFailed,
+            "check the port, and the certificates and serverName in spec.standby.source.tls".to_owned(),
+        ),
+        Error::Refused { reply, .. } if reply.starts_with("NOPERM") || reply.starts_with("ERR unknown command") => (
+            Cause::PermissionDenied,
+            "grant the user +psync +replconf +info +config|get, or load an RDB file with spec.bootstrap.rdb".to_owned(),
+        ),
+        Error::Refused { .. } | Error::Unreachable(_) | Error::Protocol(_) => (
+            Cause::SourceUnreachable,
+            format!("check {section}, network policies, and whether the source requires TLS"),
+        ),
+    };
+    let message = format!(
+        "{peer}: {}; {remedy}",
+        error.to_string().trim_end_matches('.')
+    );
+    Problem { cause, message }
+}
+
+fn join(host: &str, port: &str) -> String {
+    if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
+    }
+}
+
+fn text(frame: &Frame) -> Option<&str> {
+    str::from_utf8(frame.as_text()?).ok()
+}
+
+/// A value in a flat list of names and values.
+fn field<'a>(pairs: &'a Frame, name: &str) -> Option<&'a str> {
+    let mut pairs = pairs.as_array()?.as_chunks::<2>().0.iter();
+    text(&pairs.find(|[key, _]| text(key) == Some(name))?[1])
+}
