@@ -10,7 +10,7 @@ use anyhow::{Context as _, bail};
 use kube::ResourceExt as _;
 use serde_json::Value;
 
-use self::omission::Omissions;
+use self::{conversion::Conversion, omission::Omissions};
 use crate::api::Pipeline;
 
 pub(super) use self::{
@@ -20,6 +20,7 @@ pub(super) use self::{
 
 mod chart;
 mod conversion;
+mod follow;
 mod input;
 mod manifest;
 mod omission;
@@ -63,11 +64,21 @@ impl Import {
 /// # Errors
 /// When the text is not YAML, exceeds a limit, or contains no supported source.
 pub(super) fn read(text: &str, name: &str) -> anyhow::Result<Import> {
+    convert(text, name, |_| {})
+}
+
+/// Like [`read`], but each Pipeline is a standby of the deployment that it was converted from.
+pub(super) fn read_as_standby(text: &str, name: &str) -> anyhow::Result<Import> {
+    convert(text, name, follow::add_standby)
+}
+
+fn convert(text: &str, name: &str, extend: fn(&mut Conversion)) -> anyhow::Result<Import> {
     let mut omitted = Omissions::default();
     let objects = redis_replication::with_sentinels(input::objects(text, &mut omitted)?);
     let (mut pipelines, mut names) = (Vec::new(), BTreeSet::new());
     for object in objects {
-        for conversion in source::convert(object, name, &mut omitted)? {
+        for mut conversion in source::convert(object, name, &mut omitted)? {
+            extend(&mut conversion);
             let draft = conversion.finish(&mut omitted);
             let pipeline = validate::pipeline(draft, &mut omitted)?;
             let name = pipeline.name_any();

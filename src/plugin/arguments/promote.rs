@@ -1,0 +1,40 @@
+//! The arguments of `kubectl pipeline promote`.
+
+use clap::{Args, ValueHint};
+
+use crate::api::{AdditionalService, ServiceTarget};
+
+/// Which standby to promote, and how.
+#[derive(Args, Clone, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a command-line flag")]
+pub struct PromoteArguments {
+    /// Pipeline name.
+    pub name: String,
+    /// Return as soon as the source can be fenced. The fence then triggers the promotion.
+    #[arg(long, group = "mode")]
+    pub prepare: bool,
+    /// Promote without a fence. Writes that have not arrived are lost permanently.
+    #[arg(long, group = "mode")]
+    pub force: bool,
+    /// Withdraw a promotion that is still waiting.
+    #[arg(long, group = "mode", conflicts_with = "services")]
+    pub cancel: bool,
+    /// After the promotion, take over an existing Service and its IP. TARGET is Discovery, Master or Replicas. Repeatable.
+    #[arg(long = "service", value_name = "NAME=TARGET", value_parser = service, value_hint = ValueHint::Other)]
+    pub services: Vec<AdditionalService>,
+    /// Continue despite warnings, and skip the confirmation of --force.
+    #[arg(long)]
+    pub yes: bool,
+}
+
+fn service(text: &str) -> Result<AdditionalService, &'static str> {
+    let (name, target) = text.split_once('=').unwrap_or_default();
+    let target = match target.to_lowercase().as_str() {
+        "discovery" => ServiceTarget::Discovery,
+        "master" => ServiceTarget::Master,
+        "replicas" => ServiceTarget::Replicas,
+        _ => return Err("expected NAME=Discovery, NAME=Master or NAME=Replicas"),
+    };
+    let name = name.to_owned();
+    Ok(AdditionalService { name, target })
+}

@@ -1,0 +1,216 @@
+//! Hands Services of the old deployment to a promoted Pipeline.
+//!
+//! A recreated Service would get a new IP, which clients see only when their DNS caches expire. The Service is
+//! therefore changed in place, with the labels by which the operator adopts it.
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use k8s_openapi::api::core::v1::Service;
+use kube::{Api, ResourceExt as _, api::PostParams};
+use serde_json::json;
+
+use super::patch;
+use crate::{
+    api::{AdditionalService, Pipeline},
+    controller::resolve::{Defaults, resolve},
+    plugin::{cluster::Cluster, order::MANAGER, say},
+    render,
+};
+
+/// Finds obstacles, including missing permissions, before the source is fenced.
+pub(super) async fn check(
+    cluster: &Cluster,
+    pipeline: &Pipeline,
+    services: &[AdditionalService],
+) -> anyhow::Result<()> {
+    let pipeline = extended(pipeline, services);
+    for service in services {
+        for port in replace(cluster, &pipeline, &service.name, true).await? {
+            say(&format!(
+                "Warning: service/{} will no longer serve port {port}.\n",
+                service.name
+            ))?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn take_over(
+    cluster: &Cluster,
+    pipeline: &Pipeline,
+    services: &[AdditionalService],
+) -> anyhow::Result<()> {
+    if services.is_empty() {
+        return Ok(());
+    }
+    // First, because the operator deletes a Service of its own that the spec does not list.
+    let additional = extended(pipeline, services).spec.services.additional;
+    let pipeline = patch(
+        cluster,
+        pipeline,
+        json!({ "services": { "additional": additional } }),
+    )
+    .await?;
+    for AdditionalService { name, target } in services {
+        replace(cluster, &pipeline, name, false).await?;
+        say(&format!(
+            "Took over service/{name}. Keep {{ name: {name}, target: {target:?} }} in spec.services.additional.\n"
+        ))?;
+    }
+    Ok(())
+}
+
+/// Returns the ports that the Service loses.
+async fn replace(
+    cluster: &Cluster,
+    pipeline: &Pipeline,
+    name: &str,
+    dry_run: bool,
+) -> anyhow::Result<Vec<i32>> {
+    let api: Api<Service> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let context = || format!("taking over service/{name}");
+    let old = api.get(name).await.with_context(context)?;
+    if old
+        .owner_references()
+        .iter()
+        .any(|owner| Some(&owner.uid) == pipeline.metadata.uid.as_ref())
+    {
+        return Ok(Vec::new());
+    }
+    let new = rewritten(&old, pipeline).with_context(context)?;
+    let field_manager = Some(MANAGER.to_owned());
+    api.replace(
+        name,
+        &PostParams {
+            dry_run,
+            field_manager,
+        },
+        &new,
+    )
+    .await
+    .with_context(context)?;
+    Ok(ports(&old)
+        .into_iter()
+        .filter(|port| !ports(&new).contains(port))
+        .collect())
+}
+
+fn extended(pipeline: &Pipeline, services: &[AdditionalService]) -> Pipeline {
+    let mut pipeline = pipeline.clone();
+    let additional = &mut pipeline.spec.services.additional;
+    for service in services {
+        additional.retain(|it| it.name != service.name);
+        additional.push(service.clone());
+    }
+    pipeline
+}
+
+fn rewritten(old: &Service, pipeline: &Pipeline) -> anyhow::Result<Service> {
+    if let Some(owner) = old.owner_references().first() {
+        let (kind, name) = (owner.kind.to_lowercase(), &owner.name);
+        ensure!(kind != "pipeline", "it belongs to pipeline/{name}");
+        bail!(
+            "it belongs to {kind}/{name}; release it with: kubectl delete {kind} {name} --cascade=orphan"
+        );
+    }
+    let mut spec = old.spec.clone().unwrap_or_default();
+    ensure!(
+        spec.type_.as_deref() == Some("ClusterIP") && spec.cluster_ip.as_deref() != Some("None"),
+        "it is headless or not of type ClusterIP; change its selector yourself"
+    );
+    let resolved = resolve(pipeline, &Defaults::default()).map_err(|invalid| {
+        let problems = invalid
+            .problems
+            .iter()
+            .map(|it| format!("{}: {}", it.field, it.message));
+        anyhow!(problems.collect::<Vec<_>>().join("; "))
+    })?;
+    let desired =
+        render::service::additional(&resolved).find(|it| it.metadata.name == old.metadata.name);
+    let desired = desired.context("it is not in spec.services.additional")?;
+    let (before, after) = (ports(old), ports(&desired));
+    ensure!(
+        before.iter().any(|port| after.contains(port)),
+        "its clients use ports {before:?}, but the target serves {after:?}; check the target"
+    );
+    let routing = desired.spec.unwrap_or_default();
+    (spec.selector, spec.ports) = (routing.selector, routing.ports);
+    spec.publish_not_ready_addresses = None;
+    let mut new = old.clone();
+    (new.metadata.labels, new.spec) = (desired.metadata.labels, Some(spec));
+    Ok(new)
+}
+
+fn ports(service: &Service) -> Vec<i32> {
+    let ports = service
+        .spec
+        .iter()
+        .flat_map(|spec| spec.ports.iter().flatten());
+    ports.map(|port| port.port).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+    use crate::{
+        api::{PipelineSpec, ServiceTarget, label},
+        kubernetes::ownership::{Owner, Ownership},
+    };
+
+    fn taken_over(pointer: &str, value: Value) -> anyhow::Result<Service> {
+        let mut old = json!({
+            "metadata": { "name": "rfs-shop", "labels": { "app": "old" }, "ownerReferences": [] },
+            "spec": { "type": "ClusterIP", "clusterIP": "", "selector": { "app": "old" }, "ports": [{ "port": 26379 }] },
+        });
+        *old.pointer_mut(pointer).context("no such field")? = value;
+        let service = AdditionalService {
+            name: "rfs-shop".to_owned(),
+            target: ServiceTarget::Discovery,
+        };
+        let pipeline = Pipeline::new("shop", PipelineSpec::default());
+        rewritten(
+            &serde_json::from_value(old)?,
+            &extended(&pipeline, &[service.clone(), service]),
+        )
+    }
+
+    #[test]
+    fn a_service_keeps_its_ip_and_can_be_adopted() {
+        let service = taken_over("/spec/clusterIP", json!("10.0.0.9")).unwrap();
+        let owner = Owner {
+            pipeline: "shop",
+            uid: "1",
+        };
+        assert_eq!(owner.ownership(&service.metadata), Ownership::Lost);
+        let spec = service.spec.unwrap();
+        assert_eq!(spec.cluster_ip.as_deref(), Some("10.0.0.9"));
+        assert_eq!(
+            spec.selector,
+            Some(label::role_selector(
+                "shop",
+                label::Component::Duke,
+                label::ROLE_DUKE
+            ))
+        );
+    }
+
+    #[test]
+    fn a_service_that_would_not_work_is_refused() {
+        let owner =
+            json!([{ "apiVersion": "v1", "kind": "RedisFailover", "name": "shop", "uid": "2" }]);
+        for (pointer, value, remedy) in [
+            (
+                "/metadata/ownerReferences",
+                owner,
+                "redisfailover shop --cascade=orphan",
+            ),
+            ("/spec/clusterIP", json!("None"), "change its selector"),
+            ("/spec/type", json!("LoadBalancer"), "change its selector"),
+            ("/spec/ports/0/port", json!(6379), "check the target"),
+        ] {
+            let error = taken_over(pointer, value).unwrap_err().to_string();
+            assert!(error.contains(remedy), "{error}");
+        }
+    }
+}
