@@ -154,7 +154,7 @@ impl<'a> Sequence<'a> {
             let middle = low.midpoint(high);
             match self.readable_before(middle + 1).await? {
                 Some(header) if header.number() >= low && is_reached(&header) => {
-                    high = header.number()
+                    high = header.number();
                 }
                 _ => low = middle + 1,
             }

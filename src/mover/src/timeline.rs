@@ -149,7 +149,7 @@ impl Timeline {
                 let to = run.to.time.max(from);
                 match ranges.last_mut() {
                     Some(range) if is_continued && lowest[index - 1].is_some() => {
-                        range.to = to.max(range.to)
+                        range.to = to.max(range.to);
                     }
                     _ => ranges.push(Range { from, to }),
                 }

@@ -94,7 +94,7 @@ impl Cause {
             }
             Self::BackupNotFound => "Check the store's url and the name of the backup or file.",
             Self::TargetNotRecoverable => {
-                "Choose a target within a recoverable range, or restore a backup by its ID."
+                "Choose a time in a recoverable range, the time `latest`, or a backup."
             }
             Self::ObjectDamaged => {
                 "Restore another backup or an earlier time, or replace the object with an intact copy."
@@ -103,7 +103,7 @@ impl Cause {
                 "Use the server and operator versions that wrote the data, or later ones."
             }
             Self::LoadFailed => {
-                "Read the data pods' logs. They need enough memory and disk, and the source's server version, modules and number of databases."
+                "Read the data pods' logs. They need enough memory and disk, and the source's image version and `databases`."
             }
             Self::Interrupted => "Take another backup if the Job does not retry.",
             Self::Unknown => "Read the pod's log.",

@@ -121,7 +121,7 @@ impl Body {
                     break length;
                 }
                 End::Marker(marker) if buffer.ends_with(marker) => {
-                    self.end = End::After(buffer.len() - MARKER_BYTES)
+                    self.end = End::After(buffer.len() - MARKER_BYTES);
                 }
                 End::Marker(_) if is_full => break buffer.len() - MARKER_BYTES,
                 End::After(_) | End::Marker(_) => {

@@ -3,6 +3,7 @@
 //! `cargo testbed mover --bench` runs this in a release build. It prints tables and asserts only that the data arrived.
 
 use std::process::Command;
+use std::sync::LazyLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -14,16 +15,17 @@ use crate::bed::{Bed, server::Server, service};
 
 const VALUE_BYTES: usize = 1000;
 const BATCH: u32 = 100;
-const ROUNDS: usize = 3;
 const WRITES_PER_SECOND: u32 = 10_000;
 const ARCHIVE_SECONDS: u32 = 30;
 
 /// Writes incompressible values.
 fn write_batch(connection: &mut Connection, batch: u32) {
-    let (mut pipe, mut value) = (redis::pipe(), [0_u8; VALUE_BYTES]);
+    // Values repeat only after a megabyte, far beyond the window of LZF or LZ4.
+    static VALUES: LazyLock<Vec<[u8; VALUE_BYTES]>> =
+        LazyLock::new(|| rand::random_iter().take(1000).collect());
+    let mut pipe = redis::pipe();
     for key in batch * BATCH..(batch + 1) * BATCH {
-        rand::fill(&mut value);
-        pipe.set(key, value.as_slice());
+        pipe.set(key, VALUES[key as usize % VALUES.len()].as_slice());
     }
     pipe.exec(connection).unwrap();
 }
@@ -74,13 +76,14 @@ fn sync(bed: &Bed, port: u16) -> Duration {
     start.elapsed()
 }
 
-fn snapshot_row(bed: &Bed, label: &str) {
+/// Prints the medians.
+fn snapshot_row<const ROUNDS: usize>(bed: &Bed, label: &str) {
     let mut peak = 0;
     let rounds = [(); ROUNDS].map(|()| {
         let (cli, [uploaded, verified]) = (download(bed), back_up(bed, &mut peak));
-        let restorer = bed.start_restore(Target::LatestBackup);
-        let (plain, restored) = (sync(bed, bed.master.port), sync(bed, restorer.port()));
-        peak = peak.max(restorer.process.peak_mib().unwrap());
+        let mover = bed.start_restore(Target::LatestBackup);
+        let (plain, restored) = (sync(bed, bed.master.port), sync(bed, mover.port()));
+        peak = peak.max(mover.process.peak_mib().unwrap());
         [cli, uploaded, verified, plain, restored]
     });
     let [cli, uploaded, verified, plain, restored] = std::array::from_fn(|column| {
@@ -95,25 +98,33 @@ fn snapshot_row(bed: &Bed, label: &str) {
     );
 }
 
-#[test]
-#[ignore = "a benchmark"]
-fn backup_and_restore() {
+fn backup_and_restore<const ROUNDS: usize>(size: &str, keys: u32) {
+    let mut bed = bed();
+    // Both servers share one snapshot, which starts within a second of the later request.
+    bed.master
+        .run("CONFIG SET repl-diskless-sync-delay 5 repl-diskless-sync-max-replicas 2");
+    let mut connection = bed.master.connect().unwrap();
+    (0..keys / BATCH).for_each(|batch| write_batch(&mut connection, batch));
+    bed.replica.catch_up(&bed.master);
     println!(
         "\n| Data, store | `redis-cli --rdb` | Backup | With verification | Full sync | Restore | Peak memory |"
     );
     println!("|---|--:|--:|--:|--:|--:|--:|");
-    for (size, keys) in [("0.2 GB", 200_000), ("2 GB", 2_000_000)] {
-        let mut bed = bed();
-        // Both servers share one snapshot, which starts as soon as the second asks.
-        bed.master
-            .run("CONFIG SET repl-diskless-sync-delay 5 repl-diskless-sync-max-replicas 2");
-        let mut connection = bed.master.connect().unwrap();
-        (0..keys / BATCH).for_each(|batch| write_batch(&mut connection, batch));
-        bed.replica.catch_up(&bed.master);
-        snapshot_row(&bed, &format!("{size}, folder"));
-        bed.use_bucket();
-        snapshot_row(&bed, &format!("{size}, S3"));
-    }
+    snapshot_row::<ROUNDS>(&bed, &format!("{size}, folder"));
+    bed.use_bucket();
+    snapshot_row::<ROUNDS>(&bed, &format!("{size}, S3"));
+}
+
+#[test]
+#[ignore = "a benchmark"]
+fn small_backup_and_restore() {
+    backup_and_restore::<3>("0.2 GB", 200_000);
+}
+
+#[test]
+#[ignore = "a benchmark"]
+fn large_backup_and_restore() {
+    backup_and_restore::<1>("2 GB", 2_000_000);
 }
 
 #[test]
@@ -145,12 +156,12 @@ fn archive() {
     });
     archiver.catch_up(&bed.master);
     let (server, start) = (Server::start(""), Instant::now());
-    let restorer = bed.start_restore(Target::LatestTime);
-    restorer.fill(&server);
+    let mover = bed.start_restore(Target::LatestTime);
+    mover.fill(&server);
     let (replay, rate) = (start.elapsed().as_secs_f64(), writer.join().unwrap());
     assert_eq!(server.contents(), bed.master.contents());
     let [archiving, replaying] =
-        [&archiver.process, &restorer.process].map(|process| process.peak_mib().unwrap());
+        [&archiver.process, &mover.process].map(|process| process.peak_mib().unwrap());
     println!(
         "\n| Writes per second | Oldest write not stored | Archiver's memory | Replay | Restore's memory |\n|--:|--:|--:|--:|--:|"
     );

@@ -140,7 +140,7 @@ impl Server {
                 .incr("left", 1)
                 .incr("right", 1)
                 .exec(&mut connection)
-                .unwrap()
+                .unwrap();
         };
         write();
         thread::scope(|scope| {

@@ -45,5 +45,8 @@ impl Service {
 }
 
 fn copy(mut from: TcpStream, mut to: TcpStream) {
-    thread::spawn(move || io::copy(&mut from, &mut to).and(to.shutdown(Shutdown::Both)));
+    thread::spawn(move || {
+        io::copy(&mut from, &mut to).ok();
+        to.shutdown(Shutdown::Both)
+    });
 }
