@@ -85,7 +85,11 @@ impl Sizing {
             write_rate: memory.replication.write_rate(),
         };
         let before = now.seen.status.memory.unwrap_or_default();
-        let floor = now.wanted.backup.as_ref().map_or(0, super::backup::Request::backlog_floor);
+        let floor = now
+            .wanted
+            .backup
+            .as_ref()
+            .map_or(0, super::backup::Request::backlog_floor);
         let backlog = budget.backlog(positive(before.backlog_bytes).max(floor));
         let buffer = positive(before.replica_buffer_bytes);
         let buffer = budget.replica_buffer(buffer, has_overrun(now, memory));
@@ -254,7 +258,7 @@ fn safe_max_memory(now: &Situation<'_>, request: &Request, derived: u64) -> Opti
     }
     // Without any `maxmemory` the cache would grow until it is killed. The backlog takes an eighth at most.
     let needed = (usage.dataset / 7 * 8).next_multiple_of(MIB) + MIB;
-    present.or(Some(needed.min(request.usable(limit) / 10 * 9)))
+    present.or_else(|| Some(needed.min(request.usable(limit) / 10 * 9)))
 }
 
 /// Whether the group was created over existing volumes, whose data was written under another spec.
