@@ -16,12 +16,14 @@
 //! Proxies follow that soon only while an operator works, and a drain may take the operator, too. A pod that is being stopped
 //! would leave clients with nobody to come to. So it goes on round by round as long as clients come again, and says that it is
 //! ready meanwhile: proxies lead to a pod that is being deleted only on that condition.
-//! The relay of a running server also continues while clients return, because they would get `READONLY` from that server.
+//! The relay of a running server also continues while the Service routes here or clients return, because they would get
+//! `READONLY` from that server.
 
 mod address;
 mod greeting;
 mod late_clients;
 mod listener;
+mod service;
 mod switchover;
 mod tunnel;
 
@@ -56,6 +58,10 @@ const TIME_LIVING: Duration = Duration::from_secs(3);
 const ROUND: Duration = tunnel::LAST_ANSWER.saturating_add(Duration::from_millis(500));
 /// How long that goes on at most: for another operator to take over from one that died, and for proxies to follow.
 const LINGER_MAX: Duration = Duration::from_secs(15);
+/// How long the relay of a running server waits for the Service to route elsewhere.
+const SERVICE_TIMEOUT: Duration = Duration::from_mins(5);
+/// The interval between probes of the Service.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// From one question for the master to the next, while connections are passed on or a successor is awaited.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// The first of these pauses after the server was deposed; each is twice the one before.
@@ -100,6 +106,8 @@ struct Taken<'a> {
 #[derive(Debug)]
 pub struct Relay {
     address: Address,
+    /// `HOST:PORT` of the master's Service.
+    service: Option<String>,
     dukes: Dukes,
     /// Those that cannot be passed on.
     late: LateClients,
@@ -115,12 +123,14 @@ impl Relay {
     /// For the server of these settings, if it may lose its address.
     pub(crate) fn new(
         settings: &Settings,
+        service: Option<String>,
         dukes: Dukes,
         supervisor: &Arc<Supervisor>,
         metrics: &Arc<Metrics>,
     ) -> Option<Self> {
         Some(Self {
             address: Address::new(settings)?,
+            service,
             dukes,
             late: LateClients::new(settings),
             supervisor: Arc::clone(supervisor),
@@ -247,6 +257,10 @@ impl Relay {
 
     /// Passes connections on `until` then, and for another round while the last one had clients, unless the server waits to start.
     async fn serve(&self, listener: &mut Listener, mut until: Instant) {
+        tokio::select! {
+            never = listener.serve(&self.metrics) => never,
+            _ = timeout(SERVICE_TIMEOUT, self.wait_for_service(&mut until)) => {}
+        }
         let (latest, mut round) = (Instant::now() + LINGER_MAX, ROUND);
         loop {
             tokio::select! {
@@ -264,6 +278,20 @@ impl Relay {
             if until > end || !listener.end_round() {
                 return;
             }
+        }
+    }
+
+    /// Waits while the Service routes to this running server, and extends the first round accordingly. Disconnecting clients
+    /// before then would only bring them back here.
+    async fn wait_for_service(&self, until: &mut Instant) {
+        let stays = || self.supervisor.has_server() && self.lingers_until.get().is_none();
+        while let Some(host) = self.service.as_deref().filter(|_| stays()) {
+            sleep(PROBE_INTERVAL).await;
+            if !(stays() && service::routes_to(host, self.address.announced).await) {
+                return;
+            }
+            // Proxies on other nodes may be slower than the one on this node.
+            *until = Instant::now() + TIME_LIVING;
         }
     }
 

@@ -30,7 +30,7 @@ use crate::monitor::{Monitor, upstream::Upstream};
 use crate::readiness::{Knowledge, Replication, Role};
 use crate::recovery::Recovery;
 use crate::relay::{self, LateClients, Relay};
-use crate::settings::Settings;
+use crate::settings::{Environment, Settings};
 use crate::supervisor::Supervisor;
 
 mod early_exit;
@@ -84,6 +84,7 @@ struct Agent {
     lineage: Option<Arc<Keeper>>,
     recovery: Option<Recovery>,
     relay: Option<Arc<Relay>>,
+    is_ephemeral: bool,
 }
 
 /// Runs the server until the agent is told to stop or gives it up. Returns the server's exit code.
@@ -94,7 +95,7 @@ struct Agent {
 pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     let mut signals = Signals::hear()?;
     let pre_stop = PreStop::listen(settings.pre_stop.as_deref());
-    let agent = Agent::start(settings)?;
+    let agent = Agent::start(settings, Environment::read())?;
     let hook = tokio::select! {
         biased;
         () = signals.next() => None,
@@ -117,6 +118,9 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
                 drop(hook);
                 drop(timeout(SIGNAL_PATIENCE, signals.next()).await);
                 if is_replica {
+                    if agent.is_ephemeral && let Some(recovery) = &agent.recovery {
+                        Box::pin(recovery.skip_final_snapshot(&agent.link)).await;
+                    }
                     agent.make_way_if_promoted().await;
                 }
             },
@@ -144,7 +148,7 @@ pub async fn idle() -> io::Result<ExitCode> {
 
 impl Agent {
     /// Starts all that goes on beside the server.
-    fn start(settings: Settings) -> io::Result<Self> {
+    fn start(settings: Settings, environment: Environment) -> io::Result<Self> {
         let metrics = Arc::<Metrics>::default();
         let supervisor = Arc::new(Supervisor::new(&settings, Arc::clone(&metrics))?);
         let (server, users) = (&settings.server, &settings.users);
@@ -159,7 +163,9 @@ impl Agent {
         tokio::spawn(Users::new(&settings).run());
         let passwords = Arc::new(Passwords::new(users.clone()));
         let lineage = Keeper::new(&settings).map(Arc::new);
-        let relay = Relay::new(&settings, dukes.clone(), &supervisor, &metrics).map(Arc::new);
+        let service = environment.master_service;
+        let relay = Relay::new(&settings, service, dukes.clone(), &supervisor, &metrics);
+        let relay = relay.map(Arc::new);
         let endpoints = Endpoints {
             host: settings.announce_ip,
             monitor: Arc::clone(&monitor),
@@ -205,6 +211,7 @@ impl Agent {
             lineage,
             recovery,
             relay,
+            is_ephemeral: environment.is_ephemeral,
         })
     }
 
@@ -221,6 +228,11 @@ impl Agent {
             if known.was_followed {
                 let relay = self.wait_for_relay(Instant::now() + relay::TIME);
                 tokio::join!(self.report_exit(), relay);
+            }
+            if self.is_ephemeral
+                && let Some(recovery) = &self.recovery
+            {
+                Box::pin(recovery.discard_stale_snapshot()).await;
             }
         };
         let supervise = || self.supervisor.keep_running(&self.monitor, &after_end);

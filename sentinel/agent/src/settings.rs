@@ -11,6 +11,10 @@ use std::time::Duration;
 
 use thiserror::Error;
 
+pub(crate) use self::environment::Environment;
+
+mod environment;
+
 /// What the command line asks for.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Arguments {
@@ -161,6 +165,10 @@ Options:
   --tls-port PORT         The server's TLS port
   -h, --help              Print help
   -v, --version           Print the version
+
+Environment:
+  DUKE_AGENT_EPHEMERAL=true            Skip the final snapshot, and delete an outdated one, if another master has the data
+  DUKE_AGENT_MASTER_SERVICE=HOST:PORT  After a switchover, forward clients while this address still routes here
 
 Commands:
   install   Copy this program into FOLDER

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
@@ -20,6 +20,9 @@ use crate::settings::Settings;
 
 /// From one look at the server to the next while its role stays as it is.
 const PERIOD: Duration = Duration::from_secs(5);
+/// The first interval after a change of role, which doubles up to [`PERIOD`]. A replica with an AOF has no lineage until it has
+/// rewritten that file, shortly after its full sync.
+const FIRST_PERIOD: Duration = Duration::from_millis(50);
 /// Clients of `/lineage` read 4096 bytes at most, including the run ids.
 const PAGE_BYTES_MAX: usize = 3750;
 
@@ -34,6 +37,7 @@ pub struct Keeper {
     link: KeptLink,
     /// Whether the note was looked for.
     has_looked: AtomicBool,
+    backlog_start: AtomicU64,
     /// What is noted, with the offsets of the last look.
     known: Mutex<Option<Lineage>>,
     intact: Mutex<Intact>,
@@ -51,6 +55,7 @@ impl Keeper {
             folder: settings.data.clone()?,
             link: KeptLink::new(settings.server.clone(), settings.users.clone()),
             has_looked: AtomicBool::new(false),
+            backlog_start: AtomicU64::new(0),
             known: Mutex::default(),
             intact: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
@@ -65,12 +70,16 @@ impl Keeper {
         *self.known() = found.ok().flatten();
         self.has_looked.store(true, Ordering::Release);
         drop(turn);
+        let mut period = PERIOD;
         loop {
             let role = monitor.knowledge().role();
             self.look_and_note().await;
             let changed = monitor.wait_until(|knowledge| knowledge.role() != role);
             // If it does not change it is looked at all the same.
-            drop(timeout(PERIOD, changed).await);
+            period = match timeout(period, changed).await {
+                Ok(()) => FIRST_PERIOD,
+                Err(_) => (period * 2).min(PERIOD),
+            };
         }
     }
 
@@ -91,6 +100,11 @@ impl Keeper {
     /// The server has ended without being told to.
     pub(crate) fn after_crash(&self) {
         self.intact().lose();
+    }
+
+    /// The oldest offset in the server's backlog when it was last master or in sync. All servers have the same backlog size.
+    pub(crate) fn backlog_start(&self) -> u64 {
+        self.backlog_start.load(Ordering::Relaxed)
     }
 
     /// Drops the lineage of data files that are about to be removed.
@@ -145,6 +159,10 @@ impl Keeper {
         };
         if let Some(run_id) = Look::read(&info).and_then(|_| field(&info, "run_id")) {
             self.intact().find(process, run_id);
+            let start =
+                field(&info, "repl_backlog_first_byte_offset").and_then(|it| it.parse().ok());
+            self.backlog_start
+                .store(start.unwrap_or(0), Ordering::Relaxed);
         }
         let known = self.known().clone();
         match Lineage::after(known.as_ref(), &info) {
@@ -267,6 +285,7 @@ mod tests {
             ),
             folder: nowhere,
             has_looked: AtomicBool::new(false),
+            backlog_start: AtomicU64::new(0),
             known: Mutex::default(),
             intact: Mutex::default(),
             turn: tokio::sync::Mutex::default(),

@@ -16,10 +16,10 @@ const HEAD: u64 = 1024;
 
 /// A place in a stream of writes.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Position {
+pub(crate) struct Position {
     pub(super) stream: String,
     /// So many bytes of it come before.
-    pub(super) offset: u64,
+    pub(crate) offset: u64,
 }
 
 /// When a file was written last, if it is there.
@@ -34,7 +34,7 @@ pub(crate) fn begun(snapshot: &Path) -> Option<u64> {
 }
 
 /// Where in its stream of writes a snapshot was taken, if it names one.
-pub(super) fn position(snapshot: &Path) -> Option<Position> {
+pub(crate) fn position(snapshot: &Path) -> Option<Position> {
     let head = head(snapshot)?;
     let stream = str::from_utf8(after(&head, STREAM)?.get(..STREAM_LENGTH)?).ok()?;
     Some(Position {

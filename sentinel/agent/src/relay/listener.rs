@@ -20,7 +20,8 @@ use tracing::{debug, warn};
 
 use super::address::{Address, Port};
 use super::greeting::{self, Origin};
-use super::tunnel::{self, CHUNK, LAST_ANSWER};
+use super::service;
+use super::tunnel::{self, CHUNK, LAST_CLOSE};
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
@@ -169,7 +170,7 @@ impl Listener {
 impl Tunnels {
     /// Waits for them to end after the last round, and cuts those that take too long, or are left when it `is_late`.
     pub(super) async fn end(mut self, is_late: impl Future<Output = ()>) {
-        let ended = timeout(LAST_ANSWER, async {
+        let ended = timeout(LAST_CLOSE, async {
             while self.tasks.join_next().await.is_some() {}
         });
         tokio::select! {
@@ -209,6 +210,7 @@ async fn pass_on(
         () = cut(is_over.clone()) => return Ok(()),
     };
     match origin {
+        _ if said == service::PROBE => service::answer(client, shared.announced).await,
         Origin::Own => {
             let mut server = connect(port.inner).await?;
             server.write_all(&said).await?;

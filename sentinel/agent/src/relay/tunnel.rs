@@ -1,14 +1,20 @@
 //! One connection that is passed on, byte for byte.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, split};
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// How long requests that are under way in the end are waited for.
 pub(super) const LAST_ANSWER: Duration = Duration::from_secs(1);
+/// Subscribers are closed after all other clients, as in a Redis Sentinel failover. A Celery worker with `retry_on_timeout` hangs
+/// if its Pub/Sub connection closes before the one that waits for jobs.
+const SUBSCRIBER_DELAY: Duration = LAST_ANSWER.saturating_add(Duration::from_millis(100));
+/// How long after the last round the remaining connections are closed.
+pub(super) const LAST_CLOSE: Duration = SUBSCRIBER_DELAY.saturating_add(Duration::from_millis(100));
 /// Bytes that are read at a time, in each direction.
 pub(super) const CHUNK: usize = 4096;
 /// How long a server that has answered may say nothing until it is taken to have answered everything.
@@ -38,21 +44,48 @@ pub(super) async fn carry(
     let ((client, to_client), (server, mut to_server)) = (split(client), split(server));
     to_server.write_all(said).await?;
     let last = watch::Sender::new(Last::Waits);
+    let has_subscribed = AtomicBool::new(is_subscription(said));
+    let inspect = |request: &[u8]| {
+        has_subscribed.fetch_or(is_subscription(request), Ordering::Relaxed);
+    };
+    let round = async {
+        // Also when whoever could say so is gone.
+        drop(is_over.wait_for(|over| *over).await);
+        if has_subscribed.load(Ordering::Relaxed) {
+            sleep(SUBSCRIBER_DELAY).await;
+        }
+    };
     let asks = async {
         tokio::select! {
-            ended = pump(client, to_server, [Last::Waits; 2], &last) => ended,
-            // Also when whoever could say so is gone.
-            () = async { drop(is_over.wait_for(|over| *over).await) } => {
+            ended = pump(client, to_server, [Last::Waits; 2], &last, inspect) => ended,
+            () = round => {
                 drop(timeout(LAST_ANSWER, quiet(last.subscribe())).await);
                 Err(io::ErrorKind::ConnectionAborted.into())
             }
         }
     };
-    let answers = pump(server, to_client, [Last::Waits, Last::Answered], &last);
+    let answers = pump(
+        server,
+        to_client,
+        [Last::Waits, Last::Answered],
+        &last,
+        |_| {},
+    );
     match tokio::try_join!(asks, answers) {
         Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => Ok(()),
         ended => ended.map(drop),
     }
+}
+
+/// Whether these bytes begin with a command that subscribes. Under TLS they never do.
+fn is_subscription(request: &[u8]) -> bool {
+    // The array's length and the name's length come first.
+    let name = request.split(|byte| *byte == b'\n').nth(2);
+    let name = name.unwrap_or_default().trim_ascii_end();
+    let commands = ["subscribe", "psubscribe", "ssubscribe"];
+    commands
+        .iter()
+        .any(|it| name.eq_ignore_ascii_case(it.as_bytes()))
 }
 
 /// Passes on what comes, and notes what happened before and after each part has arrived.
@@ -61,6 +94,7 @@ async fn pump(
     mut to: impl AsyncWrite + Unpin,
     [before, after]: [Last; 2],
     last: &watch::Sender<Last>,
+    inspect: impl Fn(&[u8]),
 ) -> io::Result<()> {
     let mut chunk = [0; CHUNK];
     loop {
@@ -68,6 +102,7 @@ async fn pump(
         let Some(bytes @ [_, ..]) = chunk.get(..read) else {
             return to.shutdown().await;
         };
+        inspect(bytes);
         last.send_replace(before);
         to.write_all(bytes).await?;
         last.send_replace(after);
@@ -124,11 +159,27 @@ mod tests {
         let mut scene = scene("GET a");
         assert_eq!(heard(&mut scene.server, 5).await, "GET a");
         scene.over.send_replace(true);
-        tokio::time::sleep(QUIET * 10).await;
+        sleep(QUIET * 10).await;
         assert!(!scene.carried.is_finished());
         scene.server.write_all(b"value").await.unwrap();
         assert_eq!(heard(&mut scene.client, 5).await, "value");
         assert!(scene.carried.await.unwrap().is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_subscriber_is_closed_after_a_blocked_client() {
+        let (blocked, mut subscriber) = (scene("BRPOP jobs 0"), scene(""));
+        let request = b"*2\r\n$10\r\nPSUBSCRIBE\r\n$1\r\na\r\n";
+        subscriber.client.write_all(request).await.unwrap();
+        heard(&mut subscriber.server, request.len()).await;
+        subscriber.server.write_all(b"ok").await.unwrap();
+        let started = tokio::time::Instant::now();
+        subscriber.over.send_replace(true);
+        blocked.over.send_replace(true);
+        blocked.carried.await.unwrap().unwrap();
+        assert!(!subscriber.carried.is_finished());
+        subscriber.carried.await.unwrap().unwrap();
+        assert!(started.elapsed() < LAST_CLOSE);
     }
 
     #[tokio::test(start_paused = true)]

@@ -59,6 +59,8 @@ pub(crate) struct Pod<'a> {
     pub(crate) lines: &'a str,
     /// Further options of the agent.
     pub(crate) options: &'a [&'a str],
+    /// The agent's environment variables, as `NAME=VALUE`.
+    pub(crate) variables: &'a [&'a str],
     /// What starts the server.
     pub(crate) command: &'a [&'a str],
 }
@@ -74,6 +76,7 @@ impl<'a> Pod<'a> {
             dukes: free_port(),
             lines: "",
             options: &[],
+            variables: &[],
             command: &["redis-server", CONFIGURATION],
         }
     }
@@ -98,7 +101,8 @@ impl<'a> Pod<'a> {
         );
         let options: Vec<&str> = options.split(' ').collect();
         let words = [&options, self.options, &["--"], &WITH_PARENT, self.command].concat();
-        let mut agent = Process::start(name, port, env!("CARGO_BIN_EXE_duke-agent"), &words);
+        let words = [self.variables, &[env!("CARGO_BIN_EXE_duke-agent")], &words].concat();
+        let mut agent = Process::start(name, port, "env", &words);
         (agent.ip, agent.server) = (*ip, (*ip, server).into());
         agent
     }

@@ -11,10 +11,12 @@ use crate::duke::Duke;
 use crate::fill;
 use crate::port::free_port;
 use crate::process::{PATIENCE, Pod, Process, answer, folder, send, wait_for};
+use crate::supervision::hook;
 
 const RDB: &str = "save 3600 1\n";
 const AOF: &str = "appendonly yes\n";
 const KEYS: u32 = 100;
+const EPHEMERAL: &[&str] = &["DUKE_AGENT_EPHEMERAL=true"];
 
 /// The pod under test and its peer, which starts as the master.
 struct Group {
@@ -28,12 +30,17 @@ struct Group {
 
 impl Group {
     fn start(name: &str, lines: &str) -> Self {
+        Self::start_with(name, lines, &[])
+    }
+
+    fn start_with(name: &str, lines: &str, variables: &'static [&'static str]) -> Self {
         let duke = Duke::start(0, 0, 0);
         let common = "repl-ping-replica-period 3600\nrepl-timeout 7200\nbusy-reply-threshold 20\n";
         let pod = Pod {
             dukes: duke.port,
             lines: format!("{common}{lines}replicaof 127.0.0.1 1\n").leak(),
-            options: &["--data", "."],
+            options: &["--data", ".", "--pre-stop", "hook"],
+            variables,
             ..Pod::named(name.to_owned().leak())
         };
         let peer = Pod {
@@ -319,6 +326,57 @@ fn a_clean_restart_needs_only_a_partial_resync() {
             group.has_keys(keys);
             assert!(group.agent.info().contains("aof_enabled:1"));
         }
+    }
+}
+
+#[test]
+fn the_final_snapshot_is_skipped_only_on_ephemeral_storage_beside_a_healthy_master() {
+    for case in ["skipped", "volume", "last-copy", "reboot", "directive"] {
+        let variables = if case == "volume" { &[] } else { EPHEMERAL };
+        let lines = match case {
+            "directive" => "shutdown-on-sigterm save\n",
+            _ => RDB,
+        };
+        let mut group = Group::start_with(&format!("final-{case}"), lines, variables);
+        if case == "last-copy" {
+            group.peer.kill();
+        }
+        if case != "reboot" {
+            assert!(hook(&group.agent).wait().unwrap().success());
+        }
+        group.stop();
+        let log = group.agent.log();
+        let has_saved = log.contains("Saving the final RDB snapshot");
+        assert_eq!(has_saved, case != "skipped", "{case}: {log}");
+    }
+}
+
+#[test]
+fn a_crashed_server_drops_an_ephemeral_snapshot_only_if_it_needs_a_full_sync_anyway() {
+    for case in ["dropped", "volume", "last-copy", "recent"] {
+        let variables = if case == "volume" { &[] } else { EPHEMERAL };
+        let name = format!("stale-{case}");
+        let mut group = Group::start_with(&name, "repl-backlog-size 16kb\n", variables);
+        assert_eq!(group.agent.ask(&["SAVE"]), Some(Frame::ok()));
+        let keys = if case == "recent" { KEYS + 1 } else { 10_000 };
+        fill(&group.peer, keys);
+        group.has_keys(keys);
+        let info = group.agent.info();
+        let (_, rest) = info.split_once("master_repl_offset").unwrap();
+        let (offset, page) = (
+            rest.lines().next().unwrap(),
+            group.agent.with_ticket("/lineage"),
+        );
+        wait_for("the agent to see the offset", || {
+            group.agent.get(&page).1.contains(offset)
+        });
+        if case == "last-copy" {
+            group.peer.kill();
+        }
+        group.agent.kill_server();
+        group.has_keys(if case == "dropped" { 0 } else { KEYS });
+        let is_kept = group.agent.folder.join("dump.rdb").exists();
+        assert_eq!(is_kept, case != "dropped", "{case}");
     }
 }
 

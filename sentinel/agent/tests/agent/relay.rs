@@ -552,6 +552,44 @@ fn clients_of_a_slow_service_are_relayed_again_and_never_stay_on_a_replica() {
 }
 
 #[test]
+fn the_relay_lasts_while_the_service_routes_to_the_former_master() {
+    let service = TcpListener::bind("127.0.0.1:0").unwrap();
+    service.set_nonblocking(true).unwrap();
+    let variable = format!(
+        "DUKE_AGENT_MASTER_SERVICE={}",
+        service.local_addr().unwrap()
+    );
+    let scene = scene_of(Pod {
+        variables: &[&variable],
+        ..Pod::named("stale-service")
+    });
+    let route_probe = |target: &Process| {
+        wait_for("a probe", || {
+            let Ok((mut probe, _)) = service.accept() else {
+                return false;
+            };
+            let (mut backend, mut request) = (TcpStream::connect(target.server).unwrap(), [0; 64]);
+            let length = probe.read(&mut request).unwrap();
+            backend.write_all(&request[..length]).unwrap();
+            std::io::copy(&mut backend, &mut probe).unwrap();
+            true
+        });
+    };
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.move_master();
+    scene.agent.logs("relaying clients");
+    let mut client = TcpStream::connect(scene.agent.server).unwrap();
+    // With a probe every two seconds, this outlasts the 15 s limit on rounds.
+    for _ in 0..8 {
+        route_probe(&scene.agent);
+        assert_eq!(ask(&mut client, &["SET", "a", "1"]), Some(Frame::ok()));
+    }
+    route_probe(&scene.successor);
+    assert_eq!(answer(PATIENCE, &mut client), None);
+    scene.agent.logs("the remaining clients");
+}
+
+#[test]
 fn a_large_master_is_reported_when_it_begins_to_exit() {
     // The wrapper neither exits nor reaps the server, so only the early sign can cause a report.
     let script = "setpriv --pdeathsig KILL redis-server it.conf & exec sleep 600";

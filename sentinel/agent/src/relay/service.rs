@@ -1,0 +1,37 @@
+//! Detects whether the master's Service still routes to this pod.
+//!
+//! The agent cannot distinguish a client of that Service from one that reads from this replica on purpose. So it connects to the
+//! Service itself. A relay answers the probe with its own address, and a server closes the connection.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// Servers accept `QUIT` without a login and ignore its arguments.
+pub(super) const PROBE: &[u8] = b"QUIT duke-agent-probe\r\n";
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// Longer than any socket address.
+const REPLY_BYTES_MAX: u64 = 128;
+
+/// Whether a new connection to `service` reaches the relay at `announced`, which must be serving meanwhile.
+pub(super) async fn routes_to(service: &str, announced: SocketAddr) -> bool {
+    let reply = timeout(TIMEOUT, probe(service)).await;
+    matches!(reply, Ok(Ok(reply)) if reply == announced.to_string())
+}
+
+/// Replies to a [`PROBE`].
+pub(super) async fn answer(stream: &mut TcpStream, announced: SocketAddr) -> io::Result<()> {
+    stream.write_all(announced.to_string().as_bytes()).await
+}
+
+async fn probe(service: &str) -> io::Result<String> {
+    let (mut stream, mut reply) = (TcpStream::connect(service).await?, String::new());
+    stream.write_all(PROBE).await?;
+    let mut stream = stream.take(REPLY_BYTES_MAX);
+    stream.read_to_string(&mut reply).await?;
+    Ok(reply)
+}
