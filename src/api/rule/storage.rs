@@ -26,14 +26,14 @@ pub fn claim_kind_is_fixed() -> Rule {
 /// The claim template keeps its name, by which pods find their PVCs.
 #[must_use]
 pub fn claim_is_fixed() -> Rule {
-    let [new, old] = ["self", "oldSelf"]
-        .map(|data| format!("{data}.?storage.?persistentVolumeClaim.?metadata.?name"));
+    let [new, old] = ["self", "oldSelf"].map(|data| {
+        format!(
+            "({data}.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() ? \
+             {data}.storage.persistentVolumeClaim.metadata.name : 'data')"
+        )
+    });
     let had_claims = has_claims("oldSelf");
-    Rule::new(format!(
-        "!{had_claims} || {new} == {old} || \
-         ({new}.orValue('data') == 'data' && {old}.orValue('data') == 'data')"
-    ))
-    .message(
+    Rule::new(format!("!{had_claims} || {new} == {old}")).message(
         "spec.pipeline.storage.persistentVolumeClaim.metadata.name: cannot be changed; revert it",
     )
 }
@@ -43,10 +43,10 @@ pub(crate) fn volumes_do_not_shrink() -> Rule {
     let [(has_new, new), (has_old, old)] = ["self", "oldSelf"].map(|object| {
         let data = format!("{object}.spec.pipeline");
         let short = format!("{data}.storage.size");
-        let long = format!("{data}.storage.persistentVolumeClaim.spec.resources.requests.storage");
+        let long = format!("{data}.storage.persistentVolumeClaim.spec.resources.requests['storage']");
         (
             format!(
-                "has({data}) && {} && (has({short}) || (type({long}) == string && isQuantity({long})))",
+                "has({data}) && {} && (has({short}) || (type({long}) in [string] && isQuantity({long})))",
                 has_claims(&data)
             ),
             format!("(has({short}) ? quantity({short}) : quantity({long}))"),

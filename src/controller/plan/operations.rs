@@ -123,7 +123,7 @@ impl Operations {
             self.unfinished.get_or_insert((Reason::Blocked, why));
         }
         // The pod would come back with the former storage, and be replaced again.
-        if self.successor.is_some() && !self.steps.is_empty() && roll.next(now).is_some() {
+        if self.successor.is_some() && roll.next(now).is_some_and(|pod| pod.facts.ready) {
             return Roll::Waiting("the StatefulSet is being updated".to_owned());
         }
         roll

@@ -15,7 +15,8 @@ use crate::{
 pub(super) mod template;
 
 /// Why the volume of a single data pod is not replaced.
-pub(super) const ONLY_VOLUME: &str = "the only data pod would lose its data with its volume; set spec.pipeline.replicas to 2 during the change";
+pub(super) const ONLY_VOLUME: &str = "the only data pod would lose its data with its volume; \
+     set spec.pipeline.replicas to 2 during the change";
 /// How long a kubelet has to grow a mounted file system. It checks each pod at least every 90 seconds.
 const ONLINE_EXPANSION: SignedDuration = SignedDuration::from_mins(2);
 /// How long a new pod's PVC may take to reach the operator's cache.

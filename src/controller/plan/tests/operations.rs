@@ -194,7 +194,7 @@ fn other_changes_replace_the_pods() {
         let mut to = limited("2Gi");
         to["pipeline"][field] = value;
         changing(&limited("1Gi"), &to, |model| {
-            assert_settles(model, ROLLED, READY)
+            assert_settles(model, ROLLED, READY);
         });
     }
 }
