@@ -30,8 +30,9 @@ pub const CREDENTIALS: [(&str, &str); 2] = [
 const PACKAGE: &str = "seaweedfs=4.18";
 /// The server's components, on consecutive ports.
 const PARTS: [&str; 4] = ["s3", "master", "volume", "filer"];
-/// How far above its port each component serves gRPC.
-const GRPC: u16 = 10_000;
+/// How far above its port each component serves gRPC. With the default of 10,000 the master redirects
+/// the others to itself, and a race in that reconnection can leave it in a busy loop.
+const GRPC: u16 = 9000;
 
 /// Runs until it is dropped.
 #[derive(Debug)]
@@ -85,12 +86,12 @@ impl S3 {
                 address,
             ])
             .args(["-volume.max=64", "-volume.minFreeSpace=100MiB"])
-            .args(
-                PARTS
-                    .iter()
-                    .zip(port..)
-                    .map(|(part, port)| format!("-{part}.port={port}")),
-            )
+            .args(PARTS.iter().zip(port..).flat_map(|(part, port)| {
+                [
+                    format!("-{part}.port={port}"),
+                    format!("-{part}.port.grpc={}", port + GRPC),
+                ]
+            }))
             .arg("-dir")
             .arg(folder.path())
             .arg("-s3.config")

@@ -86,8 +86,8 @@ async fn one_command_undoes_a_flush_after_two_failovers() -> Result<()> {
     group
         .change(&json!({ "backup": { "store": store, "continuous": {} } }))
         .await?;
-    group.says(&PROTECTED, SETTLE).await?;
     group.settled().await?;
+    group.says(&PROTECTED, SETTLE).await?;
     populate(&group).await?;
     let writer = group.writes_by_sentinel(100).await?;
     for _ in 0..2 {
@@ -281,7 +281,10 @@ async fn a_scheduled_backup_to_a_volume_needs_no_operator() -> Result<()> {
     let before = contents(&group, "demo", "*").await?;
     group.delete().await?;
 
-    let restore = |rdb: &str| json!({ "pipeline": { "replicas": 1 }, "duke": { "replicas": 1 }, "bootstrap": { "store": store, "rdb": rdb } });
+    let restore = |rdb: &str| {
+        let bootstrap = json!({ "store": store, "rdb": rdb });
+        json!({ "pipeline": { "replicas": 1 }, "duke": { "replicas": 1 }, "bootstrap": bootstrap })
+    };
     group.change(&restore("owner.json")).await?;
     group
         .says(&["Restored=False ObjectDamaged"], SETTLE)
