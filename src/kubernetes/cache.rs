@@ -171,14 +171,14 @@ where
                     }),
                     Err(error) if is_refusal(&error) => {
                         if refusal_logged.is_none_or(|at| at.elapsed() >= REFUSAL_LOG_INTERVAL) {
- refusal_logged = Some(Instant::now());
-tracing::error!(
-                            kind = %K::kind(&()), %error,
-                            "watch is forbidden; apply the Role or ClusterRole of this operator version"
-                        );
+                            refusal_logged = Some(Instant::now());
+                            tracing::error!(
+                                kind = %K::kind(&()), %error,
+                                "watch is forbidden; apply the Role or ClusterRole of this operator version"
+                            );
+                        }
                         next_pause = REFUSAL_PAUSE_MAX.min(next_pause + Duration::from_secs(1));
                         pause = Some(next_pause);
-}
                         None
                     }
                     Err(error) => {

@@ -37,7 +37,7 @@ const START_MAX: Duration = Duration::from_mins(5);
 
 pub(super) async fn run(cluster: &Cluster, command: BackupCommand) -> anyhow::Result<()> {
     match command {
-        BackupCommand::Backup { name, no_wait } => back_up(cluster, &name, no_wait).await,
+        BackupCommand::Backup { name, no_wait } => Box::pin(back_up(cluster, &name, no_wait)).await,
         BackupCommand::Backups { name, all, output } => list::run(cluster, name, all, output).await,
         BackupCommand::Restore(arguments) => Box::pin(restore::run(cluster, &arguments)).await,
     }

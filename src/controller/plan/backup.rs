@@ -68,7 +68,7 @@ pub(super) fn settle(
     if let Some((request, stored)) = request.zip(status.backup.as_mut())
         && !request.is_hibernated
     {
-        let archive = Archive::observe(now, request, stored);
+        let archive = Archive::observe(now, request, stored, memory);
         let backups = Backups::observe(now, request, stored);
         steps = backups.steps(archive.as_ref(), changes);
         verdicts.push(backups.verdict(memory));

@@ -3,7 +3,9 @@
 use std::fs;
 
 use anyhow::{Context as _, bail};
+use jiff::{SignedDuration, Timestamp};
 use kube::{ResourceExt as _, api::PostParams};
+use pipeline_mover_api::Cause;
 use serde_json::Value;
 
 use super::{POLL, Progress, note, require_backups};
@@ -59,7 +61,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: &RestoreArguments) -> anyh
     }
     let mut progress = Progress::new();
     loop {
-        match state(&cluster.get(&name).await?)? {
+        match state(&cluster.get(&name).await?, Timestamp::now())? {
             State::Running(message) => progress.show(message),
             State::Done(message) => {
                 let service = new.names().data();
@@ -116,7 +118,8 @@ fn derive(
     let has_lost = condition::holds(&status.conditions, ConditionType::DataLost) == Some(true);
     if has_lost && is_newest && arguments.to_time.is_none() {
         bail!(
-            "pipeline/{original} lost data, so its newest backup may lack it too; choose --to-time or --backup from: kubectl pipeline backups {original}"
+            "pipeline/{original} lost data, so its newest backup may lack it too; \
+             choose --to-time or --backup from: kubectl pipeline backups {original}"
         );
     }
     // The default image may have changed to one that cannot read the data.
@@ -169,21 +172,36 @@ enum State {
     Done(String),
 }
 
+/// Whether to keep waiting. The progress shows the condition's message meanwhile.
+fn may_pass(reason: &str, pipeline: &Pipeline, now: Timestamp) -> bool {
+    if reason == Cause::TargetNotRecoverable.reason() {
+        // The archive of an idle group advances only once a minute.
+        let bootstrap = pipeline.spec.bootstrap.as_ref();
+        let target = bootstrap.and_then(|it| it.time.as_ref()?.parse::<Timestamp>().ok());
+        return target
+            .is_some_and(|it| now.duration_since(it).abs() < SignedDuration::from_mins(2));
+    }
+    let passing = [
+        Reason::Restoring,
+        Reason::PodsStuck,
+        Reason::Mover(Cause::StoreUnavailable),
+    ];
+    passing.map(Reason::as_str).contains(&reason)
+}
+
 /// How far the restore is. Fails if it needs a correction.
-fn state(pipeline: &Pipeline) -> anyhow::Result<State> {
+fn state(pipeline: &Pipeline, now: Timestamp) -> anyhow::Result<State> {
     let name = pipeline.name_any();
     let find = |kind: ConditionType| {
         let mut all = pipeline.status.as_ref()?.conditions.iter();
         all.find(|it| it.type_ == kind.as_str())
     };
     let (restored, ready) = (find(ConditionType::Restored), find(ConditionType::Ready));
-    // Pods can be unschedulable for a while, as when a node is being added.
-    let passing = [Reason::Restoring, Reason::PodsStuck].map(Reason::as_str);
     let mut checked = find(ConditionType::SpecAccepted)
         .into_iter()
         .chain(restored);
     if let Some(it) =
-        checked.find(|it| it.status == "False" && !passing.contains(&it.reason.as_str()))
+        checked.find(|it| it.status == "False" && !may_pass(&it.reason, pipeline, now))
     {
         bail!(
             "{}: {}\npipeline/{name} serves no data and keeps retrying. Fix the cause, or run: kubectl delete pipeline {name}",
@@ -249,8 +267,8 @@ status: { image: 'redis:7.4.1' }
     #[test]
     fn bad_input_is_refused_before_anything_is_created() {
         for (line, complaint) in [
-            ("shop --to-time noon", "spec.bootstrap.time"),
-            ("shop --before-flush=1", "spec.bootstrap.before"),
+            ("shop --to-time noon", "spec.bootstrap: time"),
+            ("shop --before-flush=1", "spec.bootstrap: before"),
             ("shop --before-flush --backup latest", "cannot be used with"),
             ("shop --into Shop", "metadata.name"),
             ("cart", "no such Pipeline"),
@@ -269,6 +287,17 @@ status: { image: 'redis:7.4.1' }
         assert!(error.to_string().contains("--to-time"), "{error}");
         arguments.backup = Some("latest".to_owned());
         derive(&source, &arguments).unwrap();
+    }
+
+    #[test]
+    fn the_command_waits_only_for_a_target_that_the_archive_is_about_to_reach() {
+        let new = restored("shop --to-time 2027-01-01T12:00:00Z").unwrap();
+        let new = serde_json::from_value(new).unwrap();
+        for (now, waits) in [("11:00", false), ("12:01", true), ("12:03", false)] {
+            let now = format!("2027-01-01T{now}:00Z").parse().unwrap();
+            assert_eq!(may_pass("TargetNotRecoverable", &new, now), waits);
+            assert!(!may_pass("ObjectDamaged", &new, now));
+        }
     }
 
     #[test]

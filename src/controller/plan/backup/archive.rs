@@ -7,16 +7,16 @@ use super::{Request, verdict};
 use crate::{
     api::{
         BackupStatus,
-        condition::{ConditionType, Reason, Verdict},
+        condition::{self, ConditionType, Reason, Verdict},
         mover::Task,
     },
-    controller::{observe::mover::MoverPod, plan::situation::Situation},
+    controller::{memory::Memory, observe::mover::MoverPod, plan::situation::Situation},
 };
 
 /// How far the archive may lag beyond its interval. It covers a failover.
 const TOLERANCE_MILLIS: u64 = 30_000;
-/// How long a new pod may take to serve its status.
-const START: SignedDuration = SignedDuration::from_secs(30);
+/// How long a new or busy pod may take to serve its status.
+const PATIENCE: SignedDuration = SignedDuration::from_secs(30);
 
 pub(super) struct Archive {
     pub(super) verdict: Verdict,
@@ -30,6 +30,7 @@ impl Archive {
         now: &Situation<'_>,
         request: &Request,
         stored: &mut BackupStatus,
+        memory: &mut Memory,
     ) -> Option<Self> {
         let Some(interval) = request.interval_seconds else {
             stored.set_archive(&[], &[], false);
@@ -38,12 +39,21 @@ impl Archive {
         let pod = now.seen.mover(Task::Archive);
         let pod = pod.filter(|pod| pod.store.as_ref() == Some(&request.store));
         let Some(status) = pod.and_then(MoverPod::status::<Status>) else {
+            let is_recent = |seen: Timestamp| now.seen.time.duration_since(seen) < PATIENCE;
+            let before = condition::holds(&now.seen.status.conditions, ConditionType::Archiving);
+            let is_brief = pod.is_some() && memory.archiver_seen.is_some_and(is_recent);
+            let state = match before {
+                Some(true) if is_brief => working(),
+                _ if is_brief => starting(),
+                _ => silence(now),
+            };
             return Some(Self {
-                verdict: verdict(ConditionType::Archiving, silence(now)),
+                verdict: verdict(ConditionType::Archiving, state),
                 needs_backup_since: None,
             });
         };
-        let verdict = verdict(ConditionType::Archiving, state(now, &status, interval));
+        memory.archiver_seen = Some(now.seen.time);
+        let verdict = verdict(ConditionType::Archiving, state(&status, interval));
         // An archiver that has not read the store yet has empty lists.
         if status.stored.is_some() || !status.ranges.is_empty() {
             let is_growing = verdict.reason == Reason::AsWanted;
@@ -57,8 +67,12 @@ impl Archive {
     }
 }
 
+fn working() -> (Reason, String) {
+    (Reason::AsWanted, "writes are being archived".to_owned())
+}
+
 fn starting() -> (Reason, String) {
-    (Reason::NotYet, "the archiver is starting".to_owned())
+    (Reason::NotYet, "waiting for the archiver".to_owned())
 }
 
 fn silence(now: &Situation<'_>) -> (Reason, String) {
@@ -69,7 +83,7 @@ fn silence(now: &Situation<'_>) -> (Reason, String) {
     let pod = pod
         .filter(|it| it.answer.given().is_none())
         .map(|it| &it.facts);
-    let running = pod.filter(|it| it.ready && it.has_been_so_for(START, now.seen.time));
+    let running = pod.filter(|it| it.ready && it.has_been_so_for(PATIENCE, now.seen.time));
     running.map_or_else(starting, |pod| {
         let message = format!(
             "{} does not respond; check that the operator can reach its port {STATUS_PORT}",
@@ -79,12 +93,19 @@ fn silence(now: &Situation<'_>) -> (Reason, String) {
     })
 }
 
-fn state(now: &Situation<'_>, status: &Status, interval: u16) -> (Reason, String) {
+fn state(status: &Status, interval: u16) -> (Reason, String) {
     let is_behind = status.lag_millis > u64::from(interval) * 1000 + TOLERANCE_MILLIS;
     let may_pass =
         |failure: &Failure| matches!(failure.cause, Cause::NoReplica | Cause::ServerUnavailable);
     if let Some(failure) = (status.failure.as_ref()).filter(|it| is_behind || !may_pass(it)) {
-        return failed(now, failure);
+        // A new group can take long to have a replica, above all during a restore.
+        let is_new = may_pass(failure) && status.stored.is_none() && status.ranges.is_empty();
+        let reason = if is_new {
+            Reason::NotYet
+        } else {
+            Reason::Mover(failure.cause)
+        };
+        return (reason, failure.to_string());
     }
     if is_behind {
         let message = "the archive is more than 30 seconds late; check the store's latency and the \
@@ -99,17 +120,5 @@ fn state(now: &Situation<'_>, status: &Status, interval: u16) -> (Reason, String
     if status.needs_backup_since.is_some() || status.ranges.is_empty() {
         return starting();
     }
-    (Reason::AsWanted, "writes are being archived".to_owned())
-}
-
-/// Keeps the first message of a lasting failure, because those of retries differ in request IDs and timings.
-fn failed(now: &Situation<'_>, failure: &Failure) -> (Reason, String) {
-    let reason = Reason::Mover(failure.cause);
-    let pod = now.seen.mover(Task::Archive);
-    let prefix = pod.map_or_else(String::new, |pod| format!("{}: ", pod.facts.name));
-    let mut conditions = now.seen.status.conditions.iter();
-    let same =
-        conditions.find(|it| it.reason == reason.as_str() && it.message.starts_with(&prefix));
-    let message = same.map_or_else(|| format!("{prefix}{failure}"), |it| it.message.clone());
-    (reason, message)
+    working()
 }

@@ -223,6 +223,13 @@ fn a_scheduled_backup_is_overdue_after_an_hour() {
 fn a_backup_follows_the_start_of_the_archive_and_each_gap() {
     let scene = &mut scene(true);
     assert!(!starts(scene));
+    let failure = json!({ "cause": "NoReplica", "message": "" });
+    archiver(
+        scene,
+        &json!({ "failure": failure, "lagMillis": 90_000, "ranges": [] }),
+    );
+    assert_eq!(reason(scene, "Archiving"), "NotYet");
+    assert!(!starts(scene));
     for since in [950, 980] {
         archiver(scene, &json!({ "needsBackupSince": at(since) }));
         assert_eq!(reason(scene, "Archiving"), "AwaitingBackup");
@@ -250,6 +257,18 @@ fn the_archive_tolerates_a_failover_and_reports_lasting_problems() {
         let range = scene.plan().status.backup.unwrap().recoverable.remove(0);
         assert_eq!(range.from.0.as_second(), 501);
         assert_eq!(range.to.is_none(), expected == "AsWanted");
+    }
+}
+
+#[test]
+fn one_missed_answer_of_the_archiver_is_not_reported() {
+    let scene = &mut scene(true);
+    archiver(scene, &json!({}));
+    record(scene);
+    scene.seen.movers[0].answer = Answer::NotAsked;
+    for (second, expected) in [(1005, "AsWanted"), (1031, "Unobserved")] {
+        scene.seen.time = at(second);
+        assert_eq!(reason(scene, "Archiving"), expected);
     }
 }
 
