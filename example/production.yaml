@@ -1,8 +1,7 @@
 # A production group: a password, TLS, AOF on a PVC per data pod, separate nodes and monitoring. The
 # Secret pipeline-shop-binding holds the addresses, password and CA for applications.
 #
-# Needs three nodes and a default StorageClass. To use another class, set storageClassName before
-# you apply this: the PVC template cannot be changed later.
+# Needs three nodes and a default StorageClass. To use another class, set storageClassName.
 #
 # Remove `monitoring` if the Prometheus Operator is not installed or the chart monitors all groups.
 apiVersion: kubernetes.lol/v1

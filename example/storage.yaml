@@ -1,4 +1,4 @@
-# AOF on a PVC per data pod. The PVC template cannot be changed later.
+# AOF on a PVC per data pod. You can raise the size and change the class later.
 #
 # Unless keepAfterDeletion is false, the PVCs outlive the Pipeline, and a new Pipeline with the same
 # name loads their data.

@@ -11,8 +11,11 @@ pub mod cert_manager;
 pub mod condition;
 pub mod crd;
 pub mod directive;
+pub(crate) mod external;
+pub(crate) mod follow;
 pub mod image;
 pub mod label;
+pub(crate) mod mover;
 pub mod names;
 pub mod prometheus;
 pub(crate) mod quantity;
@@ -34,7 +37,11 @@ pub use crd::crd_yaml;
 pub use spec::{
     DataSpec, DukeSpec, Durability, ExporterSpec, Pipeline, PipelineSpec, PullPolicy,
     auth::{AuthSpec, Discovery},
+    backup::{BackupSpec, ContinuousSpec},
     binding::BindingSpec,
+    external::{Expose, ExternalSpec, ExternalType},
+    follow::{BootstrapSpec, Promote, SourceSentinel, SourceSpec, SourceTls, StandbySpec},
+    lifecycle::{Lifecycle, MasterUpdateStrategy, ResizePolicy},
     memory::MemorySpec,
     module::{Module, ModulesSpec},
     monitoring::MonitoringSpec,
@@ -42,12 +49,14 @@ pub use spec::{
     pod::{DisruptionBudgetSpec, Metadata, PodTemplate},
     service::{AdditionalService, ServiceOptions, ServiceTarget, ServicesSpec},
     storage::{ClaimMetadata, ClaimTemplate, StorageSpec},
+    store::StoreSpec,
     tls::{ClientAuth, IssuerRef, Plaintext, TlsSpec},
     user::{PasswordSecret, UserChannels, UserCommands, UserKeys, UserSpec},
 };
 pub use status::{
-    BindingReference, DataNode, Failover, FailoverKind, LastFailover, LastMaster, MemoryStatus,
-    Node, Phase, PipelineStatus, SyncProgress, Timings,
+    ArchivedFlush, BackupStatus, BindingReference, DataNode, ExternalEndpoint, Failover,
+    FailoverKind, FollowStage, FollowStatus, LastFailover, LastMaster, MemoryStatus, Node, Phase,
+    PipelineStatus, RecoverableRange, StoredBackup, SyncProgress, Timings,
 };
 
 /// The API group.

@@ -7,7 +7,7 @@ data:
     if status == nil or status.phase == nil or status.observedGeneration ~= obj.metadata.generation then
       return { status = "Progressing", message = "the operator has not looked at it yet" }
     end
-    local known = { Ready = "Healthy", Degraded = "Degraded", Invalid = "Degraded" }
+    local known = { Ready = "Healthy", Degraded = "Degraded", Invalid = "Degraded", Paused = "Suspended", Hibernated = "Suspended" }
     return { status = known[status.phase] or "Progressing", message = status.phaseReason or status.phase }
   resource.customizations.actions.kubernetes.lol_Pipeline: |
     discovery.lua: |

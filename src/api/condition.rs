@@ -44,15 +44,27 @@ pub enum ConditionType {
     MemorySafe,
     /// All servers run one pinned, supported release; `Ready` does not depend on it.
     ImageSupported,
+    /// The data of `spec.bootstrap` was restored completely.
+    Restored,
+    /// A standby receives its source's writes. Absent after promotion.
+    Following,
+    /// Clients outside the cluster have addresses to connect to; `Ready` does not depend on it.
+    Exposed,
+    /// The last backup succeeded. Present with `spec.backup`; `Ready` does not depend on it.
+    BackedUp,
+    /// Current writes are recoverable. Present with `spec.backup.continuous`; `Ready` does not depend on it.
+    Archiving,
 }
 
 impl ConditionType {
     /// All of them, in the order in which they build upon each other.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 19] = [
         Self::SpecAccepted,
         Self::ObjectsApplied,
         Self::CredentialsApplied,
         Self::TlsReady,
+        Self::Restored,
+        Self::Following,
         Self::MasterAvailable,
         Self::DukesAgree,
         Self::ReplicasInSync,
@@ -62,13 +74,24 @@ impl ConditionType {
         Self::Spread,
         Self::MemorySafe,
         Self::ImageSupported,
+        Self::Exposed,
+        Self::BackedUp,
+        Self::Archiving,
         Self::Ready,
     ];
 
     /// Whether the condition only warns, so that `Ready` does not depend on it.
     #[must_use]
     pub fn is_advisory(self) -> bool {
-        matches!(self, Self::Spread | Self::MemorySafe | Self::ImageSupported)
+        matches!(
+            self,
+            Self::Spread
+                | Self::MemorySafe
+                | Self::ImageSupported
+                | Self::Exposed
+                | Self::BackedUp
+                | Self::Archiving
+        )
     }
 
     /// The word in the status.
@@ -91,6 +114,11 @@ impl ConditionType {
             Self::ResourcesAvailable => "ResourcesAvailable",
             Self::MemorySafe => "MemorySafe",
             Self::ImageSupported => "ImageSupported",
+            Self::Restored => "Restored",
+            Self::Following => "Following",
+            Self::Exposed => "Exposed",
+            Self::BackedUp => "BackedUp",
+            Self::Archiving => "Archiving",
         }
     }
 }
@@ -202,11 +230,57 @@ pub enum Reason {
     MixedVersions,
     /// The server is out of support, or its tag is not pinned.
     UnsupportedImage,
+    /// Changes to pods and volumes are held back.
+    Paused,
+    /// The pods are stopping for hibernation.
+    Hibernating,
+    /// No pod runs, and the volumes are kept.
+    Hibernated,
+    /// Pods are being resized in place.
+    Resizing,
+    /// The storage driver is expanding a volume.
+    ExpandingVolumes,
+    /// The master moves only when a user requests it.
+    SwitchoverRequired,
+    /// A restore is under way.
+    Restoring,
+    /// A restore or a standby would overwrite data.
+    ExistingData,
+    /// A standby is being promoted.
+    Promoting,
+    /// A standby's source is unreachable or refuses the link.
+    SourceUnavailable,
+    /// A standby's source does not continue its data.
+    SourceChanged,
+    /// A standby follows, but a check before promotion has failed.
+    SourceWarning,
+    /// The master rejects writes because the spec asks for that.
+    ReadOnly,
+    /// An external Service has no load balancer address.
+    AddressPending,
+    /// A backup Job failed without a report.
+    BackupFailed,
+    /// A scheduled backup has not completed within an hour.
+    BackupOverdue,
+    /// A backup succeeded, but expired ones were not deleted.
+    PruneFailed,
+    /// No backup leads to the end of the archive.
+    AwaitingBackup,
+    /// The archiver does not keep up with the writes.
+    ArchiveLagging,
+    /// A backup, archiver or restore pod reported this failure.
+    Mover(pipeline_mover_api::Cause),
 }
 
 impl Reason {
+    /// Whether a restore or a standby with this reason is making progress.
+    pub(crate) fn is_copying(self) -> bool {
+        matches!(self, Self::Restoring | Self::Syncing | Self::Promoting)
+    }
+
     /// The word in the status, in events and in metric labels.
     #[must_use]
+    #[expect(clippy::too_many_lines, reason = "one line per reason")]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::AsWanted => "AsWanted",
@@ -261,6 +335,26 @@ impl Reason {
             Self::MemoryLimitTooLow => "MemoryLimitTooLow",
             Self::MixedVersions => "MixedVersions",
             Self::UnsupportedImage => "UnsupportedImage",
+            Self::Paused => "Paused",
+            Self::Hibernating => "Hibernating",
+            Self::Hibernated => "Hibernated",
+            Self::Resizing => "Resizing",
+            Self::ExpandingVolumes => "ExpandingVolumes",
+            Self::SwitchoverRequired => "SwitchoverRequired",
+            Self::Restoring => "Restoring",
+            Self::ExistingData => "ExistingData",
+            Self::Promoting => "Promoting",
+            Self::SourceUnavailable => "SourceUnavailable",
+            Self::SourceChanged => "SourceChanged",
+            Self::SourceWarning => "SourceWarning",
+            Self::ReadOnly => "ReadOnly",
+            Self::AddressPending => "AddressPending",
+            Self::BackupFailed => "BackupFailed",
+            Self::BackupOverdue => "BackupOverdue",
+            Self::PruneFailed => "PruneFailed",
+            Self::AwaitingBackup => "AwaitingBackup",
+            Self::ArchiveLagging => "ArchiveLagging",
+            Self::Mover(cause) => cause.reason(),
         }
     }
 }

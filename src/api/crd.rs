@@ -125,7 +125,8 @@ mod tests {
     #[test]
     fn the_definition_fits_into_kubectls_annotation() {
         let size = serde_json::to_vec(&definition()).unwrap().len();
-        assert!(size < 120_000, "{size} bytes");
+        // Annotations may total 256 KiB.
+        assert!(size < 180_000, "{size} bytes");
     }
 
     #[test]

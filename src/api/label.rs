@@ -40,6 +40,10 @@ pub const LIVE_DIRECTIVES: &str = "kubernetes.lol/live-directives";
 /// Annotation of StatefulSet and Deployment: the hash of what the user asked of these pods when
 /// their template was rendered.
 pub const MADE_FOR: &str = "kubernetes.lol/made-for";
+/// Label of an external Service: what it leads to.
+pub const EXTERNAL: &str = "kubernetes.lol/external";
+/// Annotation of an external Service: its value of `spec.networking.external.host`.
+pub const EXTERNAL_HOST: &str = "kubernetes.lol/external-host";
 /// Annotation of StatefulSet and Deployment: their pods' template as it was rendered, which stays in
 /// force until the user asks for something else.
 pub const TEMPLATE: &str = "kubernetes.lol/template";
@@ -62,6 +66,10 @@ pub const ROTATE_PASSWORDS: &str = "kubernetes.lol/rotate-passwords";
 /// Annotation of an EndpointSlice that Kubernetes manages: the version of the operator's emptied
 /// slice after which the operator last touched it.
 pub(crate) const REFRESHED_AFTER: &str = "kubernetes.lol/refreshed-after";
+/// Annotation of a data pod during an in-place resize: the hash of its template without CPU and memory.
+pub(crate) const RESIZING: &str = "kubernetes.lol/resizing";
+/// Annotation of a StatefulSet that is about to be recreated with another claim template.
+pub(crate) const OUTDATED_CLAIMS: &str = "kubernetes.lol/outdated-claims";
 /// Annotation of a pod: when its kubelet was last asked to renew its files.
 pub const FILES_REQUESTED: &str = "kubernetes.lol/files-requested";
 

@@ -23,6 +23,7 @@ pub struct Names {
     pipeline: String,
     cluster_domain: Option<String>,
     additional_services: Vec<String>,
+    external_hosts: Vec<String>,
 }
 
 impl Names {
@@ -33,6 +34,7 @@ impl Names {
             pipeline: pipeline.to_owned(),
             cluster_domain: None,
             additional_services: Vec::new(),
+            external_hosts: Vec::new(),
         }
     }
 
@@ -49,7 +51,15 @@ impl Names {
         }
     }
 
-    /// The hosts that [`Self::with_dns`] added, without wildcards.
+    /// Adds the hosts of external Services to [`Self::hosts`].
+    pub(crate) fn with_external_hosts(mut self, hosts: Vec<String>) -> Self {
+        self.external_hosts = hosts;
+        self.external_hosts.sort();
+        self.external_hosts.dedup();
+        self
+    }
+
+    /// The hosts that were added to the standard ones, without wildcards.
     pub(crate) fn added_hosts(&self, namespace: &str) -> Vec<String> {
         let standard = Self::new(&self.pipeline).hosts(namespace);
         let mut hosts = self.hosts(namespace);
@@ -142,7 +152,8 @@ impl Names {
         let pods = endings.iter().skip(1);
         let pods = pods.map(|ending| format!("*.{}{ending}", self.pods_service()));
         let own = ["localhost", "127.0.0.1", "::1"].map(str::to_owned);
-        services.chain(pods).chain(own).collect()
+        let external = self.external_hosts.iter().cloned();
+        services.chain(pods).chain(own).chain(external).collect()
     }
 
     /// Those of [`Self::hosts`] that no group of another namespace has. By one of them a certificate is known to be

@@ -19,6 +19,7 @@ use k8s_openapi::{
 use super::{
     Durability, GROUP, Metadata, MonitoringSpec, ServicesSpec, VERSION,
     directive::{self, Directive},
+    external::External,
     names::Names,
     spec::{PullPolicy, auth::Discovery},
 };
@@ -52,6 +53,8 @@ pub struct Resolved {
     pub monitoring: MonitoringSpec,
     /// Who may connect to the pods; nothing if the network is left as it is.
     pub network: Option<NetworkAccess>,
+    /// Access from outside the cluster.
+    pub(crate) external: Option<External>,
     /// The data pods.
     pub data: Data,
     /// The Dukes.
@@ -64,10 +67,18 @@ pub struct Resolved {
     pub inherited: Metadata,
     /// Settings of the Services, and additional Services.
     pub services: ServicesSpec,
+    /// Which changes the operator may make, and how.
+    pub lifecycle: super::Lifecycle,
     /// IP families of the Services. Empty for the cluster's default.
     pub ip_families: Vec<String>,
     /// IP family policy of the Services.
     pub ip_family_policy: Option<String>,
+    /// The restore, standby or write fence that the spec asks for.
+    pub(crate) follow: super::follow::Request,
+    /// The settings of the restore or link pod, while one is needed.
+    pub(crate) follow_pods: Option<Box<MoverPods>>,
+    /// Backups and the archive.
+    pub backup: Option<Box<Backup>>,
 }
 
 /// Where the passwords of ordinary clients come from.
@@ -93,6 +104,27 @@ pub struct NetworkAccess {
     pub clients: Vec<NetworkPolicyPeer>,
     /// Where the operator's pods are.
     pub operator_namespace: String,
+}
+
+/// `spec.backup` with its defaults.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Backup {
+    pub(crate) store: super::StoreSpec,
+    pub(crate) schedule: String,
+    pub(crate) time_zone: String,
+    pub(crate) suspend: bool,
+    pub(crate) keep_days: u16,
+    /// The archiver's interval, if there is an archive.
+    pub(crate) interval_seconds: Option<u16>,
+    pub(crate) pods: MoverPods,
+}
+
+/// The settings of pods that run `pipeline-mover`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MoverPods {
+    pub(crate) resources: ResourceRequirements,
+    pub(crate) placement: Placement,
+    pub(crate) overrides: PodOverrides,
 }
 
 /// A user of an application.

@@ -30,6 +30,9 @@ pub const DENIED: [(&str, &str); 15] = [
     ("sync", "reads all data regardless of key permissions"),
 ];
 
+/// What a standby needs of its source: the stream, the topology, and the write fence.
+pub(crate) const REPLICATION: &str = "+psync +replconf +info +ping +role +config|get";
+
 /// Users that are the group's own, or that `spec.auth` itself speaks for.
 pub const RESERVED_USERS: [&str; 8] = [
     "agent", "client", "default", "duke", "exporter", "operator", "peer", "replica",

@@ -5,11 +5,13 @@
 
 use kube::core::{Message, Rule};
 
+pub use self::storage::{claim_is_fixed, claim_kind_is_fixed};
 use super::{
     directive::{DUKE_SETTINGS, REFUSED, REFUSED_PREFIXES, value::SIZES},
     names::{NAME_MAX, RESERVED_ENDINGS},
 };
 
+pub(crate) mod storage;
 pub mod user;
 
 /// The most data pods of a Pipeline.
@@ -159,38 +161,6 @@ pub fn claim_size() -> Rule {
     )
 }
 
-/// Whether the data pods of `object` have volume claims, as an expression.
-fn has_claim(object: &str) -> String {
-    format!("(has({object}.storage) && has({object}.storage.persistentVolumeClaim))")
-}
-
-/// A Pipeline keeps its kind of storage.
-#[must_use]
-pub fn claim_kind_is_fixed() -> Rule {
-    let [new, old] = ["self", "oldSelf"].map(|object| {
-        let claim = has_claim(object);
-        format!("({claim} || (has({object}.storage) && has({object}.storage.size)))")
-    });
-    Rule::new(format!("{new} == {old}")).message(
-        "spec.pipeline.storage: cannot change between emptyDir and PVCs; create a new Pipeline \
-         and copy the data",
-    )
-}
-
-/// A Pipeline keeps its claim template.
-#[must_use]
-pub fn claim_is_fixed() -> Rule {
-    Rule::new(format!(
-        "!{} || !{} || self.storage.persistentVolumeClaim == oldSelf.storage.persistentVolumeClaim",
-        has_claim("self"),
-        has_claim("oldSelf"),
-    ))
-    .message(
-        "spec.pipeline.storage.persistentVolumeClaim: cannot be changed; revert it, or create a \
-         new Pipeline and copy the data",
-    )
-}
-
 /// Custom lines begin with a directive (or are empty, or comments) and are one line each.
 #[must_use]
 pub fn line_shape(section: &str) -> Rule {
@@ -292,15 +262,4 @@ pub(crate) fn storage_shorthand() -> Rule {
          !has(self.storageClassName)",
     )
     .message(STORAGE_SHORTHAND)
-}
-
-pub(crate) fn shorthand_is_fixed() -> Rule {
-    let same = ["size", "storageClassName"].map(|field| {
-        let (new, old) = (format!("self.{field}"), format!("oldSelf.{field}"));
-        format!("(has({new}) ? has({old}) && {new} == {old} : !has({old}))")
-    });
-    Rule::new(same.join(" && ")).message(
-        "size and storageClassName cannot be changed; revert them, or create a new Pipeline and \
-         copy the data",
-    )
 }

@@ -30,7 +30,11 @@ use self::{
 use super::{names::Names, rule, status::PipelineStatus};
 
 pub mod auth;
+pub mod backup;
 pub mod binding;
+pub mod external;
+pub mod follow;
+pub mod lifecycle;
 pub mod memory;
 pub mod module;
 pub mod monitoring;
@@ -38,6 +42,7 @@ pub mod network;
 pub mod pod;
 pub mod service;
 pub mod storage;
+pub mod store;
 pub mod tls;
 pub mod user;
 
@@ -89,7 +94,13 @@ pub mod user;
     ),
     validation = rule::name_length(),
     validation = rule::name_shape(),
+    validation = rule::storage::volumes_do_not_shrink(),
+    validation = rule::storage::hibernation(),
     validation = rule::name_ending(),
+    validation = follow::bootstrap_at_creation(),
+    validation = follow::bootstrap_stays(),
+    validation = follow::standby_stays(),
+    validation = external::auth_rule(),
     validation = rule::confirming_replicas()
 )]
 #[serde(rename_all = "camelCase")]
@@ -157,6 +168,36 @@ pub struct PipelineSpec {
     /// Settings of the group's Services, and additional Services.
     #[serde(default, skip_serializing_if = "is_default")]
     pub services: ServicesSpec,
+
+    /// Hold back changes to pods and volumes. Failover, routing and live settings continue. Defaults
+    /// to `false`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub paused: Option<bool>,
+
+    /// Stop all pods and keep the PVCs, which it requires. Defaults to `false`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hibernated: Option<bool>,
+
+    /// Replace a failed master without waiting for a switchover request. A change restarts the
+    /// Dukes. Defaults to `true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub automatic_failover: Option<bool>,
+
+    /// Restore a backup or an RDB file into a new Pipeline. Ignored once the restore has finished.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bootstrap: Option<follow::BootstrapSpec>,
+
+    /// Replicate from another server and accept no writes until promoted. Ignored after promotion.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standby: Option<follow::StandbySpec>,
+
+    /// Reject all writes, so that a standby can be promoted without loss. Defaults to `false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub read_only: bool,
+
+    /// Scheduled backups and point-in-time recovery. Defaults to none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<Box<backup::BackupSpec>>,
 }
 
 impl Pipeline {
@@ -255,6 +296,14 @@ pub struct DataSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory: Option<memory::MemorySpec>,
 
+    /// How new CPU and memory values are applied.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resize_policy: Option<lifecycle::ResizePolicy>,
+
+    /// How a rolling update treats the master.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub master_update_strategy: Option<lifecycle::MasterUpdateStrategy>,
+
     /// Lines of redis.conf, one directive each. Applied with `CONFIG SET` where possible, otherwise
     /// by a rolling update.
     #[schemars(length(max = 128), inner(length(max = 1024)))]
@@ -345,6 +394,8 @@ impl Default for DataSpec {
             image_pull_policy: None,
             resources: None,
             memory: None,
+            resize_policy: None,
+            master_update_strategy: None,
             custom_config: Vec::new(),
             command: Vec::new(),
             installer_resources: None,

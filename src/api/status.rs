@@ -11,12 +11,18 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
 pub use self::{
+    backup::{ArchivedFlush, BackupStatus, RecoverableRange, StoredBackup},
     deprecated::LastFailover,
+    external::ExternalEndpoint,
+    follow::{FollowStage, FollowStatus},
     workload::{MemoryStatus, SyncProgress},
 };
 use super::Durability;
 
+mod backup;
 mod deprecated;
+mod external;
+mod follow;
 mod workload;
 
 /// How many changes of master a status keeps.
@@ -110,7 +116,8 @@ pub struct PipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
 
-    /// Summary: `Pending`, `Ready`, `Updating`, `FailingOver`, `Degraded`, `Invalid` or `Deleting`.
+    /// Summary: `Pending`, `Ready`, `Updating`, `FailingOver`, `Degraded`, `Invalid`, `Paused`,
+    /// `Hibernating`, `Hibernated` or `Deleting`.
     /// Automation should read `conditions`.
     #[schemars(with = "Option<String>")]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -142,6 +149,10 @@ pub struct PipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<BindingReference>,
 
+    /// Addresses for clients outside the cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub external: Vec<ExternalEndpoint>,
+
     /// Whether the master ever held a key. If so, an empty bootstrap is reported as data loss.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub had_data: Option<bool>,
@@ -163,6 +174,31 @@ pub struct PipelineStatus {
     /// The memory and buffer sizes that the operator derived.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory: Option<MemoryStatus>,
+
+    /// Capacity of the smallest volume.
+    #[schemars(length(max = 32))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub volume_size: Option<String>,
+
+    /// The class that PVCs are moved to, after a change of the spec.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub target_storage_class: Option<String>,
+
+    /// UIDs of the data pods that are known to have stopped for hibernation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stopped_pods: Vec<String>,
+
+    /// What can be restored from the store of `spec.backup`, newest first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupStatus>,
+
+    /// Progress of `spec.bootstrap`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore: Option<FollowStatus>,
+
+    /// Progress of `spec.standby`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standby: Option<FollowStatus>,
 
     /// Deprecated: use `seedGeneration`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -425,6 +461,12 @@ pub enum Phase {
     Ready,
     /// It is being deleted.
     Deleting,
+    /// Changes to pods and volumes are held back.
+    Paused,
+    /// The pods are stopping for hibernation.
+    Hibernating,
+    /// No pod runs, and the volumes are kept.
+    Hibernated,
     /// A word of a newer operator.
     #[serde(other)]
     Unknown,
@@ -442,6 +484,9 @@ impl Phase {
             Self::Updating => "Updating",
             Self::Ready => "Ready",
             Self::Deleting => "Deleting",
+            Self::Paused => "Paused",
+            Self::Hibernating => "Hibernating",
+            Self::Hibernated => "Hibernated",
             Self::Unknown => "Unknown",
         }
     }

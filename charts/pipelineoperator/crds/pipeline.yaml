@@ -203,6 +203,11 @@ spec:
                             `channels`.
                           maxLength: 2048
                           type: string
+                        replication:
+                          description: |-
+                            Let a standby replicate as this user, which then needs no other rights. The user can read
+                            all data and the configuration.
+                          type: boolean
                       required:
                       - name
                       - passwordSecret
@@ -213,7 +218,7 @@ spec:
                           self.name.matches('^[A-Za-z0-9][-A-Za-z0-9_.:@]*$') && !(self.name in ['agent',
                           'client', 'default', 'duke', 'exporter', 'operator', 'peer', 'replica'])
                       - message: "spec.auth.users: set either commands.allow (with keys and channels) or permissions; a user has no permissions by default"
-                        rule: "(has(self.permissions) && self.permissions != '') ? !(has(self.commands) || has(self.keys) || has(self.channels)) : (has(self.commands) && has(self.commands.allow) && self.commands.allow.size() > 0)"
+                        rule: "(has(self.permissions) && self.permissions != '') ? !(has(self.commands) || has(self.keys) || has(self.channels)) : (has(self.commands) && has(self.commands.allow) && self.commands.allow.size() > 0) || ((has(self.replication) && self.replication) && !(has(self.commands) || has(self.keys) || has(self.channels)))"
                       - message: "spec.auth.users.commands: each item must be one command (get), subcommand (client|list) or category (@read), without + or -"
                         rule: "!has(self.commands) || ((!has(self.commands.allow) || self.commands.allow.all(word, word.matches(r'^(@[-A-Za-z0-9_.]+|[-A-Za-z0-9_.]+(\\|[-A-Za-z0-9_.]+)?)$'))) && (!has(self.commands.deny) || self.commands.deny.all(word, word.matches(r'^(@[-A-Za-z0-9_.]+|[-A-Za-z0-9_.]+(\\|[-A-Za-z0-9_.]+)?)$'))))"
                       - message: "spec.auth.users.commands.allow: acl, client|kill, client|pause, client|unpause, cluster, config, debug, failover, module, psync, replconf, replicaof, shutdown, slaveof, sync can take control of the group and are denied to all applications; remove them"
@@ -236,6 +241,243 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                 type: object
+              automaticFailover:
+                description: |-
+                  Replace a failed master without waiting for a switchover request. A change restarts the
+                  Dukes. Defaults to `true`.
+                nullable: true
+                type: boolean
+              backup:
+                description: Scheduled backups and point-in-time recovery. Defaults to none.
+                nullable: true
+                properties:
+                  continuous:
+                    description: >-
+                      Archive every write, for point-in-time recovery. `{}` enables it. Needs two
+                      data pods.
+                    nullable: true
+                    properties:
+                      intervalSeconds:
+                        description: Seconds between uploads. Defaults to 1.
+                        format: int32
+                        maximum: 60.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                    type: object
+                  keepDays:
+                    description: Retention in days. The newest older backup is kept too. Defaults to 7.
+                    format: int32
+                    maximum: 36500.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  podTemplate:
+                    description: |-
+                      Merged over those pods, whose container is `mover`. Node placement, pull Secrets and the
+                      security context default to those of the data pods.
+                    properties:
+                      fixedIds:
+                        description: |-
+                          Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                          `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                          for new groups on OpenShift.
+                        nullable: true
+                        type: boolean
+                      metadata:
+                        description: Labels and annotations of the pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Additional annotations.
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Additional labels. The operator's own labels cannot be set.
+                            type: object
+                        type: object
+                      spec:
+                        description: |-
+                          A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                          `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                          `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                          group, make the Pipeline `Invalid`.
+                        properties:
+                          hostNetwork:
+                            description: Must be false.
+                            type: boolean
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                        - fieldPath: .hostNetwork
+                          message: >-
+                            the host network is not supported, because each pod needs its own IP address;
+                            remove it
+                          rule: "!has(self.hostNetwork) || !self.hostNetwork"
+                    type: object
+                  resources:
+                    description: >-
+                      Resources of the backup and archiver pods. Defaults to requests of 50m CPU and
+                      64Mi.
+                    nullable: true
+                    properties:
+                      claims:
+                        items:
+                          properties:
+                            name:
+                              type: string
+                            request:
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      limits:
+                        additionalProperties:
+                          description: |-
+                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                            The serialization format is:
+
+                            ``` <quantity>        ::= <signedNumber><suffix>
+
+                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                            The sign will be omitted unless the number is negative.
+
+                            Examples:
+
+                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          x-kubernetes-int-or-string: true
+                        type: object
+                      requests:
+                        additionalProperties:
+                          description: |-
+                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                            The serialization format is:
+
+                            ``` <quantity>        ::= <signedNumber><suffix>
+
+                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                            The sign will be omitted unless the number is negative.
+
+                            Examples:
+
+                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          x-kubernetes-int-or-string: true
+                        type: object
+                    type: object
+                  schedule:
+                    description: Schedule in cron format. Defaults to `0 3 * * *`.
+                    nullable: true
+                    type: string
+                  store:
+                    description: Where backups are kept. Each Pipeline needs its own prefix.
+                    properties:
+                      caSecret:
+                        description: Secret whose `ca.crt` is trusted for the endpoint.
+                        nullable: true
+                        type: string
+                      claimName:
+                        description: An existing PVC to use instead of `url`.
+                        nullable: true
+                        type: string
+                      endpoint:
+                        description: HTTP or HTTPS URL of a compatible service. Defaults to the provider's.
+                        nullable: true
+                        type: string
+                      path:
+                        description: Directory on the PVC. Defaults to its root.
+                        nullable: true
+                        type: string
+                      region:
+                        description: S3 region.
+                        nullable: true
+                        type: string
+                      secretName:
+                        description: >-
+                          Secret with the credentials, such as `AWS_ACCESS_KEY_ID` and
+                          `AWS_SECRET_ACCESS_KEY`.
+                        nullable: true
+                        type: string
+                      serviceAccountName:
+                        description: >-
+                          ServiceAccount of the pods. Without `secretName`, they use its workload
+                          identity.
+                        nullable: true
+                        type: string
+                      url:
+                        description: "`s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`."
+                        nullable: true
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set exactly one of url and claimName
+                      rule: has(self.url) != has(self.claimName)
+                    - message: url needs secretName or serviceAccountName
+                      rule: "!has(self.url) || has(self.secretName) || has(self.serviceAccountName)"
+                  suspend:
+                    description: Take backups only on request. The archive continues. Defaults to `false`.
+                    type: boolean
+                  timeZone:
+                    description: Time zone of the schedule, such as `Europe/Berlin`. Defaults to `Etc/UTC`.
+                    nullable: true
+                    type: string
+                required:
+                - store
+                type: object
               binding:
                 description: >-
                   The Secret `pipeline-<NAME>-binding`, with connection details in Service
@@ -253,6 +495,226 @@ spec:
                       Secret, or to an empty string if the group has no such value.
                     type: object
                 type: object
+              bootstrap:
+                description: >-
+                  Restore a backup or an RDB file into a new Pipeline. Ignored once the restore
+                  has finished.
+                nullable: true
+                properties:
+                  backup:
+                    description: >-
+                      ID of a backup, or `latest`, which is the default. Excludes `time`, `before`
+                      and `rdb`.
+                    nullable: true
+                    type: string
+                  before:
+                    description: >-
+                      Replay the archive up to just before `REPLICATION_ID:OFFSET`, or before
+                      `lastFlush`.
+                    nullable: true
+                    type: string
+                  podTemplate:
+                    description: Merged over the template of that pod, whose container is `mover`.
+                    properties:
+                      fixedIds:
+                        description: |-
+                          Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                          `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                          for new groups on OpenShift.
+                        nullable: true
+                        type: boolean
+                      metadata:
+                        description: Labels and annotations of the pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Additional annotations.
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Additional labels. The operator's own labels cannot be set.
+                            type: object
+                        type: object
+                      spec:
+                        description: |-
+                          A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                          `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                          `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                          group, make the Pipeline `Invalid`.
+                        properties:
+                          hostNetwork:
+                            description: Must be false.
+                            type: boolean
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                        - fieldPath: .hostNetwork
+                          message: >-
+                            the host network is not supported, because each pod needs its own IP address;
+                            remove it
+                          rule: "!has(self.hostNetwork) || !self.hostNetwork"
+                    type: object
+                  rdb:
+                    description: Path of any RDB file within the store.
+                    nullable: true
+                    type: string
+                  resources:
+                    description: Resources of the restore pod.
+                    nullable: true
+                    properties:
+                      claims:
+                        items:
+                          properties:
+                            name:
+                              type: string
+                            request:
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      limits:
+                        additionalProperties:
+                          description: |-
+                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                            The serialization format is:
+
+                            ``` <quantity>        ::= <signedNumber><suffix>
+
+                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                            The sign will be omitted unless the number is negative.
+
+                            Examples:
+
+                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          x-kubernetes-int-or-string: true
+                        type: object
+                      requests:
+                        additionalProperties:
+                          description: |-
+                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                            The serialization format is:
+
+                            ``` <quantity>        ::= <signedNumber><suffix>
+
+                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                            The sign will be omitted unless the number is negative.
+
+                            Examples:
+
+                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          x-kubernetes-int-or-string: true
+                        type: object
+                    type: object
+                  store:
+                    description: The store to read from.
+                    properties:
+                      caSecret:
+                        description: Secret whose `ca.crt` is trusted for the endpoint.
+                        nullable: true
+                        type: string
+                      claimName:
+                        description: An existing PVC to use instead of `url`.
+                        nullable: true
+                        type: string
+                      endpoint:
+                        description: HTTP or HTTPS URL of a compatible service. Defaults to the provider's.
+                        nullable: true
+                        type: string
+                      path:
+                        description: Directory on the PVC. Defaults to its root.
+                        nullable: true
+                        type: string
+                      region:
+                        description: S3 region.
+                        nullable: true
+                        type: string
+                      secretName:
+                        description: >-
+                          Secret with the credentials, such as `AWS_ACCESS_KEY_ID` and
+                          `AWS_SECRET_ACCESS_KEY`.
+                        nullable: true
+                        type: string
+                      serviceAccountName:
+                        description: >-
+                          ServiceAccount of the pods. Without `secretName`, they use its workload
+                          identity.
+                        nullable: true
+                        type: string
+                      url:
+                        description: "`s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`."
+                        nullable: true
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set exactly one of url and claimName
+                      rule: has(self.url) != has(self.claimName)
+                    - message: url needs secretName or serviceAccountName
+                      rule: "!has(self.url) || has(self.secretName) || has(self.serviceAccountName)"
+                  time:
+                    description: Replay the archive up to an RFC 3339 time, or to its end with `latest`.
+                    nullable: true
+                    type: string
+                required:
+                - store
+                type: object
+                x-kubernetes-validations:
+                - message: set at most one of backup, time, before and rdb
+                  rule: "(has(self.backup) ? 1 : 0) + (has(self.time) ? 1 : 0) + (has(self.before) ? 1 : 0) + (has(self.rdb) ? 1 : 0) <= 1"
               duke:
                 default:
                   replicas: 3
@@ -1162,6 +1624,10 @@ spec:
                   Never schedule two data pods, or two Dukes, on one node. Otherwise separate nodes are only
                   preferred. Defaults to `false`.
                 type: boolean
+              hibernated:
+                description: Stop all pods and keep the PVCs, which it requires. Defaults to `false`.
+                nullable: true
+                type: boolean
               inheritedMetadata:
                 description: |-
                   Labels and annotations for the pods and every object that the operator creates; not for
@@ -1226,6 +1692,74 @@ spec:
                     nullable: true
                     pattern: ^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\.)*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$
                     type: string
+                  external:
+                    description: >-
+                      Services for clients outside the cluster. Requires `spec.auth`. Defaults to
+                      none.
+                    nullable: true
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Annotations of the Services. Values may contain `{service}`.
+                        type: object
+                      expose:
+                        description: |-
+                          What to expose. `Sentinel` creates a Service for the Dukes and one per data pod, and
+                          restarts the Dukes one at a time. Defaults to `[Master]`.
+                        items:
+                          description: A way for clients to connect.
+                          enum:
+                          - Master
+                          - Replicas
+                          - Sentinel
+                          type: string
+                        maxItems: 3
+                        minItems: 1
+                        type: array
+                      externalTrafficPolicy:
+                        description: |-
+                          `Cluster`, or with load balancers `Local`, which preserves client addresses. Defaults to
+                          `Cluster`.
+                        maxLength: 7
+                        nullable: true
+                        pattern: ^(Cluster|Local)$
+                        type: string
+                      host:
+                        description: |-
+                          The DNS name or IP address that clients use; `{service}` stands for each Service's name.
+                          Required with `NodePort`. Defaults to the load balancer's address.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      loadBalancerClass:
+                        description: >-
+                          The load balancer implementation. Kubernetes cannot change it on an existing
+                          Service.
+                        nullable: true
+                        type: string
+                      sourceRanges:
+                        description: |-
+                          CIDRs that the load balancers and network policies admit. With network policies, include
+                          the nodes unless `externalTrafficPolicy` is `Local`. Defaults to all addresses.
+                        items:
+                          maxLength: 49
+                          type: string
+                        maxItems: 64
+                        type: array
+                      type:
+                        description: The Services' type. Defaults to `LoadBalancer`.
+                        enum:
+                        - LoadBalancer
+                        - NodePort
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: >-
+                        type NodePort requires host; set it to a DNS name or IP address that leads to
+                        the nodes
+                      rule: "!has(self.type) || self.type != 'NodePort' || has(self.host)"
                   ipFamilies:
                     description: |-
                       IP families of all Services: `IPv4`, `IPv6` or both. Kubernetes cannot change the first
@@ -1459,6 +1993,12 @@ spec:
                     - nodeSelectorTerms
                     type: object
                 type: object
+              paused:
+                description: |-
+                  Hold back changes to pods and volumes. Failover, routing and live settings continue. Defaults
+                  to `false`.
+                nullable: true
+                type: boolean
               pipeline:
                 default:
                   replicas: 3
@@ -2252,6 +2792,15 @@ spec:
                           x-kubernetes-int-or-string: true
                         type: object
                     type: object
+                  masterUpdateStrategy:
+                    description: |-
+                      With `Supervised`, a rolling update stops before the master until you request a switchover.
+                      Defaults to `Unsupervised`.
+                    enum:
+                    - Unsupervised
+                    - Supervised
+                    nullable: true
+                    type: string
                   memory:
                     description: |-
                       How `maxmemory` is derived from the memory limit. A group that ran under a limit before this field existed gets a
@@ -2350,6 +2899,15 @@ spec:
                     x-kubernetes-validations:
                     - message: "spec.pipeline.replicas: must be between 1 and 64"
                       rule: self >= 1 && self <= 64
+                  resizePolicy:
+                    description: |-
+                      How new CPU and memory values are applied. `InPlace` resizes running pods, and falls back to a
+                      rolling update. Defaults to `InPlace`.
+                    enum:
+                    - InPlace
+                    - Restart
+                    nullable: true
+                    type: string
                   resources:
                     description: |-
                       Resources of the server container, which includes the agent. Defaults to requests of 50m CPU
@@ -2486,8 +3044,8 @@ spec:
                         type: boolean
                       persistentVolumeClaim:
                         description: |-
-                          Template for one PVC per data pod, instead of `emptyDir`. It cannot be added, changed or
-                          removed later.
+                          Template for one PVC per data pod, instead of `emptyDir`. Changes of size and class
+                          apply to existing PVCs, others only to new ones.
                         nullable: true
                         properties:
                           metadata:
@@ -2677,14 +3235,14 @@ spec:
                       size:
                         description: |-
                           Size of one PVC per data pod, such as `10Gi`: a shorthand for `persistentVolumeClaim`. It
-                          cannot be added, changed or removed later.
+                          can grow but not shrink.
                         maxLength: 32
                         nullable: true
                         pattern: ^[1-9][0-9]*(\.[0-9]+)?[MGTP]i?$
                         type: string
                       storageClassName:
                         description: |-
-                          Storage class of the PVCs that `size` creates. It cannot be changed later. Defaults to the
+                          Storage class of the PVCs that `size` creates. A change replaces them one at a time. Defaults to the
                           cluster's default class.
                         maxLength: 253
                         nullable: true
@@ -2697,10 +3255,6 @@ spec:
                         set only one of size, emptyDir and persistentVolumeClaim; storageClassName
                         needs size
                       rule: "has(self.size) ? !has(self.emptyDir) && !has(self.persistentVolumeClaim) : !has(self.storageClassName)"
-                    - message: >-
-                        size and storageClassName cannot be changed; revert them, or create a new
-                        Pipeline and copy the data
-                      rule: "(has(self.size) ? has(oldSelf.size) && self.size == oldSelf.size : !has(oldSelf.size)) && (has(self.storageClassName) ? has(oldSelf.storageClassName) && self.storageClassName == oldSelf.storageClassName : !has(oldSelf.storageClassName))"
                   terminationGracePeriodSeconds:
                     description: |-
                       Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
@@ -2732,13 +3286,18 @@ spec:
                     type: array
                 type: object
                 x-kubernetes-validations:
-                - message: "spec.pipeline.storage: cannot change between emptyDir and PVCs; create a new Pipeline and copy the data"
+                - message: "spec.pipeline.storage: cannot change from PVCs to emptyDir; create a new Pipeline and copy the data"
                   rule: >-
-                    ((has(self.storage) && has(self.storage.persistentVolumeClaim)) ||
-                    (has(self.storage) && has(self.storage.size))) == ((has(oldSelf.storage) &&
-                    has(oldSelf.storage.persistentVolumeClaim)) || (has(oldSelf.storage) && has(oldSelf.storage.size)))
-                - message: "spec.pipeline.storage.persistentVolumeClaim: cannot be changed; revert it, or create a new Pipeline and copy the data"
-                  rule: "!(has(self.storage) && has(self.storage.persistentVolumeClaim)) || !(has(oldSelf.storage) && has(oldSelf.storage.persistentVolumeClaim)) || self.storage.persistentVolumeClaim == oldSelf.storage.persistentVolumeClaim"
+                    (has(self.storage) && (has(self.storage.size) ||
+                    has(self.storage.persistentVolumeClaim))) || !(has(oldSelf.storage) && (has(oldSelf.storage.size) ||
+                    has(oldSelf.storage.persistentVolumeClaim)))
+                - message: "spec.pipeline.storage.persistentVolumeClaim.metadata.name: cannot be changed; revert it"
+                  rule: "!(has(oldSelf.storage) && (has(oldSelf.storage.size) || has(oldSelf.storage.persistentVolumeClaim))) || (self.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() ? self.storage.persistentVolumeClaim.metadata.name : 'data') == (oldSelf.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() ? oldSelf.storage.persistentVolumeClaim.metadata.name : 'data')"
+              readOnly:
+                description: >-
+                  Reject all writes, so that a standby can be promoted without loss. Defaults to
+                  `false`.
+                type: boolean
               services:
                 description: Settings of the group's Services, and additional Services.
                 properties:
@@ -2836,6 +3395,231 @@ spec:
                         type: string
                     type: object
                 type: object
+              standby:
+                description: >-
+                  Replicate from another server and accept no writes until promoted. Ignored
+                  after promotion.
+                nullable: true
+                properties:
+                  podTemplate:
+                    description: Merged over the template of that pod, whose container is `mover`.
+                    properties:
+                      fixedIds:
+                        description: |-
+                          Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                          `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                          for new groups on OpenShift.
+                        nullable: true
+                        type: boolean
+                      metadata:
+                        description: Labels and annotations of the pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Additional annotations.
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Additional labels. The operator's own labels cannot be set.
+                            type: object
+                        type: object
+                      spec:
+                        description: |-
+                          A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                          `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                          `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                          group, make the Pipeline `Invalid`.
+                        properties:
+                          hostNetwork:
+                            description: Must be false.
+                            type: boolean
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                        - fieldPath: .hostNetwork
+                          message: >-
+                            the host network is not supported, because each pod needs its own IP address;
+                            remove it
+                          rule: "!has(self.hostNetwork) || !self.hostNetwork"
+                    type: object
+                  promote:
+                    description: When to stop following and accept writes.
+                    enum:
+                    - Never
+                    - WhenFenced
+                    - Force
+                    type: string
+                  resources:
+                    description: Resources of the link pod, which connects the servers to the source.
+                    nullable: true
+                    properties:
+                      claims:
+                        items:
+                          properties:
+                            name:
+                              type: string
+                            request:
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      limits:
+                        additionalProperties:
+                          description: |-
+                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                            The serialization format is:
+
+                            ``` <quantity>        ::= <signedNumber><suffix>
+
+                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                            The sign will be omitted unless the number is negative.
+
+                            Examples:
+
+                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          x-kubernetes-int-or-string: true
+                        type: object
+                      requests:
+                        additionalProperties:
+                          description: |-
+                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                            The serialization format is:
+
+                            ``` <quantity>        ::= <signedNumber><suffix>
+
+                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                            The sign will be omitted unless the number is negative.
+
+                            Examples:
+
+                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          x-kubernetes-int-or-string: true
+                        type: object
+                    type: object
+                  source:
+                    description: The server or Sentinel group to follow. Set `address` or `sentinel`.
+                    properties:
+                      address:
+                        description: The source's master, as `host:port`.
+                        nullable: true
+                        type: string
+                      passwordKey:
+                        description: Key of the password in that Secret. Defaults to `password`.
+                        nullable: true
+                        type: string
+                      replicaAddress:
+                        description: A replica of the source to copy from, as `host:port`.
+                        nullable: true
+                        type: string
+                      secretName:
+                        description: Secret with the key `password` and optionally `username`.
+                        nullable: true
+                        type: string
+                      sentinel:
+                        description: The Sentinels that know the source's master and replicas.
+                        nullable: true
+                        properties:
+                          addresses:
+                            description: Sentinel addresses, as `host:port`.
+                            items:
+                              type: string
+                            maxItems: 16
+                            minItems: 1
+                            type: array
+                          masterName:
+                            description: Name of the monitored master. Defaults to `mymaster`.
+                            nullable: true
+                            type: string
+                          passwordKey:
+                            description: Key of the password in that Secret. Defaults to `password`.
+                            nullable: true
+                            type: string
+                          secretName:
+                            description: Secret with the Sentinels' `password` and optionally `username`.
+                            nullable: true
+                            type: string
+                        required:
+                        - addresses
+                        type: object
+                      tls:
+                        description: Connect with TLS. `{}` trusts public CAs.
+                        nullable: true
+                        properties:
+                          secretName:
+                            description: >-
+                              Secret with the source's `ca.crt`, and optionally a client's `tls.crt` and
+                              `tls.key`.
+                            nullable: true
+                            type: string
+                          serverName:
+                            description: >-
+                              Name that the source's certificate must have. Defaults to any name with
+                              `secretName`, else the host.
+                            nullable: true
+                            type: string
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set exactly one of address and sentinel
+                      rule: has(self.address) != has(self.sentinel)
+                required:
+                - source
+                type: object
               tls:
                 description: |-
                   TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
@@ -2919,6 +3703,84 @@ spec:
                 description: The master's last observed `appendfsync`, with `AckedDurable`.
                 nullable: true
                 type: string
+              backup:
+                description: What can be restored from the store of `spec.backup`, newest first.
+                nullable: true
+                properties:
+                  backups:
+                    default: []
+                    description: The last ten verified backups.
+                    items:
+                      description: A verified backup.
+                      properties:
+                        id:
+                          description: The value for `spec.bootstrap.backup`.
+                          type: string
+                        sizeBytes:
+                          description: Size of the RDB file.
+                          format: int64
+                          type: integer
+                        time:
+                          description: When the snapshot began.
+                          format: date-time
+                          type: string
+                      required:
+                      - id
+                      - sizeBytes
+                      - time
+                      type: object
+                    type: array
+                  flushes:
+                    default: []
+                    description: The last ten archived `FLUSHALL`, `FLUSHDB` and `SWAPDB` commands.
+                    items:
+                      description: A command that discarded or swapped a database.
+                      properties:
+                        command:
+                          description: Name of the command.
+                          type: string
+                        position:
+                          description: The value for `spec.bootstrap.before`.
+                          type: string
+                        time:
+                          description: When it was archived.
+                          format: date-time
+                          type: string
+                      required:
+                      - command
+                      - position
+                      - time
+                      type: object
+                    type: array
+                  recoverable:
+                    default: []
+                    description: >-
+                      Periods in which any time can be restored. Between two of them, the archive has
+                      a gap.
+                    items:
+                      description: A period without gaps.
+                      properties:
+                        from:
+                          description: The first recoverable time.
+                          format: date-time
+                          type: string
+                        to:
+                          description: >-
+                            The last recoverable time. Absent if the range was still growing when last
+                            observed.
+                          format: date-time
+                          nullable: true
+                          type: string
+                      required:
+                      - from
+                      type: object
+                    type: array
+                  store:
+                    description: The store that the lists describe.
+                    type: string
+                required:
+                - store
+                type: object
               binding:
                 description: The Service Binding Secret.
                 nullable: true
@@ -3022,6 +3884,40 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              external:
+                description: Addresses for clients outside the cluster.
+                items:
+                  description: The address of an external Service.
+                  properties:
+                    host:
+                      description: DNS name or IP address.
+                      type: string
+                    pod:
+                      description: Name of the data pod, if the target is `Pod`.
+                      nullable: true
+                      type: string
+                    port:
+                      description: Plaintext port. The `Sentinel` port serves TLS too.
+                      format: int32
+                      nullable: true
+                      type: integer
+                    service:
+                      description: Service name.
+                      type: string
+                    target:
+                      description: "`Master`, `Replicas`, `Sentinel` or `Pod`."
+                      type: string
+                    tlsPort:
+                      description: TLS port of the data servers.
+                      format: int32
+                      nullable: true
+                      type: integer
+                  required:
+                  - host
+                  - service
+                  - target
+                  type: object
+                type: array
               failovers:
                 default: []
                 description: The last ten changes of master, the newest first.
@@ -3282,7 +4178,8 @@ spec:
                 type: array
               phase:
                 description: |-
-                  Summary: `Pending`, `Ready`, `Updating`, `FailingOver`, `Degraded`, `Invalid` or `Deleting`.
+                  Summary: `Pending`, `Ready`, `Updating`, `FailingOver`, `Degraded`, `Invalid`, `Paused`,
+                  `Hibernating`, `Hibernated` or `Deleting`.
                   Automation should read `conditions`.
                 nullable: true
                 type: string
@@ -3309,6 +4206,48 @@ spec:
                 description: Ready and desired data pods, such as `3/3`.
                 nullable: true
                 type: string
+              restore:
+                description: Progress of `spec.bootstrap`.
+                nullable: true
+                properties:
+                  fenced:
+                    description: Whether a standby's source rejects writes.
+                    type: boolean
+                  findings:
+                    description: Problems to fix before promoting a standby.
+                    items:
+                      type: string
+                    type: array
+                  history:
+                    description: >-
+                      Replication ID of a standby's data. A source that does not continue it is
+                      refused.
+                    nullable: true
+                    type: string
+                  lagSeconds:
+                    description: Seconds by which a standby trails its source, rounded down to a power of two.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  lastContact:
+                    description: When a standby last received data. Present only after it lost its source.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  position:
+                    description: "`REPLICATION_ID:OFFSET` that the first master must have. Absent in a forced promotion."
+                    nullable: true
+                    type: string
+                  source:
+                    description: The backup or server that the data comes from.
+                    nullable: true
+                    type: string
+                  stage:
+                    description: "`Pending`, `Demoting`, `Following`, `Promoting` or `Promoted`."
+                    type: string
+                required:
+                - stage
+                type: object
               seedGeneration:
                 description: Number of times the operator has bootstrapped the group.
                 format: int64
@@ -3322,8 +4261,59 @@ spec:
                 description: The version of the master's server.
                 nullable: true
                 type: string
+              standby:
+                description: Progress of `spec.standby`.
+                nullable: true
+                properties:
+                  fenced:
+                    description: Whether a standby's source rejects writes.
+                    type: boolean
+                  findings:
+                    description: Problems to fix before promoting a standby.
+                    items:
+                      type: string
+                    type: array
+                  history:
+                    description: >-
+                      Replication ID of a standby's data. A source that does not continue it is
+                      refused.
+                    nullable: true
+                    type: string
+                  lagSeconds:
+                    description: Seconds by which a standby trails its source, rounded down to a power of two.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  lastContact:
+                    description: When a standby last received data. Present only after it lost its source.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  position:
+                    description: "`REPLICATION_ID:OFFSET` that the first master must have. Absent in a forced promotion."
+                    nullable: true
+                    type: string
+                  source:
+                    description: The backup or server that the data comes from.
+                    nullable: true
+                    type: string
+                  stage:
+                    description: "`Pending`, `Demoting`, `Following`, `Promoting` or `Promoted`."
+                    type: string
+                required:
+                - stage
+                type: object
+              stoppedPods:
+                description: UIDs of the data pods that are known to have stopped for hibernation.
+                items:
+                  type: string
+                type: array
               targetMaster:
                 description: Target pod of a pending switchover request.
+                nullable: true
+                type: string
+              targetStorageClass:
+                description: The class that PVCs are moved to, after a change of the spec.
                 nullable: true
                 type: string
               totalDukes:
@@ -3336,6 +4326,11 @@ spec:
                 format: int32
                 nullable: true
                 type: integer
+              volumeSize:
+                description: Capacity of the smallest volume.
+                maxLength: 32
+                nullable: true
+                type: string
               waitingFor:
                 default: []
                 description: What blocks the operator's next steps.
@@ -3361,9 +4356,39 @@ spec:
         - fieldPath: .metadata.name
           message: "metadata.name: must contain only lower-case letters, digits and '-', because DNS names include it"
           rule: self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+        - fieldPath: .spec.pipeline.storage
+          message: volumes cannot shrink; keep the size, or create a new Pipeline and copy the data
+          rule: "!(has(self.spec.pipeline) && (has(self.spec.pipeline.storage) && (has(self.spec.pipeline.storage.size) || has(self.spec.pipeline.storage.persistentVolumeClaim))) && (has(self.spec.pipeline.storage.size) || (type(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) && has(oldSelf.spec.pipeline) && (has(oldSelf.spec.pipeline.storage) && (has(oldSelf.spec.pipeline.storage.size) || has(oldSelf.spec.pipeline.storage.persistentVolumeClaim))) && (has(oldSelf.spec.pipeline.storage.size) || (type(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])))) || !(has(self.spec.pipeline.storage.size) ? quantity(self.spec.pipeline.storage.size) : quantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan((has(oldSelf.spec.pipeline.storage.size) ? quantity(oldSelf.spec.pipeline.storage.size) : quantity(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && !(has(self.spec.pipeline.storage.size) ? quantity(self.spec.pipeline.storage.size) : quantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan(quantity(oldSelf.status.volumeSize)))"
+        - fieldPath: .spec.hibernated
+          message: >-
+            needs persistent volumes, or the data would be lost; set
+            spec.pipeline.storage.size first
+          rule: "!has(self.spec.hibernated) || !self.spec.hibernated || (has(self.spec.pipeline) && (has(self.spec.pipeline.storage) && (has(self.spec.pipeline.storage.size) || has(self.spec.pipeline.storage.persistentVolumeClaim))))"
         - fieldPath: .metadata.name
           message: "metadata.name: must not end in -master, -replicas, -pods, which could collide with another Pipeline's Services"
           rule: "!self.metadata.name.endsWith('-master') && !self.metadata.name.endsWith('-replicas') && !self.metadata.name.endsWith('-pods')"
+        - fieldPath: .spec.bootstrap
+          message: can only be set at creation; restore into a new Pipeline
+          rule: "!has(self.spec.bootstrap) || has(oldSelf.spec.bootstrap)"
+        - fieldPath: .spec.bootstrap
+          message: >-
+            cannot be removed while the servers hold a partial restore; correct it, or
+            delete the Pipeline and its PVCs
+          rule: >-
+            has(self.spec.bootstrap) || !has(oldSelf.spec.bootstrap) ||
+            !has(oldSelf.status) || !has(oldSelf.status.restore) || oldSelf.status.restore.stage in ['Pending',
+            'Promoted']
+        - fieldPath: .spec.standby
+          message: >-
+            cannot be removed before promotion; set spec.standby.promote to WhenFenced or
+            Force first
+          rule: >-
+            has(self.spec.standby) || !has(oldSelf.spec.standby) || !has(oldSelf.status) ||
+            !has(oldSelf.status.standby) || oldSelf.status.standby.stage in ['Pending',
+            'Promoted']
+        - fieldPath: .spec.networking.external
+          message: requires authentication; set spec.auth, for example to {}
+          rule: "!has(self.spec.networking) || !has(self.spec.networking.external) || has(self.spec.auth)"
         - fieldPath: .spec.durability
           message: "spec.durability: needs a replica to acknowledge writes; set spec.pipeline.replicas to 2 or more, or choose Async"
           rule: "!has(self.spec.durability) || !self.spec.durability.startsWith('Acked') || !has(self.spec.pipeline) || !has(self.spec.pipeline.replicas) || self.spec.pipeline.replicas >= 2"

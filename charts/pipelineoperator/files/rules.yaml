@@ -20,6 +20,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+  # Change the CPU and memory of running pods.
+  - apiGroups: [""]
+    resources: [pods/resize]
+    verbs: [patch]
   # Manage each group's configuration, credentials and Services. The operator watches only objects
   # with its own label and the Secrets that Pipelines refer to.
   - apiGroups: [""]
@@ -41,6 +45,10 @@ rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
+  # For spec.backup.
+  - apiGroups: [batch]
+    resources: [cronjobs, jobs]
+    verbs: [get, list, watch, create, patch, delete]
   # For spec.networking.networkPolicy.
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
@@ -53,11 +61,11 @@ rules:
   - apiGroups: [monitoring.coreos.com]
     resources: [podmonitors, prometheusrules]
     verbs: [get, list, watch, create, patch, delete]
-  # Find volumes that may hold newer data before choosing a master (metadata only). PVCs are matched
-  # by name, because restored ones can have any labels.
+  # Find volumes that may hold newer data before choosing a master, expand them (patch) and move them
+  # to another class (delete). PVCs are matched by name, because restored ones can have any labels.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [list, watch]
+    verbs: [list, watch, patch, delete]
   # Explain why pods are not admitted or do not start. Read only while pods are missing.
   - apiGroups: [""]
     resources: [events]

@@ -34,8 +34,11 @@ pub fn one_kind_of_rights() -> Rule {
     let typed = "(has(self.commands) || has(self.keys) || has(self.channels))";
     let allows =
         "(has(self.commands) && has(self.commands.allow) && self.commands.allow.size() > 0)";
-    Rule::new(format!("{raw} ? !{typed} : {allows}"))
-        .message(Message::Message(format!("spec.auth.users: {ONE_KIND}")))
+    let replicates = "(has(self.replication) && self.replication)";
+    Rule::new(format!(
+        "{raw} ? !{typed} : {allows} || ({replicates} && !{typed})"
+    ))
+    .message(Message::Message(format!("spec.auth.users: {ONE_KIND}")))
 }
 
 /// Commands are spelled as servers read them.

@@ -5,7 +5,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::is_default;
+use super::{external::ExternalSpec, is_default};
 use crate::api::rule;
 
 /// The network around a group.
@@ -17,6 +17,10 @@ pub struct NetworkingSpec {
     /// them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub network_policy: NetworkPolicySpec,
+
+    /// Services for clients outside the cluster. Requires `spec.auth`. Defaults to none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub external: Option<ExternalSpec>,
 
     /// The cluster's DNS domain, for the names in generated certificates. Defaults to
     /// `cluster.local`.
