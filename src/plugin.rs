@@ -32,13 +32,16 @@ pub use arguments::Arguments;
 
 pub mod arguments;
 
+mod backup;
 mod cluster;
 mod completion;
 mod explain;
 mod history;
 mod import;
 mod kubectl;
+mod lifecycle;
 mod order;
+mod promote;
 mod remedy;
 mod report;
 mod screen;
@@ -73,6 +76,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Logs(arguments) => show_logs(&cluster.await?, arguments).await,
         Command::Cli { name, words } => open_client(&cluster.await?, name, &words).await,
         Command::Switchover { name, to } => switch_over(&cluster.await?, &name, to).await,
+        Command::Pause { name } => lifecycle::set_paused(&cluster.await?, &name, true).await,
+        Command::Resume { name } => lifecycle::set_paused(&cluster.await?, &name, false).await,
+        Command::Hibernate { name } => {
+            lifecycle::set_hibernated(&cluster.await?, &name, true).await
+        }
+        Command::Wake { name } => lifecycle::set_hibernated(&cluster.await?, &name, false).await,
+        Command::Promote(arguments) => Box::pin(promote::run(&cluster.await?, arguments)).await,
         Command::Restart { name } => restart(&cluster.await?, &name).await,
         Command::RotatePasswords { name, clients } => {
             rotate_passwords(&cluster.await?, &name, clients).await
@@ -80,8 +90,11 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::AcceptDataLoss { name, pod, yes } => {
             accept_data_loss(&cluster.await?, &name, &pod, yes).await
         }
+        Command::Backup(command) => Box::pin(backup::run(&cluster.await?, command)).await,
         Command::Report { name, file } => write_report(&cluster.await?, name, file).await,
-        Command::Import { file, name } => return import_from(file.as_deref(), &name),
+        Command::Import { file, name, follow } => {
+            return import_from(file.as_deref(), &name, follow);
+        }
         Command::Completion => say(completion::PROGRAM),
         Command::Complete { words } => say(&completion::answer(words).await),
     }
@@ -170,7 +183,7 @@ async fn open_client(
 
 async fn switch_over(cluster: &Cluster, name: &str, to: Option<String>) -> anyhow::Result<()> {
     let pipeline = cluster.get(name).await?;
-    let to = match to {
+    let to = match to.or_else(|| lifecycle::successor_of_failed_master(&pipeline)) {
         Some(to) => to,
         None => order::successor(name, &cluster.pods(name).await?)?,
     };
@@ -241,7 +254,7 @@ async fn write_report(
 }
 
 /// Prints Pipelines, and what they lack on the standard error. Needs no cluster.
-fn import_from(file: Option<&Path>, name: &str) -> anyhow::Result<ExitCode> {
+fn import_from(file: Option<&Path>, name: &str, follow: bool) -> anyhow::Result<ExitCode> {
     let input: Box<dyn Read> = match file.filter(|file| *file != Path::new("-")) {
         Some(file) => {
             Box::new(fs::File::open(file).with_context(|| format!("reading {}", file.display()))?)
@@ -252,7 +265,12 @@ fn import_from(file: Option<&Path>, name: &str) -> anyhow::Result<ExitCode> {
     let mut bytes = Vec::new();
     let read = input.take(import::BYTES_MAX + 1).read_to_end(&mut bytes);
     read.context("reading the input")?;
-    let import = import::read(&import::decode(&bytes)?, name)?;
+    let convert = if follow {
+        import::read_as_standby
+    } else {
+        import::read
+    };
+    let import = convert(&import::decode(&bytes)?, name)?;
     say(&import.yaml()?)?;
     if import.omitted.is_empty() {
         return Ok(ExitCode::SUCCESS);

@@ -4,6 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
 
+pub mod backup;
+pub mod promote;
+
 /// Inspect and operate Pipelines: highly available Redis and Valkey groups.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "kubectl-pipeline", bin_name = "kubectl pipeline", version)]
@@ -72,8 +75,33 @@ pub enum Command {
         #[arg(long, value_name = "POD", value_hint = ValueHint::Other)]
         to: Option<String>,
     },
+    /// Make a standby accept writes.
+    ///
+    /// Checks the standby, waits until you have fenced the source and its last write has arrived, then promotes. The request
+    /// stays in `spec.standby.promote` if you interrupt the command, and you can run it again.
+    Promote(promote::PromoteArguments),
     /// Restart all pods one at a time, with a switchover before the master.
     Restart {
+        /// Pipeline name.
+        name: String,
+    },
+    /// Hold back changes to pods and volumes. Failover continues.
+    Pause {
+        /// Pipeline name.
+        name: String,
+    },
+    /// Apply the changes that a pause held back.
+    Resume {
+        /// Pipeline name.
+        name: String,
+    },
+    /// Save the data and stop all pods. The volumes are kept.
+    Hibernate {
+        /// Pipeline name.
+        name: String,
+    },
+    /// Start a hibernated group from its volumes.
+    Wake {
         /// Pipeline name.
         name: String,
     },
@@ -99,6 +127,9 @@ pub enum Command {
         #[arg(long)]
         yes: bool,
     },
+    /// Take, list and restore backups.
+    #[command(flatten)]
+    Backup(backup::BackupCommand),
     /// Write a diagnostic archive for a bug report, without Secret data.
     Report {
         /// Pipeline name. Optional if the namespace has only one.
@@ -121,6 +152,9 @@ pub enum Command {
         /// Name of the Pipeline when converting chart values.
         #[arg(long, default_value = "redis", value_hint = ValueHint::Other)]
         name: String,
+        /// Make the Pipeline a standby of the old deployment. For chart values, --name must be the release name.
+        #[arg(long)]
+        follow: bool,
     },
     /// Print the shell completion script
     ///

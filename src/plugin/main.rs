@@ -10,7 +10,7 @@ use pipeline_operator::plugin::{self, Arguments};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    match plugin::run(Arguments::parse()).await {
+    match Box::pin(plugin::run(Arguments::parse())).await {
         Ok(code) => code,
         Err(error) => {
             // To whom else could a failure to print be told?

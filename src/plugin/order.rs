@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Who wrote the annotations.
-const MANAGER: &str = "pipeline-plugin";
+pub(super) const MANAGER: &str = "pipeline-plugin";
 /// The operator answers sooner, if there is one.
 const ANSWER_PATIENCE: Duration = Duration::from_mins(1);
 /// Whoever writes the Pipeline's status at the same moment makes an attempt fail.
@@ -153,7 +153,7 @@ async fn order(
     let is_answered = |found: Option<&Pipeline>| {
         found.is_none_or(|it| !it.annotations().contains_key(annotation))
     };
-    let answered = await_condition(pipelines.clone(), &name, is_answered);
+    let answered = Box::pin(await_condition(pipelines.clone(), &name, is_answered));
     let why = tokio::select! {
         answered = answered => match answered {
             Ok(answered) => return Ok(answered),

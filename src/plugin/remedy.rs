@@ -49,12 +49,18 @@ pub(super) const REMEDIES: &[(Reason, &str)] = &[
 
 /// What passes without anybody's help, as long as an operator runs.
 pub(super) const PASSING: &[Reason] = &[
+    Reason::AwaitingBackup,
     Reason::Disagreement,
     Reason::FailingOver,
     Reason::NoMemory,
     Reason::NotYet,
     Reason::PodsStarting,
+    Reason::Promoting,
+    Reason::Restoring,
     Reason::RestartPending,
+    Reason::Resizing,
+    Reason::ExpandingVolumes,
+    Reason::Hibernating,
     Reason::RollingUpdate,
     Reason::Scaling,
     Reason::Seeding,

@@ -16,9 +16,11 @@ use super::{
 };
 use crate::{
     api::{
-        Node, Phase, Pipeline, PipelineStatus, SyncProgress,
+        ExternalEndpoint, Node, Phase, Pipeline, PipelineStatus, SyncProgress,
+        FollowStatus,
         condition::ConditionType,
         label::{self, Component},
+        mover::Task,
     },
     controller::observe::PodFacts,
 };
@@ -39,8 +41,13 @@ pub(super) struct Overview {
     pub(super) is_current: bool,
     master: Option<Master>,
     last_master: Option<String>,
+    /// Present until a standby is promoted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    standby: Option<FollowStatus>,
     dukes: Dukes,
     pub(super) pods: Vec<PodLine>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    external: Vec<ExternalEndpoint>,
     /// The data pods that have yet to be replaced.
     pending_restart: Vec<String>,
     /// Why the operator does not take its next steps yet.
@@ -102,7 +109,9 @@ impl Overview {
             nodes.find(|node| Some(&node.pod) == pod.metadata.name.as_ref())
         };
         let line = |pod: &Pod| PodLine::of(pod, node(pod));
-        let mut lines: Vec<PodLine> = pods.iter().filter_map(line).collect();
+        // Conditions report on mover pods.
+        let members = pods.iter().filter(|pod| Task::of(pod.labels()).is_none());
+        let mut lines: Vec<PodLine> = members.filter_map(line).collect();
         // Data pods first.
         lines.sort_by(|one, other| {
             let place = |line: &PodLine| (line.role == DUKE, line.name.clone());
@@ -131,7 +140,9 @@ impl Overview {
             is_current: status.observed_generation == pipeline.metadata.generation,
             master: Master::of(&status),
             last_master: status.last_master.map(|last| last.pod),
+            standby: status.standby.filter(|it| it.stage.is_under_way()),
             pods: lines,
+            external: status.external,
             pending_restart: status.pending_restart,
             waiting_for: status.waiting_for,
             conditions: status.conditions.into_iter().filter(is_wrong).collect(),
@@ -154,8 +165,9 @@ impl Overview {
         });
         let parts = [
             self.headline(),
-            self.leader(now) + &self.prospects(),
+            self.following().unwrap_or_else(|| self.leader(now) + &self.prospects()),
             self.table(now),
+            self.external_table(),
             complaints.collect::<Vec<_>>().concat(),
         ];
         let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
@@ -189,6 +201,19 @@ impl Overview {
             "The operator has not processed the latest spec yet.\n"
         };
         format!("{namespace}/{name} is {phase}{reason}\n{news}")
+    }
+
+    /// A standby has no master and no Dukes by design.
+    fn following(&self) -> Option<String> {
+        let standby = self.standby.as_ref()?;
+        let source = standby.source.as_deref().unwrap_or("its source");
+        let state = match (&standby.last_contact, standby.lag_seconds) {
+            (Some(time), _) => format!("last contact at {:.0}", time.0),
+            (None, None) => "not in sync yet".to_owned(),
+            (None, Some(0)) => "less than 1 s behind".to_owned(),
+            (None, Some(seconds)) => format!("at least {seconds} s behind"),
+        };
+        Some(format!("Read-only standby of {source}: {state}.\n"))
     }
 
     fn leader(&self, now: Timestamp) -> String {
@@ -231,6 +256,19 @@ impl Overview {
             "{dukes}Pending restart: {}.\n",
             self.pending_restart.join(", ")
         )
+    }
+
+    fn external_table(&self) -> String {
+        if self.external.is_empty() {
+            return String::new();
+        }
+        let headings = ["EXTERNAL", "HOST", "PORT", "TLS PORT"].map(str::to_owned);
+        let port = |port: Option<u16>| port.map_or_else(|| "-".to_owned(), |it| it.to_string());
+        let lines = self.external.iter().map(|it| {
+            let target = it.pod.as_ref().unwrap_or(&it.target).clone();
+            [target, it.host.clone(), port(it.port), port(it.tls_port)]
+        });
+        columns(&std::iter::once(headings).chain(lines).collect::<Vec<_>>())
     }
 
     fn table(&self, now: Timestamp) -> String {
@@ -408,6 +446,15 @@ mod tests {
             overview.text(NOW.parse().unwrap()),
             serde_saphyr::to_string(&overview).unwrap()
         )
+    }
+
+    #[test]
+    fn a_standby_shows_its_source_instead_of_a_missing_master() {
+        let standby = serde_json::json!({ "stage": "Following", "source": "old:6379", "lagSeconds": 4 });
+        let pipeline = serde_json::json!({ "metadata": {}, "spec": {}, "status": { "standby": standby } });
+        let text = Overview::of(&serde_json::from_value(pipeline).unwrap(), &[]).text(Timestamp::UNIX_EPOCH);
+        assert!(text.contains("standby of old:6379: at least 4 s behind"), "{text}");
+        assert!(!text.contains("no master"), "{text}");
     }
 
     #[test]

@@ -30,7 +30,16 @@ fn with_headline_coloured(screen: &str, phase: Option<Phase>) -> String {
     let colour = match phase {
         Some(Phase::Ready) => GREEN,
         Some(Phase::Invalid | Phase::Degraded | Phase::FailingOver) => RED,
-        Some(Phase::Pending | Phase::Updating | Phase::Deleting | Phase::Unknown) | None => YELLOW,
+        Some(
+            Phase::Pending
+            | Phase::Updating
+            | Phase::Deleting
+            | Phase::Paused
+            | Phase::Hibernating
+            | Phase::Hibernated
+            | Phase::Unknown,
+        )
+        | None => YELLOW,
     };
     let (headline, rest) = screen.split_once('\n').unwrap_or((screen, ""));
     format!("\x1b[1;{colour}m{headline}\x1b[0m\n{rest}")

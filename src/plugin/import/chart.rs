@@ -6,8 +6,8 @@
 use serde_json::Value;
 
 use super::{
-    conversion::Conversion, follow,
-    placement, pods, server,
+    conversion::Conversion,
+    follow, placement, pods, server,
     tree::{self, join},
 };
 use crate::api::MASTER_NAME;
@@ -25,7 +25,8 @@ const INTERNAL: &str = "nameOverride fullnameOverride kubeVersion apiVersions gl
     rbac volumePermissions defaultInitContainers kubectl podSecurityContext.enabled containerSecurityContext.enabled \
     sentinel.image sentinel.persistence sentinel.persistentVolumeClaimRetentionPolicy getMasterTimeout getPrimaryTimeout \
     automateClusterRecovery redisShutdownWaitFailover valkeyShutdownWaitFailover replicaSyncCheck createMaster createPrimary \
-    podDisruptionBudget metrics.image metrics.service.enabled redisTargetHost valkeyTargetHost serviceMonitor.port podMonitor.port";
+    podDisruptionBudget initialCheckTimeout staticID \
+    metrics.image metrics.service.enabled redisTargetHost valkeyTargetHost serviceMonitor.port podMonitor.port";
 
 /// Defaults of the charts, for which a Pipeline uses its own.
 const DEFAULTS: &str = "clusterDomain=cluster.local pullPolicy=IfNotPresent registry=docker.io registry=registry-1.docker.io \

@@ -146,6 +146,11 @@ impl Conversion {
         }
     }
 
+    /// Removes a value from the Pipeline, and returns whether it was set.
+    pub(super) fn unset(&mut self, path: &str) -> bool {
+        tree::remove(&mut self.spec, path).is_some()
+    }
+
     /// Sets a value that came from `from`, and reports wrong types and unknown fields in it.
     pub(super) fn set_checked(&mut self, from: &str, to: &str, value: &Value) {
         let mut spec = self.spec.clone();

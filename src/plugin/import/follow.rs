@@ -94,6 +94,10 @@ pub(super) fn add_standby(job: &mut Conversion) {
         chart_password,
         chart_certificate,
     } = std::mem::take(&mut job.endpoints);
+    if job.unset("standby") {
+        let why = "with --follow, the Pipeline replicates from the old group instead";
+        job.omit("spec.bootstrapNode", why);
+    }
     job.set("standby.source", source);
     if let Some((name, key)) = chart_password
         && job.result("auth").is_some()

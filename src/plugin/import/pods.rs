@@ -15,8 +15,16 @@ pub(super) const RESTRICTED: &str = "runAsNonRoot=true allowPrivilegeEscalation=
 /// Reasons for settings that no source can keep. Sections precede the keys that occur in them.
 pub(super) const UNSUPPORTED: &[(&str, &str)] = &[
     (
-        "bootstrapNode externalMaster externalPrimary restore",
-        "a Pipeline cannot load data from an external source; follow the migration guide",
+        "bootstrapNode externalMaster externalPrimary",
+        "to replicate from that server, set spec.standby.source.address to its host:port",
+    ),
+    (
+        "serviceMonitor.namespace podMonitor.namespace",
+        "the PodMonitor is created in the Pipeline's namespace; check that Prometheus selects it",
+    ),
+    (
+        "restore",
+        "to start from an RDB file or a running server, set spec.bootstrap.rdb or spec.standby",
     ),
     (
         "customLivenessProbe customStartupProbe startupConfigMap",

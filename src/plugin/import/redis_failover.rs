@@ -64,6 +64,7 @@ pub(super) fn convert(origin: String, object: Value) -> Conversion {
     }
     image(&mut job);
     command(&mut job);
+    bootstrap_node(&mut job);
     section(&mut job, "spec.redis", Component::Data);
     section(&mut job, "spec.sentinel", Component::Duke);
     job.reject(UNSUPPORTED);
@@ -171,6 +172,28 @@ fn image(job: &mut Conversion) {
         (Some(name), None) => server::image(job, from, &name),
         (None, None) if !is_valkey => {}
         (None, version) => server::official_image(job, from, is_valkey, version.as_deref()),
+    }
+}
+
+/// Such a group replicates from another server, which has the same password.
+fn bootstrap_node(job: &mut Conversion) {
+    let Some(host) = job.text("spec.bootstrapNode.host") else {
+        return;
+    };
+    let host = if host.contains(':') {
+        format!("[{host}]")
+    } else {
+        host
+    };
+    let port: u16 = job.take("spec.bootstrapNode.port").unwrap_or(6379);
+    job.set("standby.source.address", format!("{host}:{port}"));
+    job.set(
+        "standby.source.secretName",
+        job.result("auth.secret.name").cloned(),
+    );
+    let sentinels = "spec.bootstrapNode.allowSentinels";
+    if job.take(sentinels) == Some(true) {
+        job.omit(sentinels, "a standby has no Dukes until it is promoted");
     }
 }
 

@@ -172,7 +172,12 @@ fn access(job: &mut Conversion) {
 /// The chart takes `affinity` as a string of YAML, which replaces its other affinity settings.
 fn parse_affinity(job: &mut Conversion) {
     let text = job.peek("affinity").and_then(Value::as_str);
-    let text = text.filter(|it| !it.contains("{{")).map(str::to_owned);
+    // The chart's own example selects its pods with these two expressions.
+    let text = text.map(|it| {
+        it.replace("{{ template \"redis-ha.name\" . }}", "redis-ha")
+            .replace("{{ .Release.Name }}", "redis-ha")
+    });
+    let text = text.filter(|it| !it.contains("{{"));
     match text.and_then(|it| input::objects(&it, &mut job.omitted).ok()?.pop()) {
         Some(affinity) => {
             job.replace("affinity", affinity);

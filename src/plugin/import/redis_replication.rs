@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    conversion::Conversion, follow,
-    manifest, placement, pods, server,
+    conversion::Conversion,
+    follow, manifest, placement, pods, server,
     tree::{self, join},
 };
 use crate::api::{MASTER_NAME, label::Component};

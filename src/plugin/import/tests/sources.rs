@@ -407,3 +407,28 @@ fn only_an_exporter_older_than_the_default_is_replaced() {
         &[],
     );
 }
+
+#[test]
+fn a_redis_ha_affinity_string_can_name_its_own_release() {
+    let values = "image: {repository: redis, tag: 7.2.4}
+auth: false
+affinity: |
+  podAntiAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {release: {{ .Release.Name }} }}}";
+    check(
+        values,
+        "pipeline: {hardAntiAffinity: true, affinity: null}",
+        &["disableCommands"],
+    );
+}
+
+#[test]
+fn a_bootstrap_node_becomes_the_source_of_a_standby() {
+    let spec = "spec: {auth: {secretPath: login}, bootstrapNode: {host: old, port: '7000'}}";
+    check(
+        &format!("{FAILOVER}{spec}"),
+        "standby: {source: {address: 'old:7000', secretName: login}}",
+        &[],
+    );
+}
