@@ -51,6 +51,7 @@ pub mod apply;
 pub mod client_access;
 pub mod desired_state;
 pub mod memory;
+pub(crate) mod namespaces;
 pub mod observe;
 mod pacing;
 mod pass;
@@ -148,12 +149,13 @@ fn group(groups: &Groups, key: &NamespacedName) -> Arc<Group> {
 }
 
 /// Whether half of the groups that could be asked were in reach; nothing if there are none.
-fn reaches(groups: &Groups) -> Option<bool> {
-    let groups = groups.lock().unwrap_or_else(PoisonError::into_inner);
-    let asked = groups
-        .values()
-        .filter_map(|group| group.memory().is_in_reach);
-    let (reached, missed): (Vec<bool>, Vec<bool>) = asked.partition(|is_reached| *is_reached);
+fn reaches(all: &[Arc<Groups>]) -> Option<bool> {
+    let mut asked = Vec::new();
+    for groups in all {
+        let groups = groups.lock().unwrap_or_else(PoisonError::into_inner);
+        asked.extend(groups.values().filter_map(|it| it.memory().is_in_reach));
+    }
+    let (reached, missed): (Vec<bool>, Vec<bool>) = asked.into_iter().partition(|it| *it);
     (reached.len() + missed.len() > 0).then_some(reached.len() >= missed.len())
 }
 
@@ -258,7 +260,7 @@ impl Controller {
 
     /// What tells, while the controller works, whether it [reaches](observe::Observation::is_in_reach) its groups.
     pub fn reach(&self) -> impl Fn() -> Option<bool> + use<> {
-        let groups = Arc::clone(&self.context.groups);
+        let groups = [Arc::clone(&self.context.groups)];
         move || reaches(&groups)
     }
 

@@ -12,5 +12,6 @@ pub(crate) mod event;
 pub mod kind;
 pub mod ownership;
 pub(crate) mod pod;
+pub(crate) mod resources;
 pub mod store;
 pub(crate) mod write;

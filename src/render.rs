@@ -20,13 +20,16 @@ use k8s_openapi::{
 };
 
 pub mod agent;
+pub(crate) mod backup;
 pub mod binding;
 pub mod budget;
 pub mod client;
 pub mod deployment;
 pub mod duke_config;
+pub(crate) mod follow;
 pub mod hash;
 mod monitoring;
+mod mover;
 pub mod network_policy;
 pub mod pod;
 pub mod server_config;
@@ -99,7 +102,7 @@ pub struct Objects {
     pub pod_monitor: Option<PodMonitor>,
     /// The alerts about the group, likewise.
     pub prometheus_rule: Option<PrometheusRule>,
-    /// The Services of `spec.services.additional`.
+    /// The Services of `spec.services.additional` and `spec.networking.external`.
     pub additional_services: Vec<Service>,
 }
 
@@ -152,7 +155,11 @@ impl Objects {
             prometheus_rule.map(Object::from),
         ];
         let additional = additional_services.into_iter().map(Object::from);
-        all.into_iter().flatten().chain(additional).collect()
+        all.into_iter()
+            .flatten()
+            .chain(additional)
+            .chain(backup::objects(resolved))
+            .collect()
     }
 }
 
@@ -262,7 +269,7 @@ pub(crate) fn objects_with(resolved: &Resolved, state: &State<'_>) -> Objects {
         replicas_service: hash::stamp(service::replicas(resolved)),
         pods_service: hash::stamp(service::pods(resolved)),
         duke_service: hash::stamp(service::duke(resolved)),
-        additional_services: service::additional(resolved).map(hash::stamp).collect(),
+        additional_services: service::optional(resolved, state.data_replicas),
         data_budget: hash::stamp(budget::data(resolved, state.data_budget_closed)),
         duke_budget: hash::stamp(budget::duke(resolved, state.duke_budget_closed)),
         data_policy: access.map(|access| hash::stamp(network_policy::data(resolved, access))),

@@ -181,7 +181,10 @@ impl Executor<'_> {
         let switched = self.switched.lock().unwrap_or_else(PoisonError::into_inner);
         let action = &step.action;
         let delays = action.object().is_some() && !action.leads_clients();
-        let harms = matches!(action, Action::DeletePod { .. } | Action::RecordSeed { .. });
+        let harms = matches!(
+            action,
+            Action::Maintain(_) | Action::DeletePod { .. } | Action::RecordSeed { .. }
+        );
         switched.is_some() && (delays || harms)
     }
 
@@ -246,6 +249,7 @@ impl Executor<'_> {
                 role,
                 deposes: _,
             } => self.label(name, uid, *role).await,
+            Action::Maintain(maintenance) => self.maintain(maintenance).await,
             Action::RefreshSlice { name, emptied } => self.refresh_slice(name, emptied).await,
             Action::RenewFiles { name, uid, at } => self.renew_files(name, uid, *at).await,
             Action::RecordSeed {
@@ -258,12 +262,14 @@ impl Executor<'_> {
             Action::DeleteUser { .. }
             | Action::FailOver { .. }
             | Action::Promote { .. }
+            | Action::Replicate { .. }
             | Action::SeedDuke { .. }
             | Action::SetClientAccess { .. }
             | Action::SetDuke { .. }
             | Action::SetNode { .. }
             | Action::SetTls { .. }
             | Action::SetUser { .. }
+            | Action::TellExternal { .. }
             | Action::TellNodes { .. }
             | Action::TellPasswords { .. }
             | Action::TellRoster { .. } => self.command_server(action).await,
@@ -272,6 +278,7 @@ impl Executor<'_> {
     }
 
     /// Steps at data nodes and Dukes.
+    #[expect(clippy::too_many_lines, reason = "one short arm per action")]
     async fn command_server(&self, action: &Action) -> Result<(), Error> {
         let step = action.name();
         let user = self.credentials.ok_or(Error::NoCredentials { step })?;
@@ -283,6 +290,12 @@ impl Executor<'_> {
                 duke::hand_over(*duke, user, (*from, *to), limit).await
             }
             Action::Promote { node, expected } => node::promote(*node, user, expected, limit).await,
+            Action::Replicate {
+                node,
+                run_id,
+                master,
+                demotes,
+            } => node::replicate(*node, user, (run_id, *demotes), *master, limit).await,
             Action::SeedDuke {
                 duke,
                 seed,
@@ -317,6 +330,9 @@ impl Executor<'_> {
                 name,
                 user: wanted,
             } => node::set_user(*node, user, name, &wanted.rules(), limit).await,
+            Action::TellExternal { duke, addresses } => {
+                duke::tell_external(*duke, user, addresses, limit).await
+            }
             Action::TellNodes {
                 duke,
                 version,
@@ -337,6 +353,7 @@ impl Executor<'_> {
             | Action::DeletePod { .. }
             | Action::LabelPod { .. }
             | Action::RecordSeed { .. }
+            | Action::Maintain(_)
             | Action::RefreshSlice { .. }
             | Action::RenewFiles { .. } => Ok(()),
         };

@@ -103,14 +103,17 @@ pub fn decide(auth: &Auth, facts: &Facts<'_>) -> Decision {
             access,
             missing: None,
         },
-        Err((reason, why)) => {
-            let access = fallback(facts);
-            let message = format!("{why}; {}", consequence(&access));
-            Decision {
-                access,
-                missing: Some((reason, message)),
-            }
-        }
+        Err((reason, why)) => postpone(reason, &why, facts),
+    }
+}
+
+/// Keeps the current passwords, because the spec cannot be applied yet.
+pub(super) fn postpone(reason: Reason, why: &str, facts: &Facts<'_>) -> Decision {
+    let access = fallback(facts);
+    let message = format!("{why}; {}", consequence(&access));
+    Decision {
+        access,
+        missing: Some((reason, message)),
     }
 }
 

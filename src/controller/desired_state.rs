@@ -16,8 +16,8 @@ use self::{encryption::Wish, passwords::KnownPasswords};
 use super::{
     client_access::{Login, overwritten::PasswordHistory},
     observe::{self, PodFacts, Questions},
-    plan::{Requirements, config_file::ConfigFile, credentials::PasswordStatus, sizing},
-    resolve::{Defaults, resolve},
+    plan::{Requirements, backup, config_file::ConfigFile, credentials::PasswordStatus, sizing},
+    resolve::{Defaults, lifecycle::keep_pinned_template, resolve},
 };
 use crate::{
     api::{
@@ -41,6 +41,7 @@ use crate::{
 };
 
 pub mod encryption;
+mod external;
 mod logins;
 mod objects;
 pub mod passwords;
@@ -101,8 +102,8 @@ impl DesiredState {
         certificates: &mut encryption::Known,
     ) -> Result<Self, Box<InvalidSpec>> {
         let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
-        let names = pipeline.names();
-        let owner = owner_of(pipeline);
+        let names = external::names(pipeline, caches);
+        let owner = Owner::of(pipeline);
         let is_ours = |secret: &Arc<Secret>| {
             !matches!(owner.ownership(&secret.metadata), Ownership::Foreign(_))
         };
@@ -125,8 +126,8 @@ impl DesiredState {
         let pipeline = &encryption.with_tls(pipeline, has_served);
         let service = caches.services.get(namespace, &names.data());
         let family = service.as_deref().and_then(AddressFamily::of_service);
-        let resolved = match as_written.and_then(|_| resolve(pipeline, defaults)) {
-            Ok(resolved) => resolved,
+        let resolved = match external::resolve(as_written, pipeline, defaults, caches) {
+            Ok(resolved) => with_pinned_template(resolved, pipeline, caches),
             Err(error) => {
                 return Err(Box::new(InvalidSpec {
                     lost,
@@ -214,6 +215,14 @@ impl InvalidSpec {
     }
 }
 
+fn with_pinned_template(mut resolved: Resolved, pipeline: &Pipeline, caches: &Caches) -> Resolved {
+    let live = caches
+        .stateful_sets
+        .get(&resolved.namespace, &resolved.names.data());
+    keep_pinned_template(&mut resolved, &pipeline.spec, live.as_deref());
+    resolved
+}
+
 fn group_defaults(
     defaults: &Defaults,
     pipeline: &Pipeline,
@@ -226,13 +235,6 @@ fn group_defaults(
         .get(namespace, &pipeline.names().data());
     let live = live.filter(|it| !matches!(owner.ownership(&it.metadata), Ownership::Foreign(_)));
     defaults.for_group(pipeline, live.as_deref())
-}
-
-fn owner_of(pipeline: &Pipeline) -> Owner<'_> {
-    Owner {
-        pipeline: pipeline.metadata.name.as_deref().unwrap_or_default(),
-        uid: pipeline.metadata.uid.as_deref().unwrap_or_default(),
-    }
 }
 
 /// The directives that running servers were given last, as their ConfigMap lists them.
@@ -292,12 +294,16 @@ fn wanted(
         durability: resolved.durability,
         has_default_durability: pipeline.spec.durability.is_none(),
         persists: resolved.data.persists(),
+        lifecycle: resolved.lifecycle.clone(),
+        backup: backup::Request::of(resolved),
         sizing: Some(sizing::Request::of(&resolved.data)),
         passwords: PasswordStatus::default(),
         clients: None,
         users: BTreeMap::new(),
         history: PasswordHistory::default(),
         binding: resolved.binding,
+        follow: resolved.follow.clone(),
+        external: external::wanted(resolved),
         encryption,
     }
 }
@@ -351,12 +357,16 @@ fn without_spec(namespace: &str, caches: &Caches, names: Names) -> Requirements 
         durability: Durability::Async,
         has_default_durability: false,
         persists: false,
+        lifecycle: crate::api::Lifecycle::default(),
         sizing: None,
+        backup: None,
         passwords: PasswordStatus::default(),
         clients: None,
         users: BTreeMap::new(),
         history: PasswordHistory::default(),
         binding: true,
+        follow: crate::api::follow::Request::default(),
+        external: Vec::new(),
         encryption: None,
     }
 }

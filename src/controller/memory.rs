@@ -244,6 +244,8 @@ pub struct Memory {
     pub attempts: BTreeMap<Setting, Attempt>,
     /// Since when pods may have older files than the Secrets that they mount.
     pub stale_files_since: Option<Timestamp>,
+    /// When the archiver last served its status.
+    pub(crate) archiver_seen: Option<Timestamp>,
     /// When data nodes were last told something about TLS.
     pub told_of_tls: BTreeMap<SocketAddr, Instant>,
     /// What the cluster's controllers complain of, by the uid of the object.

@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::future::{join_all, join3};
+use futures::future::{join_all, join4};
 use jiff::Timestamp;
 use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Pod, discovery::v1::EndpointSlice};
 use kube::ResourceExt as _;
@@ -40,11 +40,16 @@ pub use crate::kubernetes::pod::has_ended;
 pub(crate) use agent::prepare_switchover;
 pub use agent::{Lineage, LineageEnd, PodPasswords};
 pub use claim::ClaimFacts;
+#[cfg(test)]
+pub(crate) use claim::VolumeFacts;
 pub use kubelet::{Kubelet, ask as ask_kubelets};
 pub use pod::{Hindrance, MainContainer, Phase, PodFacts};
+pub(crate) use resize::ResizeFacts;
 pub use switch::observe_urgently;
 
 pub(crate) mod incident;
+pub(crate) mod job;
+pub(crate) mod mover;
 pub mod warning;
 
 mod agent;
@@ -52,6 +57,7 @@ mod claim;
 mod kubelet;
 mod pod;
 mod reach;
+mod resize;
 mod switch;
 mod trouble;
 
@@ -146,6 +152,12 @@ pub struct Observation {
     pub data: Vec<DataPod>,
     /// The Dukes, by name.
     pub dukes: Vec<DukePod>,
+    /// The mover pods, oldest first.
+    pub(crate) movers: Vec<mover::MoverPod>,
+    /// The backup Jobs, oldest first.
+    pub(crate) jobs: Vec<job::BackupJob>,
+    /// Like `warnings`, for mover pods and Jobs.
+    pub(crate) mover_warnings: Vec<String>,
     /// The volume claims that carry the names of data pods' claims, by ordinal.
     pub claims: BTreeMap<u16, ClaimFacts>,
     /// The uids of data nodes of record whose pods were stopped by their kubelets, and are gone.
@@ -267,7 +279,7 @@ pub async fn observe(
             Answer::NotAsked
         }
     }));
-    let (data, dukes, held) = join3(data, dukes, held).await;
+    let (data, dukes, held, ()) = join4(data, dukes, held, mover::ask(&mut seen.movers)).await;
     for (pod, held) in seen.data.iter_mut().zip(held) {
         pod.passwords = held;
     }
@@ -336,10 +348,7 @@ fn askable(facts: &PodFacts, address: Option<SocketAddr>) -> Option<SocketAddr> 
 fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
     let namespace = pipeline.metadata.namespace.clone().unwrap_or_default();
     let names = Names::new(pipeline.metadata.name.as_deref().unwrap_or_default());
-    let owner = Owner {
-        pipeline: names.pipeline(),
-        uid: pipeline.metadata.uid.as_deref().unwrap_or_default(),
-    };
+    let owner = Owner::of(pipeline);
     let objects = |ownership: Ownership| {
         caches
             .objects(&namespace, owner, &ownership)
@@ -385,10 +394,13 @@ fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
         live: objects(Ownership::Ours),
         lost: objects(Ownership::Lost),
         warnings: Vec::new(),
+        movers: mover::read(caches, &namespace, &names),
+        jobs: job::read(caches, &namespace, pipeline),
+        mover_warnings: Vec::new(),
         data,
         dukes,
         claims: claim::of(caches, pipeline, &names),
-        ended: caches.ended.among(&recorded),
+        ended: &caches.ended.among(&recorded) | &status.stopped_pods.iter().cloned().collect(),
         kubelets: BTreeMap::new(),
         order: order(label::ACCEPT_DATA_LOSS),
         switchover: order(label::SWITCHOVER_TO),

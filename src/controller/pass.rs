@@ -258,7 +258,11 @@ impl Pass<'_> {
         wanted: &plan::Requirements,
         mut seen: observe::Observation,
     ) -> observe::Observation {
-        let subjects = warning::subjects(&seen, &wanted.names);
+        let (own, movers) = (
+            warning::subjects(&seen, &wanted.names),
+            seen.waiting_movers(),
+        );
+        let subjects = [own.as_slice(), movers.as_slice()].concat();
         let known = std::mem::take(&mut self.group.memory().warnings);
         if subjects.is_empty() {
             return seen;
@@ -266,7 +270,8 @@ impl Pass<'_> {
         let (namespace, _) = self.key;
         let client = &self.context.client;
         let known = warning::ask(client, namespace, &subjects, &known, seen.at).await;
-        seen.warnings = warning::messages(&subjects, &known);
+        seen.warnings = warning::messages(&own, &known);
+        seen.mover_warnings = warning::messages(&movers, &known);
         self.group.memory().warnings = known;
         seen
     }

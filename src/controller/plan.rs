@@ -17,7 +17,7 @@ use self::{
     membership::{Membership, respread::respread},
     objects::Changes,
     order::{
-        OrderAnswer, data_loss, rotation,
+        OrderAnswer, rotation,
         switchover::{self, Switchover},
     },
     roles::Endpoints,
@@ -40,13 +40,20 @@ use crate::{
     render::{ApplicationUser, server_config::Files, tls::Bundle, user::rotation::NextStage},
 };
 
+pub(crate) mod backup;
 pub mod config_file;
 pub mod credentials;
 pub mod disruption;
+mod external;
+mod follow;
 mod halt;
+mod hibernation;
+mod manual_failover;
 pub mod membership;
 pub mod objects;
+mod operations;
 pub mod order;
+mod resize;
 pub mod roles;
 pub mod roll;
 pub mod scale;
@@ -56,6 +63,7 @@ pub mod situation;
 pub(crate) mod sizing;
 pub mod status;
 pub mod step;
+mod storage;
 pub(super) mod tls;
 
 #[cfg(test)]
@@ -92,8 +100,12 @@ pub struct Requirements {
     pub has_default_durability: bool,
     /// Whether a data pod that is stopped in order finds its data again when it is back.
     pub persists: bool,
+    /// Which changes the operator may make, and how.
+    pub(crate) lifecycle: crate::api::Lifecycle,
     /// What the spec asks of the servers' memory; none if the spec cannot be followed.
     pub(crate) sizing: Option<sizing::Request>,
+    /// The backups that the spec asks for.
+    pub(crate) backup: Option<backup::Request>,
     /// What is known of the system users' passwords.
     pub passwords: PasswordStatus,
     /// Who may log in as an ordinary client; none if the spec cannot be followed.
@@ -104,8 +116,12 @@ pub struct Requirements {
     pub history: PasswordHistory,
     /// Whether a Secret tells applications how to reach the group.
     pub binding: bool,
+    /// The names of the external Services.
+    pub(crate) external: Vec<String>,
     /// How the group is to be encrypted; none for one that has nothing to do with TLS.
     pub encryption: Option<Wish>,
+    /// The restore, standby or write fence that the spec asks for.
+    pub(crate) follow: crate::api::follow::Request,
 }
 
 impl Requirements {
@@ -159,6 +175,8 @@ pub struct RenderInput {
     pub users: BTreeMap<String, ApplicationUser>,
     /// What the group's own passwords are to be written for, if they are being changed.
     pub next_passwords: Option<NextStage>,
+    /// What a standby's link has to know of the servers.
+    pub(crate) link: crate::render::follow::LinkState,
 }
 
 /// Renders the endpoint slices, with their hashes: all that a switch changes.
@@ -211,10 +229,12 @@ pub fn plan(
     renderer: &impl Render,
     memory: &mut Memory,
 ) -> Plan {
-    let sizing = Sizing::of(&Situation::of(wanted, seen), memory);
-    let wanted = &sizing.applied_to(wanted);
+    let (mut operations, wanted) = operations::Operations::begin(wanted, seen);
+    let sizing = Sizing::of(&Situation::of(&wanted, seen), memory);
+    let wanted = &follow::requirements(sizing.applied_to(&wanted), seen);
     let now = Situation::of(wanted, seen);
-    let order = data_loss::read(&now);
+    let follow = follow::Follow::of(&now);
+    let order = follow.order(&now);
     let deployment = deployment(seen, &wanted.names);
 
     let settings = settings::settle(&now, memory);
@@ -224,26 +244,16 @@ pub fn plan(
     let rotation = rotation::read(&now);
     let rolled = roll::roll(&now, seen.stateful_set(&wanted.names), &restarts, memory);
     let rolled = switchover.before(sizing.restrain(rolled, &now), memory);
-    let mut objects = renderer.render(&RenderInput {
-        endpoints: roles::endpoints(&now),
-        data: scale::data_now(&now),
-        dukes: membership::dukes_now(&now),
-        has_blank_dukes: membership::may_replace_all(&now),
-        durability: now.durability(),
-        budget_closed: disruption::may_be_evicted(&now).err(),
-        duke_budget_closed: membership::may_be_evicted(&now).err(),
-        files: config_file::decide(&now, &settings, rolled.next(&now)),
-        tls: settings::encryption::decide(&now),
-        users: users.in_file.clone(),
-        next_passwords: rotation.next(),
-    });
-    let behind = objects::template::keep(&mut objects, seen);
+    let files = config_file::decide(&now, &settings, rolled.next(&now));
+    let mut objects = renderer.render(&render_input(&now, files, &users, &rotation, &follow));
+    let behind = operations.adapt(&now, &sizing, &mut objects);
     let mut changes = objects::changes(objects, seen, memory);
     let troubles = hold_back_dependents(&now, &sizing, &mut changes, memory);
     let surplus = objects::surplus(&changes.wanted, wanted, seen);
-    let seeding = seeding::seed(&now, memory, &order);
+    let seeding = manual_failover::restrain(seeding::seed(&now, memory, &order), &now, &order);
     let blocker = rollout_blocker(&now, &seeding, &changes, &rolled, deployment, memory);
     let roll = blocker.map_or(rolled, Roll::Waiting);
+    let roll = operations.decide(&now, &mut changes, roll, memory);
     let decisions = Decisions {
         seeding: &seeding,
         order: &order,
@@ -257,11 +267,15 @@ pub fn plan(
         deployment: unchanged(deployment, &changes),
         behind: &behind,
         sizing: &sizing,
+        operation: operations.unfinished.as_ref(),
+        follow: &follow,
         binding: tells_applications(&now, &changes, memory),
     };
     let mut status = status::status(&now, &decisions, memory);
     status::failover::remember(&now, memory);
 
+    let jobs = backup::settle(&now, &changes, &mut status, memory);
+    follow::refresh_link(&now, &changes, memory);
     let renewals = objects::renewal::steps(&now, &changes, memory);
     let writes = [changes.slices, roles::label(&now), changes.others, surplus];
     let mut steps: Vec<Step> = writes.into_iter().flatten().collect();
@@ -270,19 +284,44 @@ pub fn plan(
     steps.extend(settings.steps.into_iter().chain(sizing.steps(&now, memory)));
     steps.extend(credentials::steps(&now, users));
     steps.extend(settings::encryption::steps(&now, memory));
+    follow.extend(&mut steps, &mut report);
     go_on_with(roll, &mut steps, &mut report);
     let answer = follow_order(switchover, &mut steps, &mut report);
     // They change the versions of pods, by which deletions go.
-    steps.extend(renewals);
+    steps.extend(renewals.into_iter().chain(jobs));
     steps.extend(respread(&now, deployment, memory, steps.is_empty()));
     status.waiting_for = report;
     let answers = [order.answer(), answer, rotation.answer()];
-    Plan {
-        requeue: pause(&now, &steps, &status, memory),
+    let plan = Plan {
+        requeue: follow.pause(&now, pause(&now, &steps, &status, memory)),
         steps,
         status,
         figures: Some(Figures::of(&now)),
         answers: answers.into_iter().flatten().collect(),
+    };
+    operations.finish(&now, plan)
+}
+
+fn render_input(
+    now: &Situation<'_>,
+    files: Files,
+    users: &application::Users,
+    rotation: &rotation::Rotation,
+    follow: &follow::Follow,
+) -> RenderInput {
+    RenderInput {
+        endpoints: roles::endpoints(now),
+        data: scale::data_now(now),
+        dukes: membership::dukes_now(now),
+        has_blank_dukes: membership::may_replace_all(now),
+        durability: now.durability(),
+        budget_closed: disruption::may_be_evicted(now).err(),
+        duke_budget_closed: membership::may_be_evicted(now).err(),
+        files,
+        tls: settings::encryption::decide(now),
+        users: users.in_file.clone(),
+        next_passwords: rotation.next(),
+        link: follow.link(now),
     }
 }
 
@@ -415,6 +454,7 @@ fn hold_back_dependents(
         // Applications are told a password when every server takes it.
         changes.hold_back(&secret(names.binding_secret()));
     }
+    external::hold_back(now, changes);
     if !credentials::secret::may_write(now) {
         for name in [names.users_secret(), names.auth_secret()] {
             changes.hold_back(&secret(name));
@@ -438,6 +478,7 @@ fn instruct_dukes(
     steps: &mut Vec<Step>,
     report: &mut Vec<String>,
 ) {
+    steps.extend(external::steps(now));
     let lists = || {
         Membership::of(now)
             .map(|membership| membership.steps(now))
@@ -492,7 +533,9 @@ fn unchanged<'a>(live: Option<&'a Deployment>, changes: &Changes) -> Option<&'a 
             .others
             .iter()
             .filter_map(|step| step.action.object());
-        let mut written = objects.filter_map(Object::as_deployment);
+        let mut written = objects
+            .filter_map(Object::as_deployment)
+            .filter(|it| it.metadata.name == live.metadata.name);
         before.is_none() || written.all(|wanted| made_for(wanted) == before)
     })
 }

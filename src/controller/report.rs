@@ -15,6 +15,7 @@ use crate::{
     kubernetes::event::{publish, send},
 };
 
+mod backup;
 pub mod event;
 
 pub use crate::kubernetes::event::EventSink;

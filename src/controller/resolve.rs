@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, fmt};
 use k8s_openapi::{
     api::core::v1::ResourceRequirements, apimachinery::pkg::api::resource::Quantity,
 };
+use kube::ResourceExt as _;
 
 pub use self::{defaults::Defaults, duke::DUKE_CONFIG};
 pub use crate::api::resolved::{
@@ -68,7 +69,14 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         node_affinity,
         tolerations,
         inherited_metadata,
+        bootstrap: _,
+        standby: _,
+        read_only: _,
         services,
+        backup: _,
+        paused: _,
+        hibernated: _,
+        automatic_failover: _,
     } = &pipeline.spec;
     let common = Placement {
         node_affinity: node_affinity.clone(),
@@ -78,8 +86,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
     };
     let name = pipeline.metadata.name.clone().unwrap_or_default();
     check_name(&name, &mut problems);
-    let annotations = pipeline.metadata.annotations.as_ref();
-    let restarted_at = annotations.and_then(|all| all.get(label::RESTARTED_AT).cloned());
+    let restarted_at = pipeline.annotations().get(label::RESTARTED_AT).cloned();
     let names = pipeline.names();
     if let Some(tls) = tls {
         check_tls(tls, &names, &mut problems);
@@ -90,6 +97,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
     };
     let durability = durability::resolve(*durability, &mut data, &mut problems);
     let mut resolved = Resolved {
+        backup: None,
         name,
         namespace: pipeline.metadata.namespace.clone().unwrap_or_default(),
         uid: pipeline.metadata.uid.clone().unwrap_or_default(),
@@ -101,6 +109,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         binding: binding.enabled,
         binding_template: binding::resolve(binding, &mut problems),
         monitoring: monitoring.clone(),
+        external: external::resolve(pipeline, &mut problems),
         network: network::resolve(networking, defaults, &mut problems),
         names,
         data,
@@ -109,19 +118,30 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         discovery: auth.as_ref().map_or(Discovery::Open, |auth| auth.discovery),
         inherited: metadata::resolve("spec.inheritedMetadata", inherited_metadata, &mut problems),
         services: service::resolve(services, &mut problems),
+        follow: crate::api::follow::Request::default(),
+        follow_pods: None,
+        lifecycle: crate::api::Lifecycle::default(),
         ip_families: networking.ip_families.clone(),
         ip_family_policy: Some(networking.ip_family_policy.clone()).filter(|it| !it.is_empty()),
     };
+    resolve_dependent(pipeline, &mut resolved, &mut problems);
+    problems.into_result().map(|()| resolved)
+}
+
+/// Resolves and checks the fields that depend on other resolved fields.
+fn resolve_dependent(pipeline: &Pipeline, resolved: &mut Resolved, problems: &mut Problems) {
     for user in &mut resolved.users {
         user.rights = rights::without_backup(&user.rights, &resolved.data.container.image);
     }
+    follow::resolve(pipeline, resolved, problems);
+    lifecycle::resolve(&pipeline.spec, resolved, problems);
     durability::report_scripts_in_time(&mut resolved.data, &resolved.duke);
     if resolved.duke.exporter.is_some() && resolved.discovery == Discovery::Password {
         let why = "cannot authenticate with spec.auth.discovery: Password; disable it and scrape \
             the Dukes' own metrics";
         problems.add("spec.duke.exporter", why);
     }
-    problems.into_result().map(|()| resolved)
+    resolved.backup = backup::resolve(pipeline.spec.backup.as_deref(), resolved, problems);
 }
 
 /// The problems found so far.
@@ -252,6 +272,8 @@ fn resolve_data(
         image_pull_policy,
         resources,
         memory,
+        resize_policy: _,
+        master_update_strategy: _,
         custom_config: _,
         command,
         installer_resources,
@@ -337,13 +359,18 @@ fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
     }
 }
 
+mod backup;
 mod binding;
 mod config;
 mod defaults;
 mod duke;
 mod durability;
 mod exporter;
+mod external;
+mod follow;
+pub(super) mod lifecycle;
 mod metadata;
+mod mover;
 mod network;
 mod pod_template;
 mod service;

@@ -29,6 +29,9 @@ use crate::{
 
 mod api;
 mod auth;
+mod backup;
+mod external;
+mod fields;
 mod monitoring;
 mod network;
 mod ownership;

@@ -6,7 +6,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 
-use crate::api::{GROUP, label};
+use crate::api::{GROUP, Pipeline, label};
 
 /// Whose an object is.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -28,7 +28,14 @@ pub struct Owner<'a> {
     pub uid: &'a str,
 }
 
-impl Owner<'_> {
+impl<'a> Owner<'a> {
+    pub(crate) fn of(pipeline: &'a Pipeline) -> Self {
+        Self {
+            pipeline: pipeline.metadata.name.as_deref().unwrap_or_default(),
+            uid: pipeline.metadata.uid.as_deref().unwrap_or_default(),
+        }
+    }
+
     /// Whose an object is.
     #[must_use]
     pub fn ownership(&self, meta: &ObjectMeta) -> Ownership {

@@ -11,7 +11,7 @@ use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{
     Api, Client, Resource,
-    core::{DeserializeGuard, ObjectMeta, PartialObjectMeta},
+    core::{DeserializeGuard, ObjectMeta},
     runtime::{
         reflector::{ObjectRef, store::WriterDropped},
         watcher,
@@ -44,7 +44,7 @@ const OWNED: &str = "app.kubernetes.io/managed-by=pipeline-operator";
 const CLAIMS: &str = "-pipeline-";
 
 /// What is known of a volume claim.
-pub type Claim = PartialObjectMeta<PersistentVolumeClaim>;
+pub type Claim = PersistentVolumeClaim;
 
 macro_rules! caches {
     ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident, $ready:ident;)*) => {
@@ -309,7 +309,7 @@ impl Source<'_> {
         demand
     }
 
-    /// Starts the watch of the volume claims: all are listed, metadata only, and of those that may be
+    /// Starts the watch of the volume claims: all are listed, and of those that may be
     /// a data pod's what is looked at is kept.
     fn claims(&self, pipelines: &Cache<Guarded>) -> Cache<Claim> {
         let config = watcher::Config::default();
@@ -363,7 +363,7 @@ async fn has_group(client: &Client, group: &str) -> bool {
     groups.is_ok_and(|known| known.groups.iter().any(|known| known.name == group))
 }
 
-/// What is kept of a volume claim: its name, age and labels, if it may be a data pod's.
+/// What is kept of a volume claim: all but its annotations, if it may be a data pod's.
 fn claim(mut claim: Claim) -> Option<Claim> {
     claim.metadata.name.as_ref()?.contains(CLAIMS).then(|| {
         claim.metadata.annotations = None;

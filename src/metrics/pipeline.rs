@@ -17,7 +17,7 @@ use prometheus_client::{
 
 use crate::{
     api::{
-        Phase, PipelineStatus, Timings,
+        Phase, PipelineStatus, StoredBackup, Timings,
         condition::{self, ConditionType},
     },
     controller::plan::status::figures::Figures,
@@ -58,6 +58,7 @@ struct State {
     timings: Option<Timings>,
     /// How many bytes each replica is behind, by its pod.
     lags: Vec<(String, i64)>,
+    last_backup: Option<StoredBackup>,
     figures: Option<Figures>,
     master_changes: u64,
 }
@@ -69,7 +70,7 @@ struct Gauge {
     value: fn(&State) -> Option<i64>,
 }
 
-const GAUGES: [Gauge; 9] = [
+const GAUGES: [Gauge; 13] = [
     Gauge {
         name: "pipeline_ready",
         help: "1 if the Ready condition is True, otherwise 0",
@@ -80,8 +81,11 @@ const GAUGES: [Gauge; 9] = [
     },
     Gauge {
         name: "pipeline_master_present",
-        help: "1 if the Pipeline has a master, otherwise 0",
-        value: |state| Some(i64::from(state.has_master)),
+        help: "1 if the Pipeline has a master, otherwise 0; absent during hibernation",
+        value: |state| {
+            let is_awake = !matches!(state.phase, Phase::Hibernating | Phase::Hibernated);
+            is_awake.then_some(i64::from(state.has_master))
+        },
     },
     Gauge {
         name: "pipeline_replicas_in_sync",
@@ -117,6 +121,40 @@ const GAUGES: [Gauge; 9] = [
         name: "pipeline_certificate_expiry_timestamp_seconds",
         help: "Unix time at which the active TLS certificate expires",
         value: |state| Some(state.figures?.certificate_expiry?.as_second()),
+    },
+    Gauge {
+        name: "pipeline_last_backup_timestamp_seconds",
+        help: "Unix time at which the last verified backup began",
+        value: |state| Some(state.last_backup.as_ref()?.time.0.as_second()),
+    },
+    Gauge {
+        name: "pipeline_last_backup_size_bytes",
+        help: "Size of the last verified backup",
+        value: |state| Some(state.last_backup.as_ref()?.size_bytes),
+    },
+    Gauge {
+        name: "pipeline_archive_lag_seconds",
+        help: "Age of the oldest write that is not archived, rounded up",
+        value: |state| {
+            state
+                .figures?
+                .archive_lag_millis?
+                .div_ceil(1000)
+                .try_into()
+                .ok()
+        },
+    },
+    Gauge {
+        name: "pipeline_standby_lag_seconds",
+        help: "How far a standby is behind its source, rounded up",
+        value: |state| {
+            state
+                .figures?
+                .standby_lag_millis?
+                .div_ceil(1000)
+                .try_into()
+                .ok()
+        },
     },
 ];
 
@@ -160,6 +198,7 @@ impl Pipelines {
                 .iter()
                 .filter_map(|node| Some((node.pod.clone(), node.lag_bytes?)))
                 .collect(),
+            last_backup: (status.backup.as_ref()).and_then(|it| it.backups.first().cloned()),
             figures: figures.or(state.figures),
             master_changes: state.master_changes,
         };

@@ -10,7 +10,10 @@ use std::{
     time::Duration,
 };
 
-use duke_core::settings::{Durability, Encryption, WITNESSES};
+use duke_core::{
+    ExternalAddress,
+    settings::{Durability, Encryption, WITNESSES},
+};
 use redis::{Value, cmd, from_redis_value_ref};
 
 pub use self::known_node::KnownNode;
@@ -135,6 +138,8 @@ pub struct DukeReport {
     pub account: Option<Account>,
     /// What the master before had written that the group has given up, if that came back with it.
     pub given_up_bytes: Option<u64>,
+    /// The data nodes' external addresses; `None` if the Duke has no external port.
+    pub external: Option<BTreeMap<SocketAddr, ExternalAddress>>,
 }
 
 /// How a master came about.
@@ -170,6 +175,11 @@ impl DukeReport {
     #[must_use]
     pub fn leads_failover(&self) -> bool {
         self.is_failing_over() && !matches!(&self.failover_state[..], "none" | "wait_start")
+    }
+
+    /// Whether it could replace the failed master, but waits for a request.
+    pub(crate) fn awaits_request(&self) -> bool {
+        self.reason.contains("automatic failover is off")
     }
 
     /// Whether this Duke holds the master for dead, alone or with others.
@@ -244,6 +254,21 @@ pub async fn tell_nodes(
     }
     let fallback = |_: &DukeReport| vec![legacy::nodes(nodes)];
     order_or(address, credentials, &command, fallback, limit).await
+}
+
+/// Replaces the addresses that a Duke returns on its external port.
+pub(crate) async fn tell_external(
+    address: SocketAddr,
+    credentials: &Credentials,
+    addresses: &BTreeMap<SocketAddr, ExternalAddress>,
+    limit: Duration,
+) -> Result<(), Error> {
+    let mut command = cmd("DUKE");
+    command.arg("EXTERNAL");
+    for (node, external) in addresses {
+        command.arg(node.to_string()).arg(external.to_string());
+    }
+    order(address, credentials, &command, limit).await
 }
 
 /// Gives a Duke memory of the group, which has these Dukes from now on.
@@ -424,11 +449,19 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
         passwords: word("passwords")?,
         account: read_account(&word("made-because")?, fields.get("made-within").copied())?,
         given_up_bytes: word("given-up-bytes")?.parse().ok(),
+        external: fields.get("external").copied().map(read_external),
     };
     if fields.contains_key("size") && !fields.contains_key("roster") {
         return Ok(report.into_legacy());
     }
     Ok(report)
+}
+
+/// Skips unreadable rows, which the next plan then replaces.
+fn read_external(table: &Value) -> BTreeMap<SocketAddr, ExternalAddress> {
+    let entry = |row: Vec<String>| Some((row.first()?.parse().ok()?, row.get(1)?.parse().ok()?));
+    let rows = rows(Some(table)).unwrap_or_default();
+    rows.into_iter().filter_map(entry).collect()
 }
 
 /// How the master came about, if there are stages.

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Info {
     fields: BTreeMap<String, String>,
+    modules: Vec<String>,
 }
 
 impl Info {
@@ -20,7 +21,18 @@ impl Info {
             .filter_map(|line| line.split_once(':'))
             .map(|(key, value)| (key.to_owned(), value.trim_end().to_owned()))
             .collect();
-        Self { fields }
+        let mut modules: Vec<String> = text
+            .lines()
+            .filter_map(|line| line.strip_prefix("module:name=")?.split(',').next())
+            .map(str::to_owned)
+            .collect();
+        modules.sort();
+        Self { fields, modules }
+    }
+
+    /// The sorted names of the loaded modules.
+    pub(crate) fn modules(&self) -> &[String] {
+        &self.modules
     }
 
     /// The value of a field, empty if the server did not send it.

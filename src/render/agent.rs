@@ -7,7 +7,9 @@
 
 pub mod installer;
 
-use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Lifecycle, Probe, Volume, VolumeMount};
+use k8s_openapi::api::core::v1::{
+    EmptyDirVolumeSource, EnvVar, Lifecycle, Probe, Volume, VolumeMount,
+};
 
 use super::{
     pod,
@@ -24,7 +26,7 @@ const USERS_FOLDER: &str = "/etc/agent";
 /// Name of the volume with the agent's program, its socket and the server's.
 pub const SHARED: &str = "launch";
 /// Where both containers have it.
-const SHARED_FOLDER: &str = "/launch";
+pub(super) const SHARED_FOLDER: &str = "/launch";
 /// The copy of the program.
 const PROGRAM: &str = "/launch/duke-agent";
 /// Where the hook before the container's end finds the agent.
@@ -77,6 +79,16 @@ pub fn command(resolved: &resolved::Resolved) -> Vec<String> {
     command.extend(options);
     command.push("--".to_owned());
     command
+}
+
+/// Settings that an older agent image must be able to ignore.
+pub(super) fn variables(resolved: &resolved::Resolved) -> Vec<EnvVar> {
+    let service = format!("{}:{REDIS_PORT}", resolved.names.data());
+    let mut variables = vec![pod::variable("DUKE_AGENT_MASTER_SERVICE", service)];
+    if matches!(resolved.data.storage, resolved::Storage::EmptyDir(_)) {
+        variables.push(pod::variable("DUKE_AGENT_EPHEMERAL", "true".to_owned()));
+    }
+    variables
 }
 
 /// What the agent needs in the server's container, besides what the server has there.

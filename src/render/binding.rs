@@ -9,7 +9,10 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 
 use super::{client, metadata, tls::Bundle};
 use crate::api::{
-    DUKE_PORT, MASTER_NAME, REDIS_PORT, REDIS_TLS_PORT, access::CLIENT_USER, label::Component,
+    DUKE_PORT, MASTER_NAME, REDIS_PORT, REDIS_TLS_PORT,
+    access::CLIENT_USER,
+    external::{External, Target},
+    label::Component,
     resolved::Resolved,
 };
 
@@ -31,15 +34,24 @@ pub const KEYS: [&str; 11] = [
     client::USERNAME,
 ];
 
+/// The keys that `spec.networking.external` adds. Templates may use and override them.
+pub(crate) const EXTERNAL_KEYS: [&str; 4] = [
+    "external.host",
+    "external.port",
+    "external.sentinel.nodes",
+    "external.uri",
+];
+
 /// A text with the value of each `$(KEY)` in its place. Values are not looked into.
 ///
 /// # Errors
-/// What stands behind a `$(` that names none of [`KEYS`].
+/// What stands behind a `$(` that names no built-in key.
 pub fn expand<'t>(text: &'t str, values: &BTreeMap<&str, Vec<u8>>) -> Result<Vec<u8>, &'t str> {
     let mut parts = text.split("$(");
     let mut expanded = Vec::from(parts.next().unwrap_or_default());
     for part in parts {
-        let named = part.split_once(')').filter(|(key, _)| KEYS.contains(key));
+        let named = part.split_once(')');
+        let named = named.filter(|(key, _)| KEYS.contains(key) || EXTERNAL_KEYS.contains(key));
         let (key, rest) = named.ok_or_else(|| part.split_inclusive(')').next().unwrap_or(part))?;
         expanded.extend(values.get(key).into_iter().flatten());
         expanded.extend(rest.bytes());
@@ -77,6 +89,14 @@ pub fn secret(resolved: &Resolved, password: Option<&[u8]>, tls: Option<&Bundle>
         ("sentinel.nodes", format!("{dukes}:{DUKE_PORT}")),
     ];
     let mut data = BTreeMap::from(texts.map(|(key, text)| (key, text.into_bytes())));
+    if let Some(external) = &resolved.external {
+        let texts = external_texts(external, &format!("{scheme}://{login}"), tls.is_some());
+        data.extend(
+            texts
+                .into_iter()
+                .map(|(key, text)| (key, text.into_bytes())),
+        );
+    }
     if let Some(password) = password {
         data.insert(client::USERNAME, CLIENT_USER.into());
         data.insert(client::PASSWORD, password.to_vec());
@@ -94,6 +114,29 @@ pub fn secret(resolved: &Resolved, password: Option<&[u8]>, tls: Option<&Bundle>
         type_: Some(TYPE.to_owned()),
         ..Secret::default()
     }
+}
+
+/// The external addresses that are known. `prefix` is the URI up to its host.
+fn external_texts(external: &External, prefix: &str, is_tls: bool) -> Vec<(&'static str, String)> {
+    let mut texts = Vec::new();
+    if let Some(master) = external.endpoint(Target::Master)
+        && let Some(port) = if is_tls { master.tls_port } else { master.port }
+    {
+        texts.extend([
+            ("external.host", master.host.clone()),
+            ("external.port", port.to_string()),
+            (
+                "external.uri",
+                format!("{prefix}{}", master.authority(port)),
+            ),
+        ]);
+    }
+    if let Some(dukes) = external.endpoint(Target::Sentinel)
+        && let Some(port) = dukes.port
+    {
+        texts.push(("external.sentinel.nodes", dukes.authority(port)));
+    }
+    texts
 }
 
 #[cfg(test)]

@@ -16,7 +16,8 @@ use super::{
     user::{CLIENTS, Identity},
 };
 use crate::api::{
-    DUKE_METRICS_PORT, DUKE_PORT, DUKE_READY_PORT, Discovery, label::Component, resolved::Resolved,
+    DUKE_METRICS_PORT, DUKE_PORT, DUKE_READY_PORT, Discovery, Expose, external::DUKE_EXTERNAL_PORT,
+    label::Component, resolved::Resolved,
 };
 
 /// The user of the Duke image.
@@ -88,6 +89,21 @@ pub fn deployment(resolved: &Resolved) -> Deployment {
     }
 }
 
+/// The option is an argument and not in the ConfigMap, which running Dukes of an older version read when they restart.
+fn add_external_port(container: &mut Container) {
+    let port = pod::port(service::external::DUKE_EXTERNAL, DUKE_EXTERNAL_PORT);
+    container.ports.get_or_insert_default().push(port);
+    let command = container.command.get_or_insert_default();
+    // A custom command has it already.
+    if !command
+        .iter()
+        .any(|word| word.contains("external-port ") || word == "external-port")
+    {
+        let port = DUKE_EXTERNAL_PORT.to_string();
+        command.extend(["--duke", "external-port", &port].map(str::to_owned));
+    }
+}
+
 fn container(resolved: &Resolved) -> Container {
     let mut container = pod::container(Component::Duke.as_str(), &resolved.duke.container);
     // A Duke ignores state that another pod wrote, such as a restored copy.
@@ -97,6 +113,10 @@ fn container(resolved: &Resolved) -> Container {
     let metrics = metrics.then(|| pod::port(service::METRICS, DUKE_METRICS_PORT));
     let ports = std::iter::once(pod::port(service::DUKE, DUKE_PORT)).chain(metrics);
     container.ports = Some(ports.collect());
+    let external = resolved.external.as_ref();
+    if external.is_some_and(|it| it.spec.exposes(Expose::Sentinel)) {
+        add_external_port(&mut container);
+    }
     container.liveness_probe = Some(pod::tcp_probe(DUKE_PORT, 10, 3));
     container.readiness_probe = Some(pod::readiness_probe(
         DUKE_READY_PORT,

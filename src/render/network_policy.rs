@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::{
     api::networking::v1::{
-        NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort,
+        IPBlock, NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort,
         NetworkPolicySpec,
     },
     apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
@@ -12,7 +12,8 @@ use k8s_openapi::{
 
 use super::metadata;
 use crate::api::{
-    AGENT_PORT, DUKE_METRICS_PORT, DUKE_PORT, METRICS_PORT, REDIS_PORT, REDIS_TLS_PORT,
+    AGENT_PORT, DUKE_METRICS_PORT, DUKE_PORT, Expose, METRICS_PORT, REDIS_PORT, REDIS_TLS_PORT,
+    external::{DUKE_EXTERNAL_PORT, External},
     label::{self, Component},
     resolved::{NetworkAccess, Resolved},
 };
@@ -31,10 +32,16 @@ pub fn data(resolved: &Resolved, access: &NetworkAccess) -> NetworkPolicy {
     // Who scrapes is in no namespace that could be known.
     let exporter = data.exporter.as_ref().map(|_| METRICS_PORT);
     let scraped: Vec<u16> = exporter.into_iter().chain([AGENT_PORT]).collect();
-    let rules = vec![
+    let mut rules = vec![
         rule(&ports, users_of(resolved, access)),
         rule(&scraped, vec![everybody()]),
     ];
+    if let Some(external) = &resolved.external {
+        let plaintext = external.has_plaintext.then_some(REDIS_PORT);
+        let tls = external.has_tls.then_some(REDIS_TLS_PORT);
+        let ports: Vec<u16> = plaintext.into_iter().chain(tls).collect();
+        rules.push(rule(&ports, source_ranges(external)));
+    }
     policy(resolved, Component::Data, resolved.names.data(), rules)
 }
 
@@ -43,10 +50,15 @@ pub fn data(resolved: &Resolved, access: &NetworkAccess) -> NetworkPolicy {
 pub fn duke(resolved: &Resolved, access: &NetworkAccess) -> NetworkPolicy {
     let exporter = resolved.duke.exporter.as_ref().map(|_| METRICS_PORT);
     let scraped: Vec<u16> = exporter.into_iter().chain([DUKE_METRICS_PORT]).collect();
-    let rules = vec![
+    let mut rules = vec![
         rule(&[DUKE_PORT], users_of(resolved, access)),
         rule(&scraped, vec![everybody()]),
     ];
+    if let Some(external) = &resolved.external
+        && external.spec.exposes(Expose::Sentinel)
+    {
+        rules.push(rule(&[DUKE_EXTERNAL_PORT], source_ranges(external)));
+    }
     policy(resolved, Component::Duke, resolved.names.duke(), rules)
 }
 
@@ -66,6 +78,18 @@ fn users_of(resolved: &Resolved, access: &NetworkAccess) -> Vec<NetworkPolicyPee
     };
     let clients = access.clients.iter().cloned();
     clients.chain([group, operator]).collect()
+}
+
+/// Clients outside the cluster. Validation rules out an empty list, which would admit every address.
+fn source_ranges(external: &External) -> Vec<NetworkPolicyPeer> {
+    let peer = |cidr: &String| NetworkPolicyPeer {
+        ip_block: Some(IPBlock {
+            cidr: cidr.clone(),
+            except: None,
+        }),
+        ..NetworkPolicyPeer::default()
+    };
+    external.spec.source_ranges.iter().map(peer).collect()
 }
 
 /// All pods of the cluster.

@@ -23,7 +23,7 @@ use crate::api::{
 pub mod exporter;
 mod template;
 
-pub(super) use template::template;
+pub(super) use template::{apply_overrides, template};
 
 /// The scheme of a probe by TLS.
 pub const HTTPS: &str = "HTTPS";

@@ -13,13 +13,14 @@ use k8s_openapi::{
 };
 use kube::ResourceExt as _;
 
-use super::metadata;
+use super::{hash, metadata};
 use crate::api::{
     DUKE_PORT, METRICS_PORT, REDIS_PORT, REDIS_TLS_PORT, ServiceOptions, ServiceTarget,
     label::{self, Component},
     resolved::Resolved,
 };
 
+pub(crate) mod external;
 pub mod slice;
 
 /// Name of the port of the data servers.
@@ -86,8 +87,14 @@ pub fn duke(resolved: &Resolved) -> Service {
     with_options(service, &resolved.services.discovery)
 }
 
+/// The additional and the external Services, with their hashes.
+pub(super) fn optional(resolved: &Resolved, pods: u16) -> Vec<Service> {
+    let all = additional(resolved).chain(external::services(resolved, pods));
+    all.map(hash::stamp).collect()
+}
+
 /// The Services of `spec.services.additional`.
-pub(super) fn additional(resolved: &Resolved) -> impl Iterator<Item = Service> {
+pub(crate) fn additional(resolved: &Resolved) -> impl Iterator<Item = Service> {
     resolved.services.additional.iter().map(|service| {
         let (component, role) = match service.target {
             ServiceTarget::Master => (Component::Data, label::ROLE_MASTER),
@@ -167,7 +174,7 @@ fn service(
 ) -> Service {
     spec.ip_families = Some(resolved.ip_families.clone()).filter(|all| !all.is_empty());
     spec.ip_family_policy.clone_from(&resolved.ip_family_policy);
-    spec.type_ = Some("ClusterIP".to_owned());
+    spec.type_.get_or_insert_with(|| "ClusterIP".to_owned());
     Service {
         metadata: metadata(resolved, component, name),
         spec: Some(spec),

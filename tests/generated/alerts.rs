@@ -37,7 +37,8 @@ fn rules() -> Vec<Rule> {
 }
 
 /// Words of queries that name no metric though they have an underscore.
-const FUNCTIONS: [&str; 4] = [
+const FUNCTIONS: [&str; 5] = [
+    "exported_namespace",
     "histogram_quantile",
     "label_replace",
     "label_values",

@@ -64,10 +64,13 @@ fn of_operator() -> String {
             "time": "2026-12-20T20:00:00Z",
             "timings": { "detection": 12, "election": 5, "selection": 2, "promotion": 3 },
         }],
+        "backup": { "store": "", "backups": [{ "id": "", "time": "2026-12-20T20:00:00Z", "sizeBytes": 1 }] },
         "nodes": [{ "pod": "pipeline-oolong-0", "lagBytes": 0, "revision": "" }],
     });
     let status: PipelineStatus = serde_json::from_value(status).expect("the status is one");
     let figures = Figures {
+        archive_lag_millis: Some(0),
+        standby_lag_millis: Some(0),
         certificate_expiry: Some("2026-12-20T20:00:00Z".parse().expect("the time is one")),
         ..Figures::default()
     };
@@ -128,7 +131,7 @@ fn metrics_are_named_and_labelled_as_prometheus_wants_it() {
             told.insert(family);
             let is_counter = types[family] == "counter";
             assert_eq!(name.ends_with("_total"), is_counter, "{name}");
-            let is_time = ["duration", "timestamp", "expiry"];
+            let is_time = ["duration", "timestamp", "expiry", "lag_seconds"];
             let is_time = is_time.iter().any(|word| family.contains(word));
             assert_eq!(family.ends_with("_seconds"), is_time, "{name}");
             for label in labels.split(',').filter(|label| !label.is_empty()) {

@@ -102,7 +102,13 @@ impl Error {
     #[must_use]
     pub fn in_full(&self) -> String {
         match self {
-            Self::Api { target, source, .. } => format!("{target}: {source}"),
+            Self::Api { target, source, .. } => {
+                if let kube::Error::Api(status) = source.as_ref() {
+                    format!("{target}: {} ({})", status.message, status.reason)
+                } else {
+                    format!("{target}: {source}")
+                }
+            }
             Self::Foreign { .. }
             | Self::UnknownKind { .. }
             | Self::NoCredentials { .. }

@@ -92,19 +92,11 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
             directive,
             value,
         } => {
-            // A server that could not be reached, did not let us in, or has begun to load, is asked again; one that refused is not.
-            let refusal = error.map(|error| words_of(error).filter(|words| !is_for_now(words)));
-            if refusal != Some(None) {
-                let setting = Setting {
-                    run_id: run_id.clone(),
-                    directive: directive.clone(),
-                };
-                let tried = Attempt {
-                    value: value.clone(),
-                    refusal: refusal.flatten(),
-                };
-                memory.attempts.insert(setting, tried);
-            }
+            let setting = Setting {
+                run_id: run_id.clone(),
+                directive: directive.clone(),
+            };
+            record_attempt(memory, setting, value, error);
         }
         Action::Apply(object) | Action::Create(object) if error.is_none() => {
             memory.note_written(object.id(), object.hash());
@@ -118,14 +110,29 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
         | Action::LabelPod { .. }
         | Action::Promote { .. }
         | Action::RecordSeed { .. }
+        | Action::Maintain(_)
         | Action::RefreshSlice { .. }
         | Action::RenewFiles { .. }
+        | Action::Replicate { .. }
         | Action::SeedDuke { .. }
         | Action::SetClientAccess { .. }
         | Action::SetDuke { .. }
+        | Action::TellExternal { .. }
         | Action::TellNodes { .. }
         | Action::TellPasswords { .. }
         | Action::TellRoster { .. } => {}
+    }
+}
+
+fn record_attempt(memory: &mut Memory, setting: Setting, value: &str, error: Option<&Error>) {
+    // A server that could not be reached, did not let us in, or has begun to load, is asked again; one that refused is not.
+    let refusal = error.map(|error| words_of(error).filter(|words| !is_for_now(words)));
+    if refusal != Some(None) {
+        let tried = Attempt {
+            value: value.to_owned(),
+            refusal: refusal.flatten(),
+        };
+        memory.attempts.insert(setting, tried);
     }
 }
 

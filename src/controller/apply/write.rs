@@ -11,7 +11,10 @@ use serde_json::json;
 use super::{Error, Executor};
 use crate::{
     api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label},
-    controller::plan::step::Removal,
+    controller::plan::step::{
+        Removal,
+        maintenance::{Maintenance, Task},
+    },
     kubernetes::{
         drift::baseline::Deviations,
         error::is_unknown_kind,
@@ -91,6 +94,28 @@ impl Executor<'_> {
         let labels = json!({ "labels": { (label::ROLE): role } });
         let marked = self.writer().mark_pod(name, uid, labels).await;
         marked.map_err(|source| refused("LabelPod", name, source))
+    }
+
+    pub(super) async fn maintain(&self, maintenance: &Maintenance) -> Result<(), Error> {
+        let (Maintenance { name, uid, task }, writer) = (maintenance, self.writer());
+        let done = match task {
+            Task::MarkPod(mark) => {
+                let metadata = json!({ "annotations": { (label::RESIZING): mark } });
+                writer.mark_pod(name, uid, metadata).await
+            }
+            Task::ResizePod(resources) => writer.resize_pod(name, uid, resources).await,
+            Task::FinishResize(revision) => {
+                let metadata = json!({
+                    "annotations": { (label::RESIZING): null },
+                    "labels": { "controller-revision-hash": revision },
+                });
+                writer.mark_pod(name, uid, metadata).await
+            }
+            Task::ExpandClaim(size) => writer.expand_claim(name, uid, size).await,
+            Task::DeleteClaim(version) => writer.delete_claim(name, uid, version).await,
+            Task::Orphan(successor) => writer.orphan(uid, successor).await,
+        };
+        done.map_err(|source| refused(task.name(), name, source))
     }
 
     /// Writes down at a pod when its files were asked for: kubelets renew the files of a pod that changes.

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 
-use super::passwords::KnownPasswords;
+use super::{external, passwords::KnownPasswords};
 use crate::{
     api::{
         access::CLIENT_USER,
+        condition::Reason,
         resolved::{Auth, Resolved},
     },
     controller::client_access::{
@@ -67,7 +68,10 @@ pub(super) fn of(
         in_force: KnownPasswords::clients(kept.as_ref(), present.users),
         has_served: present.has_served,
     };
-    let mut clients = client_access::decide(&resolved.auth, &facts);
+    let mut clients = match external::why_password_stays(resolved, caches) {
+        Some(why) => client_access::postpone(Reason::NotYet, &why, &facts),
+        None => client_access::decide(&resolved.auth, &facts),
+    };
     history.admit(CLIENT_USER, &mut clients.access);
     KnownPasswords::decide_clients(kept, &clients.access);
     let generated = present.passwords.of(Identity::Client);

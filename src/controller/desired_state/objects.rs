@@ -62,6 +62,7 @@ impl Render for DesiredState {
             issuer: self.issuer.as_ref(),
         };
         let mut all = render::objects_with(&self.resolved, &state).into_list(&self.resolved);
+        all.extend(render::follow::objects(&self.resolved, &input.link));
         all.extend(self.render_slices(&input.endpoints));
         all
     }

@@ -9,7 +9,7 @@ use k8s_openapi::{
 };
 use kube::ResourceExt as _;
 
-use super::trouble;
+use super::{resize, trouble};
 use crate::{
     api::{AGENT_PORT, DUKE_READY_PORT, label, names::DATA_VOLUME, quantity},
     kubernetes::pod::{is_terminated, main_status},
@@ -102,6 +102,10 @@ pub struct PodFacts {
     pub memory_limit: Option<u64>,
     /// When its main container ended, if its latest end was an OOM kill.
     pub oom_killed_at: Option<Timestamp>,
+    /// When it was created.
+    pub(crate) created: Option<Timestamp>,
+    /// Its in-place resize, if it is marked for one.
+    pub(crate) resize: Option<resize::ResizeFacts>,
 }
 
 /// Whoever is stopped by a kubelet that lives is gone so long after its time.
@@ -155,7 +159,10 @@ impl PodFacts {
             files_requested: requested.and_then(|time| time.parse().ok()),
             is_probed_by_tls: is_probed_by_tls(pod),
             memory_limit: main_spec(pod)
-                .and_then(|main| quantity::memory(main.resources.as_ref()?.limits.as_ref())),
+                .and_then(|main| quantity::memory(main.resources.as_ref()?.limits.as_ref()))
+                .map(|requested| resize::memory_limit(pod, requested)),
+            created: meta.creation_timestamp.as_ref().map(|time| time.0),
+            resize: resize::of(pod),
             oom_killed_at: main_status(pod).and_then(oom_killed_at),
         })
     }

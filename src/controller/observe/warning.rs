@@ -139,9 +139,31 @@ fn text(event: &Event) -> String {
 
 #[cfg(test)]
 mod tests {
+    use hyper::{Request, Response};
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+    use kube::client::Body;
+    use serde_json::json;
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_pod_that_had_to_wait_for_its_volume_to_be_scheduled_has_no_warning() {
+        for (reason, is_reported) in [("FailedScheduling", false), ("FailedMount", true)] {
+            let (service, mut server) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
+            let list_events = async {
+                let (request, reply) = server.next_request().await.unwrap();
+                let query = request.uri().query().unwrap();
+                let is_selected = !query.contains(&format!("reason%21%3D{reason}"));
+                let event = json!({ "metadata": {}, "involvedObject": {}, "reason": reason });
+                let items = Vec::from_iter(is_selected.then_some(event));
+                let list = json!({ "metadata": {}, "items": items }).to_string();
+                reply.send_response(Response::new(Body::from(list.into_bytes())));
+            };
+            let client = Client::new(service, "tea");
+            let (found, ()) = tokio::join!(last_warning(&client, "tea", "uid"), list_events);
+            assert_eq!(found.is_some(), is_reported, "{reason}");
+        }
+    }
 
     #[test]
     fn the_last_warning_counts_however_it_is_dated() {

@@ -22,7 +22,9 @@ use crate::{
     controller::observe::{DataPod, MainContainer},
     kubernetes::kind::{Kind, ObjectId},
     redis_client::node::{NodeReport, WriteLog},
-    render::server_config::{Candidate, Files, name_of, speaks_tls, told_name, with_tls},
+    render::server_config::{
+        Candidate, DISKLESS_LOAD, Files, NO_COMPRESSION, name_of, speaks_tls, told_name, with_tls,
+    },
 };
 
 /// The file as the spec wants it.
@@ -344,7 +346,8 @@ fn outdated(now: &Situation<'_>, before: &Files, after: &Files) -> BTreeSet<Stri
 fn risky_lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| {
         let (name, value) = line.split_once(' ').unwrap_or_default();
-        let is_derived = name == "maxmemory" && value.parse::<u64>().is_ok();
+        let is_derived = (name == "maxmemory" && value.parse::<u64>().is_ok())
+            || [DISKLESS_LOAD, NO_COMPRESSION].contains(&(name, value));
         !(line.starts_with('#') || is_derived || OURS.contains(&(name, value)))
     })
 }

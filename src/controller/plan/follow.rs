@@ -142,6 +142,12 @@ impl Follow {
         if !source.is_usable {
             return source.finding;
         }
+        if has_served && now.wanted.lifecycle.paused {
+            return (
+                Reason::Paused,
+                "the Dukes have to stop first; remove spec.paused".to_owned(),
+            );
+        }
         self.replaces = data.is_some();
         self.progress.stage = if has_served {
             FollowStage::Demoting

@@ -1,7 +1,7 @@
 //! The plan for a group that is only served as it is: its spec cannot be followed, or its Pipeline was deleted.
 
 use super::{
-    Kept, LATER, Plan, RenderSlices, Requirements, SOON, disruption,
+    Kept, LATER, Plan, RenderSlices, Requirements, SOON, disruption, external,
     membership::{self, Membership},
     objects, order, roles, seeding, settings,
     situation::Situation,
@@ -75,6 +75,7 @@ pub fn halt(
     steps.extend(roles::label(&now));
     steps.extend(changes.others);
     steps.extend(settings::encryption::steps(&now, memory));
+    steps.extend(external::steps(&now));
     if !seeding::is_needed(&now) {
         let membership = Membership::of(&now);
         steps.extend(

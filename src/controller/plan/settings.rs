@@ -16,8 +16,11 @@ use super::{
 };
 use crate::{
     api::directive::{default_value, is_same},
-    controller::memory::{Memory, Setting},
-    redis_client::duke::DukeReport,
+    controller::{
+        memory::{Attempt, Memory, Setting},
+        observe::DataPod,
+    },
+    redis_client::{duke::DukeReport, node::NodeReport},
 };
 
 pub mod encryption;
@@ -29,21 +32,14 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
     let mut settings = Settings::default();
     // Whoever goes counts, too: its successor starts with the file that is there then.
     for pod in &now.seen.data {
-        let (Some(report), Some(node)) = (pod.answer.given(), pod.address()) else {
+        let (Some(report), Some(_)) = (pod.answer.given(), pod.address()) else {
             continue;
         };
         settings
             .unfinished
             .extend(config_file::unfinished_log(now, pod));
         for (directive, value) in &now.wanted.live {
-            let setting = Setting {
-                run_id: report.run_id.clone(),
-                directive: directive.clone(),
-            };
-            let tried = memory
-                .attempts
-                .get(&setting)
-                .filter(|tried| tried.value == *value);
+            let tried = last_attempt(memory, report, directive).filter(|it| it.value == *value);
             if let Some(refusal) = tried.and_then(|tried| tried.refusal.as_ref()) {
                 settings.differs = true;
                 settings
@@ -62,20 +58,7 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
                 continue;
             }
             settings.differs = true;
-            // A server that loads refuses some of them, and takes them a moment later.
-            if !pod.facts.is_living() || report.loading {
-                continue;
-            }
-            let action = Action::SetNode {
-                node,
-                run_id: report.run_id.clone(),
-                directive: directive.clone(),
-                value: value.clone(),
-            };
-            settings.steps.push(Step::new(
-                action,
-                format!("{} has an outdated value for {directive}", pod.facts.name),
-            ));
+            settings.steps.extend(set(pod, directive, value.clone()));
         }
     }
     settings.differs |= !settings.unfinished.is_empty();
@@ -86,6 +69,32 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
     wanted.extend(witnesses.map(|count| (WITNESSES.to_owned(), count.to_string())));
     settings.steps.extend(tell_dukes(now, &wanted));
     settings
+}
+
+/// The last attempt to set a directive on this server process.
+pub(super) fn last_attempt<'a>(
+    memory: &'a Memory,
+    server: &NodeReport,
+    directive: &str,
+) -> Option<&'a Attempt> {
+    memory.attempts.get(&Setting {
+        run_id: server.run_id.clone(),
+        directive: directive.to_owned(),
+    })
+}
+
+/// The step that sets a directive, unless the server is stopping or loading. A loading server refuses some directives.
+pub(super) fn set(pod: &DataPod, directive: &str, value: String) -> Option<Step> {
+    let report = pod.answer.given();
+    let report = report.filter(|report| pod.facts.is_living() && !report.loading)?;
+    let action = Action::SetNode {
+        node: pod.address()?,
+        run_id: report.run_id.clone(),
+        directive: directive.to_owned(),
+        value,
+    };
+    let why = format!("{} has an outdated value for {directive}", pod.facts.name);
+    Some(Step::new(action, why))
 }
 
 fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Step> {

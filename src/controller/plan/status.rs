@@ -14,6 +14,8 @@ use k8s_openapi::{
 use super::{
     Halt, config_file,
     credentials::{self, application::Users},
+    external,
+    follow::Follow,
     objects::Troubles,
     order::{
         data_loss::{self, Order},
@@ -78,6 +80,10 @@ pub struct Decisions<'a> {
     pub behind: &'a [Kind],
     /// About memory and replication buffers.
     pub(crate) sizing: &'a Sizing,
+    /// The operation that keeps pods or volumes from being up to date.
+    pub(crate) operation: Option<&'a (Reason, String)>,
+    /// About a restore or a standby.
+    pub(crate) follow: &'a Follow,
 }
 
 /// The whole status.
@@ -89,6 +95,7 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     record::keep(&mut status, now, memory);
     nodes::show(&mut status, now);
     nodes::count(&mut status, now);
+    external::show(&mut status, now);
     status.was_spread = spread::has_room(now).then_some(true);
     status.observed_generation = seen.spec_generation;
     status.memory = decisions.sizing.status();
@@ -116,7 +123,8 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
         pods::updated(now, decisions),
         resources::available(now, decisions.sizing),
     ];
-    let verdicts: Vec<Verdict> = verdicts.into_iter().chain(encryption).collect();
+    let mut verdicts: Vec<Verdict> = verdicts.into_iter().chain(encryption).collect();
+    decisions.follow.report(now, &mut status, &mut verdicts);
     let (generation, time) = (seen.spec_generation, seen.time);
     condition::merge(&mut status.conditions, &verdicts, generation, time);
     let told = data_loss::loss(now, decisions.order);
@@ -251,6 +259,7 @@ pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineSt
     show_master(&mut status, now, roles::present_master(now));
     nodes::show(&mut status, now);
     status.target_master = None;
+    status.external = external::endpoints(now);
     status.waiting_for = vec![why.message().to_owned()];
     status.observed_generation = now.seen.spec_generation;
     status.phase_reason = Some(why.message().to_owned());
@@ -346,6 +355,9 @@ fn objects(troubles: &Troubles) -> Verdict {
 fn master(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
     let no =
         |reason, message: String| verdict(ConditionType::MasterAvailable, false, reason, message);
+    if let Some(request) = super::manual_failover::awaited_request(now) {
+        return no(Reason::SwitchoverRequired, request);
+    }
     match decisions.seeding {
         Seeding::Waiting(why) => {
             let why = match pods::trouble(now, decisions.deployment) {
@@ -365,7 +377,10 @@ fn master(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
     }
     let found = master_of_dukes(now);
     // Who waited for a new group connects at once. Later the agents see to those whom the Service sends elsewhere.
-    let is_new = matches!(now.seen.status.phase, None | Some(Phase::Pending));
+    let is_new = matches!(
+        now.seen.status.phase,
+        None | Some(Phase::Pending | Phase::Hibernating | Phase::Hibernated)
+    );
     let selected = &now.seen.selected;
     let is_selected = now.master.is_some_and(|pod| pod.facts.is_among(selected));
     if is_new && found.truth == ConditionStatus::True && !is_selected {
@@ -412,6 +427,15 @@ fn master_of_dukes(now: &Situation<'_>) -> Verdict {
         return no(
             Reason::FailingOver,
             format!("{name} has been restarted and is not master yet"),
+        );
+    }
+    if now.wanted.follow.read_only {
+        let message = format!("{name} is master; spec.readOnly makes it reject writes");
+        return verdict(
+            ConditionType::MasterAvailable,
+            true,
+            Reason::ReadOnly,
+            message,
         );
     }
     let following = figures::replicas_in_sync(now);

@@ -1,7 +1,8 @@
 //! The steps a plan is made of: each is one request, with the reason for it. Pure data.
 
-use std::net::SocketAddr;
+use std::{collections::BTreeMap, net::SocketAddr};
 
+use duke_core::ExternalAddress;
 use jiff::Timestamp;
 
 use crate::{
@@ -14,6 +15,8 @@ use crate::{
     },
     render::{ApplicationUser, Passwords},
 };
+
+pub mod maintenance;
 
 /// One request.
 #[derive(Clone, Debug, PartialEq)]
@@ -76,6 +79,8 @@ pub enum Action {
         /// Whether it is the label of the former master, which goes before another gets it.
         deposes: bool,
     },
+    /// Resize a pod or change a volume.
+    Maintain(maintenance::Maintenance),
     /// Make a data node the master of a group without one.
     Promote {
         /// The data node.
@@ -105,6 +110,17 @@ pub enum Action {
         name: String,
         /// The name of the operator's slice that was emptied.
         emptied: String,
+    },
+    /// Set the master of a server that no Duke manages.
+    Replicate {
+        /// The server.
+        node: SocketAddr,
+        /// Its process.
+        run_id: String,
+        /// The address to replicate from.
+        master: SocketAddr,
+        /// Whether the server may be a master now.
+        demotes: bool,
     },
     /// Give a Duke memory of the group.
     SeedDuke {
@@ -162,6 +178,13 @@ pub enum Action {
         /// The user.
         user: ApplicationUser,
     },
+    /// Send a Duke the external addresses of all data nodes.
+    TellExternal {
+        /// The Duke.
+        duke: SocketAddr,
+        /// The addresses, by data node.
+        addresses: BTreeMap<SocketAddr, ExternalAddress>,
+    },
     /// Tell a Duke all data nodes.
     TellNodes {
         /// The Duke.
@@ -200,16 +223,19 @@ impl Action {
             Self::DeleteUser { .. } => "DeleteUser",
             Self::FailOver { .. } => "FailOver",
             Self::LabelPod { .. } => "LabelPod",
+            Self::Maintain(maintenance) => maintenance.task.name(),
             Self::Promote { .. } => "Promote",
             Self::RecordSeed { .. } => "RecordSeed",
             Self::RefreshSlice { .. } => "RefreshSlice",
             Self::RenewFiles { .. } => "RenewFiles",
+            Self::Replicate { .. } => "Replicate",
             Self::SeedDuke { .. } => "SeedDuke",
             Self::SetClientAccess { .. } => "SetClientAccess",
             Self::SetDuke { .. } => "SetDuke",
             Self::SetNode { .. } => "SetNode",
             Self::SetTls { .. } => "SetTls",
             Self::SetUser { .. } => "SetUser",
+            Self::TellExternal { .. } => "TellExternal",
             Self::TellNodes { .. } => "TellNodes",
             Self::TellPasswords { .. } => "TellPasswords",
             Self::TellRoster { .. } => "TellRoster",
@@ -223,10 +249,12 @@ impl Action {
             Self::FailOver { duke, .. }
             | Self::SeedDuke { duke, .. }
             | Self::SetDuke { duke, .. }
+            | Self::TellExternal { duke, .. }
             | Self::TellNodes { duke, .. }
             | Self::TellRoster { duke, .. } => Some(*duke),
             Self::DeleteUser { node, .. }
             | Self::Promote { node, .. }
+            | Self::Replicate { node, .. }
             | Self::SetClientAccess { node, .. }
             | Self::SetNode { node, .. }
             | Self::SetTls { node, .. }
@@ -239,6 +267,7 @@ impl Action {
             | Self::DeletePod { .. }
             | Self::LabelPod { .. }
             | Self::RecordSeed { .. }
+            | Self::Maintain(_)
             | Self::RefreshSlice { .. }
             | Self::RenewFiles { .. } => None,
         }
@@ -271,14 +300,17 @@ impl Action {
             | Self::LabelPod { .. }
             | Self::Promote { .. }
             | Self::RecordSeed { .. }
+            | Self::Maintain(_)
             | Self::RefreshSlice { .. }
             | Self::RenewFiles { .. }
+            | Self::Replicate { .. }
             | Self::SeedDuke { .. }
             | Self::SetClientAccess { .. }
             | Self::SetDuke { .. }
             | Self::SetNode { .. }
             | Self::SetTls { .. }
             | Self::SetUser { .. }
+            | Self::TellExternal { .. }
             | Self::TellNodes { .. }
             | Self::TellPasswords { .. }
             | Self::TellRoster { .. } => None,
@@ -304,6 +336,7 @@ impl Action {
             Self::LabelPod {
                 name, uid, role, ..
             } => Some((format!("label Pod/{name}"), format!("{role:?} {uid}"))),
+            Self::Maintain(maintenance) => Some(maintenance.request()),
             Self::RefreshSlice { name, .. } => {
                 Some((format!("refresh EndpointSlice/{name}"), String::new()))
             }
@@ -321,12 +354,14 @@ impl Action {
             | Self::DeleteUser { .. }
             | Self::FailOver { .. }
             | Self::Promote { .. }
+            | Self::Replicate { .. }
             | Self::SeedDuke { .. }
             | Self::SetClientAccess { .. }
             | Self::SetDuke { .. }
             | Self::SetNode { .. }
             | Self::SetTls { .. }
             | Self::SetUser { .. }
+            | Self::TellExternal { .. }
             | Self::TellNodes { .. }
             | Self::TellPasswords { .. }
             | Self::TellRoster { .. } => None,
@@ -350,14 +385,17 @@ impl Action {
             | Self::DeletePod { .. }
             | Self::DeleteUser { .. }
             | Self::FailOver { .. }
+            | Self::Maintain(_)
             | Self::RefreshSlice { .. }
             | Self::RenewFiles { .. }
+            | Self::Replicate { .. }
             | Self::SeedDuke { .. }
             | Self::SetClientAccess { .. }
             | Self::SetDuke { .. }
             | Self::SetNode { .. }
             | Self::SetTls { .. }
             | Self::SetUser { .. }
+            | Self::TellExternal { .. }
             | Self::TellNodes { .. }
             | Self::TellPasswords { .. }
             | Self::TellRoster { .. } => false,

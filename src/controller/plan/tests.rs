@@ -4,13 +4,17 @@ use crate::api::condition::{self, ConditionType};
 
 use self::scene::{Scene, blank, follower, master, syncing};
 
+mod backup;
 mod change;
 mod client_access;
 mod config;
 mod encryption;
+mod external;
 mod failover;
+mod follow;
 mod gate;
 mod membership;
+mod operations;
 mod refusal;
 mod scale;
 mod scene;

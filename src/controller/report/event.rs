@@ -47,6 +47,13 @@ const WARNINGS: [Reason; 7] = [
     Reason::UnsupportedImage,
 ];
 
+/// Reasons for which a restore or a standby needs a user.
+const OF_SOURCE: [Reason; 3] = [
+    Reason::ExistingData,
+    Reason::SourceChanged,
+    Reason::SourceUnavailable,
+];
+
 /// The longest note that the API server takes.
 const NOTE_MAX: usize = 1_000;
 
@@ -71,6 +78,7 @@ pub fn of_step(step: &Step) -> Option<Event> {
         Action::Apply(_) if step.cause == Cause::Scaling => scaling,
         Action::DeleteObject { .. } => deleted_object,
         Action::DeleteUser { .. } => deleted_user,
+        Action::Maintain(maintenance) => maintenance.task.event()?,
         Action::DeletePod { .. } => replaced_pod,
         // What came of it is told when it is so: the master has changed.
         Action::FailOver { .. } => moving_master,
@@ -84,12 +92,14 @@ pub fn of_step(step: &Step) -> Option<Event> {
         | Action::Promote { .. }
         | Action::RefreshSlice { .. }
         | Action::RenewFiles { .. }
+        | Action::Replicate { .. }
         | Action::SeedDuke { .. }
         | Action::SetClientAccess { .. }
         | Action::SetDuke { .. }
         | Action::SetNode { .. }
         | Action::SetTls { .. }
         | Action::SetUser { .. }
+        | Action::TellExternal { .. }
         | Action::TellNodes { .. }
         | Action::TellPasswords { .. }
         | Action::TellRoster { .. } => return None,
@@ -148,7 +158,16 @@ fn has_living_master(status: &PipelineStatus) -> bool {
 #[must_use]
 pub fn of_change(before: &PipelineStatus, after: &PipelineStatus) -> Vec<Event> {
     let mut events = Vec::new();
-    if has_living_master(before) && !has_living_master(after) && !has_new_master(before, after) {
+    if let Some(phase @ (Phase::Hibernating | Phase::Hibernated)) = after.phase {
+        let note = after.phase_reason.as_deref().unwrap_or_default();
+        let is_new = before.phase != after.phase;
+        return Vec::from_iter(is_new.then(|| event(EventType::Normal, phase.as_str(), note)));
+    }
+    if has_living_master(before)
+        && !has_living_master(after)
+        && crate::api::follow::under_way(after).is_none()
+        && !has_new_master(before, after)
+    {
         let lost = before.master.as_deref().unwrap_or_else(|| last_pod(before));
         let note = format!(
             "{lost} is no longer master, and no replica has been promoted yet: {}",
@@ -168,6 +187,9 @@ pub fn of_change(before: &PipelineStatus, after: &PipelineStatus) -> Vec<Event> 
     }
     for known in &after.conditions {
         events.extend(of_condition(before, after, known));
+    }
+    for (type_, reason, note) in super::backup::events(before, after) {
+        events.push(event(type_, reason, &note));
     }
     let was = |status: &PipelineStatus, phase| status.phase == Some(phase);
     let why = after.phase_reason.as_deref().unwrap_or_default();
@@ -217,7 +239,8 @@ fn of_condition(
     let lacks_master = has_past
         && known.type_ == ConditionType::MasterAvailable.as_str()
         && !is_any(&[Reason::FailingOver, Reason::Seeding]);
-    let is_news = known.status == "False" && (is_any(&FOR_A_PERSON) || lacks_master);
+    let is_news =
+        known.status == "False" && (is_any(&FOR_A_PERSON) || is_any(&OF_SOURCE) || lacks_master);
     (is_news || is_any(&OF_WORKLOAD) || is_any(&WARNINGS))
         .then(|| event(EventType::Warning, &known.reason, &known.message))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Problems;
 use crate::{
     api::BindingSpec,
-    render::binding::{KEYS, expand},
+    render::binding::{EXTERNAL_KEYS, KEYS, expand},
 };
 
 /// The longest key of a Secret.
@@ -28,7 +28,7 @@ pub(super) fn resolve(spec: &BindingSpec, problems: &mut Problems) -> BTreeMap<S
             );
         }
         if let Err(unknown) = expand(text, &BTreeMap::new()) {
-            let known = KEYS.join(", ");
+            let known = [&KEYS[..], &EXTERNAL_KEYS].concat().join(", ");
             problems.add(
                 &field,
                 format!("$({unknown} is unknown; use $(KEY) with one of {known}"),

@@ -20,6 +20,7 @@ pub(super) fn resolve(
     let NetworkingSpec {
         network_policy: NetworkPolicySpec { enabled, clients },
         cluster_domain: _,
+        external: _,
         ip_families,
         ip_family_policy,
     } = spec;

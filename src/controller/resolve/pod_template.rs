@@ -17,7 +17,7 @@ use crate::api::{
     resolved::{Placement, PodOverrides},
     rule,
 };
-use crate::render::stateful_set::VOLUMES;
+use crate::render::{agent, stateful_set::VOLUMES};
 
 /// The workload stores its template in an annotation, and all annotations share 256 KiB.
 const BYTES_MAX: usize = 64 * 1024;
@@ -49,6 +49,8 @@ const CONTAINER_FIELDS: [&str; 6] = [
 /// Variables that the operator sets or depends on. All three lists include those of disabled
 /// features, so that enabling one never invalidates a template.
 const VARIABLES: &[&str] = &[
+    "DUKE_AGENT_EPHEMERAL",
+    "DUKE_AGENT_MASTER_SERVICE",
     "DUKE_HOST",
     "DUKE_INSTANCE",
     "DUKE_PORT",
@@ -123,6 +125,18 @@ impl<'a> Section<'a> {
             pull_secrets: &spec.image_pull_secrets,
             affinity: spec.affinity.as_ref(),
             tolerations: spec.tolerations.as_ref(),
+        }
+    }
+
+    pub(super) fn mover(path: &'static str, template: &'a PodTemplate) -> Self {
+        Self {
+            path,
+            containers: vec![crate::api::mover::COMPONENT],
+            data_volume: "store",
+            template,
+            pull_secrets: &[],
+            affinity: None,
+            tolerations: None,
         }
     }
 
@@ -237,8 +251,10 @@ impl<'a> Section<'a> {
                 problems.add(self.field(&format!("securityContext.{id}")), why);
             }
         }
+        // For nodes whose disks are mounted noexec.
+        let in_memory = json!({ "name": agent::SHARED, "emptyDir": { "medium": "Memory" } });
         for volume in spec.volumes.iter().flatten() {
-            if self.owns_volume(&volume.name) {
+            if self.owns_volume(&volume.name) && json!(volume) != in_memory {
                 let why = "the operator uses this volume name; choose another";
                 problems.add(self.field(&format!("volumes[{}]", volume.name)), why);
             }

@@ -15,7 +15,7 @@ use serde::Serialize;
 use super::config;
 use crate::{
     api::{
-        DataSpec, Discovery, DukeSpec, Durability, Metadata, PipelineSpec,
+        DataSpec, Discovery, DukeSpec, Durability, Expose, Metadata, PipelineSpec,
         directive::{self, Directive},
         resolved::TemplateHashes,
     },
@@ -28,8 +28,9 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
         durability,
         auth,
         binding: _,
+        backup: _,
         monitoring: _,
-        networking: _,
+        networking,
         tls,
         pipeline,
         duke,
@@ -38,6 +39,12 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
         tolerations,
         inherited_metadata,
         services: _,
+        bootstrap: _,
+        standby: _,
+        read_only: _,
+        paused: _,
+        hibernated: _,
+        automatic_failover,
     } = spec;
     let placement = (hard_anti_affinity, node_affinity, tolerations);
     let data = digest(&(of_data(pipeline), placement, restarted_at));
@@ -56,6 +63,14 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
         digest(&("discovery", duke))
     } else {
         duke
+    };
+    let duke = match &networking.external {
+        Some(external) if external.exposes(Expose::Sentinel) => digest(&("external", duke)),
+        Some(_) | None => duke,
+    };
+    let duke = match automatic_failover {
+        Some(false) => digest(&("manual", duke)),
+        Some(true) | None => duke,
     };
     // A Duke of before there were such classes would lose confirmed writes.
     let confirms = durability.is_some_and(Durability::is_confirmed);
@@ -93,6 +108,8 @@ fn of_data(spec: &DataSpec) -> (DataSpec, BTreeSet<String>) {
     spec.config.clear();
     spec.disruption_budget.enabled = true;
     spec.memory = None;
+    spec.resize_policy = None;
+    spec.master_update_strategy = None;
     // An exporter that is switched off is none.
     spec.exporter = spec.exporter.filter(|exporter| exporter.enabled);
     // Kept or not after deletion is a field of the StatefulSet, not of its pods.

@@ -20,6 +20,7 @@ pub(super) fn resolve(specs: &[UserSpec], problems: &mut Problems) -> Vec<User> 
             keys: _,
             channels: _,
             permissions: _,
+            replication,
         } = spec;
         let field = format!("spec.auth.users[{name}]");
         check_name(name, &field, problems);
@@ -33,11 +34,18 @@ pub(super) fn resolve(specs: &[UserSpec], problems: &mut Problems) -> Vec<User> 
             );
         }
         let granted = granted(spec, &field, problems);
+        let added = if *replication {
+            rights::REPLICATION
+        } else {
+            ""
+        };
         User {
             name: name.clone(),
             secret: secret.clone(),
             keys: keys.clone(),
-            rights: format!("{granted} {}", rights::bounds()),
+            rights: format!("{granted} {} {added}", rights::bounds())
+                .trim()
+                .to_owned(),
         }
     });
     users.collect()
@@ -60,6 +68,9 @@ fn granted(spec: &UserSpec, field: &str, problems: &mut Problems) -> String {
         || spec.keys != UserKeys::default()
         || spec.channels != UserChannels::default();
     let is_raw = !spec.permissions.is_empty();
+    if spec.replication && !is_raw && !is_typed {
+        return String::new();
+    }
     if is_raw == is_typed || !is_raw && spec.commands.allow.is_empty() {
         problems.add(field, ONE_KIND);
     }

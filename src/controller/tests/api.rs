@@ -318,7 +318,8 @@ impl State {
         };
         for field in ["resourceVersion", "uid"] {
             let wanted = &body["preconditions"][field];
-            let is_needed = field == "uid" || !path.contains("/pods/");
+            let keeps_pods = body["propagationPolicy"] == "Orphan";
+            let is_needed = field == "uid" || !(path.contains("/pods/") || keeps_pods);
             if (wanted.is_null() && is_needed)
                 || (!wanted.is_null() && *wanted != object["metadata"][field])
             {

@@ -27,6 +27,7 @@ const HINTS: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/src/controller/tests/fields.yaml"
 );
+const STATEFUL_SET: &str = "/apis/apps/v1/namespaces/tea/statefulsets/pipeline-oolong";
 /// The values of string fields. A Secret of each name exists.
 const WORDS: [&str; 2] = ["one", "two"];
 
@@ -38,7 +39,7 @@ struct Hint {
     with: Option<Value>,
     ignore: Vec<String>,
     steps: Option<usize>,
-    needs_pods: bool,
+    is_invisible: bool,
 }
 
 /// The specs that a Pipeline goes through for one field, before it returns to the first.
@@ -60,7 +61,7 @@ impl Generator {
     fn visit(&mut self, path: &str, schema: &Value, outer: &Value, inherited: &Hint) {
         let mut hint = self.hints.remove(path).unwrap_or_default();
         hint.ignore.extend_from_slice(&inherited.ignore);
-        hint.needs_pods |= inherited.needs_pods;
+        hint.is_invisible |= inherited.is_invisible;
         let mut base = outer.clone();
         if let Some(with) = &hint.with {
             merge(&mut base, with);
@@ -140,6 +141,12 @@ fn with_field(spec: &Value, path: &str, value: Value) -> Value {
 /// Reconciles with current caches until a pass writes nothing.
 async fn converge(context: &mut Context, api: &Api) -> Result<()> {
     for _ in 0..10 {
+        // Storage changes wait for the StatefulSet controller.
+        if !api.list::<Value>("statefulsets").is_empty() {
+            api.edit(STATEFUL_SET, |it| {
+                it["status"] = json!({ "replicas": 0, "updateRevision": "r1" });
+            });
+        }
         context.caches = caches(api);
         for name in WORDS {
             let entry = |key: &str| (key.to_owned(), ByteString(format!("{name}-{key}").into()));
@@ -226,7 +233,7 @@ async fn check(case: &Case, created: &mut Created) -> Result<()> {
         let found = one
             .symmetric_difference(other)
             .filter(|it| !ignored.is_match(it));
-        found.map(|it| it.chars().take(200).collect()).collect()
+        found.map(|it| it.chars().take(160).collect()).collect()
     };
     let (api, first) = created.with(&case.specs[0]).await?.clone();
     let api = api.fork();
@@ -256,7 +263,7 @@ async fn check(case: &Case, created: &mut Created) -> Result<()> {
         );
     }
     ensure!(
-        has_effect || case.hint.needs_pods || !case.is_leaf,
+        has_effect || case.hint.is_invisible || !case.is_leaf,
         "changes no object"
     );
     Ok(())

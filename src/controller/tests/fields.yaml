@@ -1,23 +1,33 @@
 # What fields.rs cannot derive from the CRD's schema. `0` in a path is the first item of a list.
 #
-#   values     Two valid values. Fields below this one are not visited, which suits Kubernetes' own types.
-#   with       What else the spec needs, as a merge patch.
-#   ignore     Patterns for the parts of objects that may differ.
-#   steps      How many of the changes a group without pods accepts. Later values are still tried at creation.
-#   needsPods  The field changes no object until pods run.
+#   values       Two valid values. Fields below this one are not visited, which suits Kubernetes' own types.
+#   with         What else the spec needs, as a merge patch.
+#   ignore       Patterns for the parts of objects that may differ.
+#   steps        How many of the changes a group without pods accepts. Later values are still tried at creation.
+#   isInvisible  The field changes none of the compared objects. Say what it changes instead.
 #
-# `with`, `ignore` and `needsPods` also apply to the fields below.
+# `with`, `ignore` and `isInvisible` also apply to the fields below.
 
 auth:
   with: { auth: { secret: { name: one } } }
 auth.users:
-  with: { auth: { users: [{ name: app, passwordSecret: { name: two }, permissions: +ping }] } }
-auth.users.0.commands.allow: &commands { values: [[get], [set]] }
+  with: { auth: { users: [{ name: app, passwordSecret: { name: two }, commands: { allow: [ping] } }] } }
+# A user's rights are stored only after a server has accepted them.
+auth.users.0.channels: { isInvisible: true }
+auth.users.0.commands.allow: &commands { values: [[get], [set]], isInvisible: true }
 auth.users.0.commands.deny: *commands
-auth.users.0.permissions: { values: [+get, +set] }
+auth.users.0.keys: { isInvisible: true }
+auth.users.0.permissions:
+  with: { auth: { users: [{ name: app, passwordSecret: { name: two }, permissions: +ping }] } }
+  values: [+get, +set]
+  isInvisible: true
+auth.users.0.replication: { isInvisible: true }
 
-durability:
+durability: &volume
   with: { pipeline: { storage: { size: 1Gi } } }
+hibernated: *volume
+# A Pipeline that is created paused has no workloads, and one that is paused later keeps them.
+paused: { ignore: [^deployments/, ^statefulsets/], isInvisible: true }
 nodeAffinity:
   values:
     - &ssd { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions: [{ key: ssd, operator: Exists }] }] } }
@@ -32,6 +42,9 @@ pipeline.exporter:
 pipeline.exporter.env: &env { values: [[{ name: A, value: a }], [{ name: B, value: b }]] }
 pipeline.exporter.resources: &resources { values: [{ limits: { memory: 1Gi } }, { requests: { cpu: "1" } }] }
 pipeline.installerResources: *resources
+# These two decide how running pods are updated.
+pipeline.masterUpdateStrategy: { isInvisible: true }
+pipeline.resizePolicy: { isInvisible: true }
 pipeline.memory:
   with: { pipeline: { resources: { limits: { memory: 1Gi } } } }
 pipeline.modules.load:
@@ -42,13 +55,14 @@ pipeline.podTemplate.spec: &pod { values: [{ nodeSelector: { disk: ssd } }, { pr
 pipeline.replicas: { steps: 2 }
 pipeline.resources: *resources
 pipeline.storage.emptyDir: { values: [{ medium: Memory }, { sizeLimit: 1Gi }] }
-pipeline.storage.keepAfterDeletion: &volume
-  with: { pipeline: { storage: { size: 1Gi } } }
+pipeline.storage.keepAfterDeletion: *volume
+# PVCs cannot be removed.
 pipeline.storage.persistentVolumeClaim:
+  steps: 2
   values:
     - { spec: { resources: { requests: { storage: 1Gi } } } }
     - { spec: { resources: { requests: { storage: 2Gi } }, storageClassName: fast } }
-pipeline.storage.size: { values: [1Gi, 2Gi] }
+pipeline.storage.size: { values: [1Gi, 2Gi], steps: 2 }
 pipeline.storage.storageClassName: *volume
 pipeline.tolerations: *tolerations
 
@@ -59,7 +73,8 @@ duke.exporter:
 duke.exporter.env: *env
 duke.exporter.resources: *resources
 duke.podTemplate.spec: *pod
-duke.quorum: { values: [1, 3] }
+# Sent to running Dukes.
+duke.quorum: { values: [1, 3], isInvisible: true }
 duke.resources: *resources
 duke.tolerations: *tolerations
 
@@ -69,11 +84,12 @@ monitoring.podMonitor.interval: { values: [10s, 1m] }
 monitoring.prometheusRule:
   with: { monitoring: { prometheusRule: { enabled: true } } }
 
-networking.clusterDomain:
+networking.clusterDomain: &certificate
   with: { tls: { issuerRef: { name: ca } } }
 networking.external:
   with: { auth: { secret: { name: one } }, networking: { external: {} } }
 networking.external.externalTrafficPolicy: { values: [Local, Cluster] }
+networking.external.host: *certificate
 networking.external.sourceRanges: { values: [[192.0.2.0/24], [198.51.100.0/24]] }
 networking.external.type:
   with: { networking: { external: { host: redis.example.com } } }
@@ -92,6 +108,13 @@ services.replicas.trafficDistribution: *distribution
 
 tls:
   with: { tls: {} }
+  # These contain random keys, and are kept until there is a replacement.
+  ignore: ["^secrets/pipeline-oolong-(binding|ca|tls)/"]
+# These two change only the Secrets above.
+tls.clientAuth: { isInvisible: true }
+tls.secretName: { isInvisible: true }
+# Each stage waits for the pods.
+tls.plaintext: { steps: 0 }
 tls.issuerRef:
   with: { tls: { issuerRef: { name: ca } } }
 

@@ -12,17 +12,16 @@ use crate::api::access::{CLIENT_USER, ClientAccess, Logins};
 /// `own` is the name that we logged in by.
 pub(super) async fn fetch(connection: &Connection, own: &str) -> Result<Option<Logins>, Error> {
     let logins = list(connection).await?;
-    if logins.is_none() && grant(connection, own).await? {
+    if logins.is_none() && grant(connection, own, &["+acl|list", "+acl|deluser"]).await? {
         return list(connection).await;
     }
     Ok(logins)
 }
 
-/// Gives ourselves the rights that servers do not know of which an earlier version of the operator started: whoever may
+/// Gives a user the rights that servers do not know of which an earlier version of the operator started: whoever may
 /// change users may do that. Says whether it did.
-async fn grant(connection: &Connection, own: &str) -> Result<bool, Error> {
-    let rights = ["+acl|list", "+acl|deluser"];
-    let order = cmd("ACL").arg("SETUSER").arg(own).arg(&rights).to_owned();
+async fn grant(connection: &Connection, user: &str, rights: &[&str]) -> Result<bool, Error> {
+    let order = cmd("ACL").arg("SETUSER").arg(user).arg(rights).to_owned();
     match connection.ask::<()>(&order).await {
         Ok(()) => Ok(true),
         Err(Error::Answered { .. }) => Ok(false),
@@ -33,7 +32,15 @@ async fn grant(connection: &Connection, own: &str) -> Result<bool, Error> {
 async fn list(connection: &Connection) -> Result<Option<Logins>, Error> {
     let question = cmd("ACL").arg("LIST").to_owned();
     match connection.ask::<Vec<String>>(&question).await {
-        Ok(lines) => Ok(Logins::from_lines(&lines.join("\n"))),
+        Ok(lines) => {
+            // Backups need `INFO`, which servers that an earlier release started deny to this user.
+            let is_outdated =
+                |it: &String| it.starts_with("user replica ") && !it.contains(" +info");
+            if lines.iter().any(is_outdated) {
+                grant(connection, "replica", &["+info"]).await?;
+            }
+            Ok(Logins::from_lines(&lines.join("\n")))
+        }
         // One that is busy with a script tells later.
         Err(Error::Answered { message, .. }) if !message.starts_with("BUSY") => Ok(None),
         Err(error) => Err(error),

@@ -27,6 +27,8 @@ pub(crate) struct Usage {
     pub(crate) fork_percent: Option<i32>,
     /// Progress of loading a file.
     pub(crate) loading_percent: Option<i32>,
+    /// The names of the loaded modules.
+    pub(crate) modules: Vec<String>,
 }
 
 impl Usage {
@@ -42,6 +44,7 @@ impl Usage {
             exceeded_milliseconds: info.number("current_eviction_exceeded_time"),
             connections: info.number("connected_clients") + info.number("connected_slaves"),
             max_connections: info.number("maxclients"),
+            modules: info.modules().to_vec(),
             full_syncs: info.number("sync_full"),
             replication_errors: info.number("unexpected_error_replies"),
             fork_percent: percent("current_fork_perc")

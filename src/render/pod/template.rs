@@ -8,7 +8,7 @@ use k8s_openapi::{
 
 use crate::api::{
     label::{self, Component},
-    resolved::Resolved,
+    resolved::{PodOverrides, Resolved},
 };
 
 /// The template for the generated pod `spec`.
@@ -21,12 +21,7 @@ pub(in crate::render) fn template(
         Component::Data => &resolved.data.overrides,
         Component::Duke => &resolved.duke.overrides,
     };
-    if !overrides.fixed_ids
-        && let Some(context) = &mut spec.security_context
-    {
-        (context.run_as_user, context.run_as_group, context.fs_group) = (None, None, None);
-    }
-    merge(&mut spec, PodSpec::clone(&overrides.spec));
+    apply_overrides(&mut spec, overrides);
     // Without a selector, a constraint would count no pods and have no effect.
     for constraint in spec.topology_spread_constraints.iter_mut().flatten() {
         constraint
@@ -51,6 +46,16 @@ pub(in crate::render) fn template(
         }),
         spec: Some(spec),
     }
+}
+
+/// Applies a `podTemplate`, except for its metadata.
+pub(in crate::render) fn apply_overrides(spec: &mut PodSpec, overrides: &PodOverrides) {
+    if !overrides.fixed_ids
+        && let Some(context) = &mut spec.security_context
+    {
+        (context.run_as_user, context.run_as_group, context.fs_group) = (None, None, None);
+    }
+    merge(spec, PodSpec::clone(&overrides.spec));
 }
 
 /// A strategic merge, except where combining both sides would give an invalid or surprising pod.

@@ -130,6 +130,15 @@ fn mistakes_are_refused_by_field() {
     }
 }
 
+#[test]
+fn the_agent_volume_can_move_to_memory() {
+    let volume = json!({ "name": "launch", "emptyDir": { "medium": "Memory" } });
+    let pod = data_pod(with_pod(&json!({ "volumes": [volume] })));
+    let volumes = pod["volumes"].as_array().unwrap().iter();
+    let found: Vec<_> = volumes.filter(|it| it["name"] == "launch").collect();
+    assert_eq!(found, [&volume]);
+}
+
 /// Keeps the lists of reserved names in step with what is rendered.
 #[test]
 fn nothing_generated_can_be_overwritten() {

@@ -5,7 +5,7 @@ use pipeline_mover_api::restore::Status;
 use super::source::{Progress, Source, excess_data, replay_error, silent_mover};
 use crate::{
     api::{FollowStatus, StoreSpec, condition::Reason, mover::Task},
-    controller::plan::{seeding::promotion::has_reached, situation::Situation},
+    controller::plan::{seeding::promotion::has_reached, situation::Situation, sizing::mebibytes},
     kubernetes::kind::{Kind, Object, ObjectId},
 };
 
@@ -19,7 +19,14 @@ pub(super) fn read(now: &Situation<'_>, store: &StoreSpec, progress: &mut Follow
     let failure = status.failure.as_ref();
     let failure = failure.map(|it| (Reason::Mover(it.cause), it.to_string()));
     let is_usable = status.serving && failure.is_none();
-    if let Some(finding) = replay_error(now).or_else(|| excess_data(now)).or(failure) {
+    let mut excess = excess_data(now);
+    if let (Some((_, message)), Some(backup)) = (&mut excess, &status.backup) {
+        *message = format!(
+            "{message}. The backup's server used {}",
+            mebibytes(backup.used_memory)
+        );
+    }
+    if let Some(finding) = replay_error(now).or(excess).or(failure) {
         return Source::new(is_usable, finding);
     }
     // Coarse steps limit the status updates.

@@ -59,7 +59,7 @@ pub(super) fn replay_error(now: &Situation<'_>) -> Option<Finding> {
         .find(|(_, it)| it.usage.replication_errors > 0)?;
     let message = format!(
         "{} failed to apply some of the source's commands; see its log. Use the source's server \
-         version and modules, then delete the pod and its PVC",
+         version, modules and number of databases, then delete the pod and its PVC",
         pod.facts.name
     );
     Some((Reason::Diverged, message))

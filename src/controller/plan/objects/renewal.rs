@@ -61,7 +61,10 @@ pub fn steps(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Vec
     let data = now.seen.data.iter().map(|pod| &pod.facts);
     let dukes = now.seen.dukes.iter().map(|pod| &pod.facts);
     let movers = now.seen.movers.iter().map(|pod| &pod.facts);
-    let living = data.chain(dukes).chain(movers).filter(|pod| pod.is_living());
+    let living = data
+        .chain(dukes)
+        .chain(movers)
+        .filter(|pod| pod.is_living());
     living
         .filter(is_due)
         .map(|pod| request(pod, time))

@@ -279,7 +279,7 @@ fn is_in_force(now: &Situation<'_>, wish: &Wish, step: Encryption) -> bool {
     };
     let at_step = at(present, step);
     let (mut servers, mut dukes) = (servers(now, wish).peekable(), dukes(now, wish).peekable());
-    let are_there = servers.peek().is_some() && dukes.peek().is_some();
+    let are_there = servers.peek().is_some() && (dukes.peek().is_some() || now.is_following());
     are_there
         && servers.all(|(_, report)| {
             report.is_some_and(|report| {

@@ -1,8 +1,9 @@
 //! Numbers for the metrics that the status does not hold: in it they would change while nothing happens. Pure.
 
 use k8s_openapi::jiff::Timestamp;
+use pipeline_mover_api::{archive, link};
 
-use crate::{controller::plan::situation::Situation, render::tls::Bundle};
+use crate::{api::mover::Task, controller::plan::situation::Situation, render::tls::Bundle};
 
 /// Numbers of one group at one moment.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -15,6 +16,10 @@ pub struct Figures {
     pub dukes_wanted: u32,
     /// When the certificate that the pods have, or its authority, runs out, if they have one.
     pub certificate_expiry: Option<Timestamp>,
+    /// The age of the oldest write that is not archived, if an archiver responds.
+    pub archive_lag_millis: Option<u64>,
+    /// How far a standby is behind its source, while the source is reachable.
+    pub standby_lag_millis: Option<u64>,
 }
 
 impl Figures {
@@ -23,11 +28,16 @@ impl Figures {
     pub fn of(now: &Situation<'_>) -> Self {
         let encryption = now.wanted.encryption.as_ref();
         let present = encryption.and_then(|wish| wish.present.as_ref());
+        let [archiver, link] = [Task::Archive, Task::Link].map(|task| now.seen.mover(task));
         Self {
-            replicas_wanted: u32::from(now.wanted.data.saturating_sub(1)),
+            replicas_wanted: u32::from(now.replicas_wanted()),
             replicas_in_sync: u32::try_from(replicas_in_sync(now)).unwrap_or(u32::MAX),
             dukes_wanted: now.wanted.dukes,
             certificate_expiry: present.and_then(Bundle::expiry),
+            archive_lag_millis: archiver
+                .and_then(|pod| Some(pod.status::<archive::Status>()?.lag_millis)),
+            standby_lag_millis: link
+                .and_then(|pod| Some(pod.status::<link::Status>()?.lag?.milliseconds)),
         }
     }
 }

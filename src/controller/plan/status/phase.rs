@@ -43,7 +43,12 @@ fn rank(verdict: &Verdict) -> u8 {
         ConditionType::ObjectsApplied => 1,
         ConditionType::CredentialsApplied => 2,
         ConditionType::TlsReady if is_for_a_person(verdict.reason) => 2,
-        ConditionType::MasterAvailable | ConditionType::SwitchingOver => 3,
+        // A stuck pod explains why copying has not begun.
+        ConditionType::Restored | ConditionType::Following if verdict.reason.is_copying() => 6,
+        ConditionType::MasterAvailable
+        | ConditionType::SwitchingOver
+        | ConditionType::Restored
+        | ConditionType::Following => 3,
         ConditionType::ConfigApplied | ConditionType::ReplicasInSync
             if is_for_a_person(verdict.reason) =>
         {
@@ -57,7 +62,10 @@ fn rank(verdict: &Verdict) -> u8 {
         ConditionType::Spread
         | ConditionType::Ready
         | ConditionType::DataLost
+        | ConditionType::BackedUp
+        | ConditionType::Archiving
         | ConditionType::MemorySafe
+        | ConditionType::Exposed
         | ConditionType::ImageSupported => 10,
     }
 }
@@ -104,6 +112,11 @@ pub fn is_at_rest(status: &PipelineStatus) -> bool {
     let waits = FOR_A_PERSON.iter().filter(|reason| !HEALS.contains(reason));
     let waits: Vec<&str> = waits
         .chain(&OF_WORKLOAD)
+        .chain(&[
+            Reason::ExpandingVolumes,
+            Reason::Paused,
+            Reason::SwitchoverRequired,
+        ])
         .map(|reason| reason.as_str())
         .collect();
     // `Ready` only sums up the others.
@@ -116,6 +129,33 @@ pub fn is_at_rest(status: &PipelineStatus) -> bool {
         .iter()
         .filter(|known| kinds.contains(&known.type_.as_str()) && known.status != "True");
     missing.all(|known| waits.contains(&known.reason.as_str()))
+}
+
+/// Whether a planned change explains the unmet condition.
+fn is_under_way(verdict: &Verdict) -> bool {
+    match verdict.kind {
+        ConditionType::Updated
+        | ConditionType::ConfigApplied
+        | ConditionType::CredentialsApplied
+        | ConditionType::TlsReady
+        | ConditionType::ReplicasInSync => !is_for_a_person(verdict.reason),
+        ConditionType::SpecAccepted
+        | ConditionType::ObjectsApplied
+        | ConditionType::MasterAvailable
+        | ConditionType::SwitchingOver
+        | ConditionType::DukesAgree
+        | ConditionType::Restored
+        | ConditionType::Following
+        | ConditionType::Spread
+        | ConditionType::ResourcesAvailable
+        | ConditionType::MemorySafe
+        | ConditionType::Exposed
+        | ConditionType::ImageSupported
+        | ConditionType::DataLost
+        | ConditionType::BackedUp
+        | ConditionType::Archiving
+        | ConditionType::Ready => false,
+    }
 }
 
 /// The one word: the worst of what does not hold. That the master `is_moved` just now is a change like that of pods.
@@ -133,11 +173,25 @@ pub(super) fn phase(
         return Phase::Ready;
     }
     let is_undecided = |verdict: &&Verdict| verdict.reason == Reason::NeedsDecision;
-    if missing.iter().any(is_undecided) {
+    let cannot_copy = |verdict: &&Verdict| {
+        let kinds = [ConditionType::Restored, ConditionType::Following];
+        kinds.contains(&verdict.kind) && !verdict.reason.is_copying()
+    };
+    if missing.iter().any(is_undecided) || missing.iter().any(cannot_copy) {
         return Phase::Degraded;
     }
-    let was_never_ready = matches!(before.phase, None | Some(Phase::Pending));
-    if was_never_ready || before.last_master.is_none() {
+    let was_never_ready = matches!(
+        before.phase,
+        None | Some(Phase::Pending | Phase::Hibernating | Phase::Hibernated)
+    );
+    if missing.iter().any(|it| it.reason == Reason::Promoting) {
+        return Phase::Updating;
+    }
+    let has_followed = before
+        .standby
+        .as_ref()
+        .is_some_and(|it| it.lag_seconds.is_some());
+    if was_never_ready || (before.last_master.is_none() && !has_followed) {
         return Phase::Pending;
     }
     if missing
@@ -146,24 +200,6 @@ pub(super) fn phase(
     {
         return Phase::FailingOver;
     }
-    let is_under_way = |verdict: &&Verdict| match verdict.kind {
-        ConditionType::Updated
-        | ConditionType::ConfigApplied
-        | ConditionType::CredentialsApplied
-        | ConditionType::TlsReady
-        | ConditionType::ReplicasInSync => !is_for_a_person(verdict.reason),
-        ConditionType::SpecAccepted
-        | ConditionType::ObjectsApplied
-        | ConditionType::MasterAvailable
-        | ConditionType::SwitchingOver
-        | ConditionType::DukesAgree
-        | ConditionType::Spread
-        | ConditionType::ResourcesAvailable
-        | ConditionType::MemorySafe
-        | ConditionType::ImageSupported
-        | ConditionType::DataLost
-        | ConditionType::Ready => false,
-    };
     let is_changing = missing.iter().any(|verdict| {
         let kinds = [
             ConditionType::CredentialsApplied,
@@ -173,7 +209,7 @@ pub(super) fn phase(
         ];
         kinds.contains(&verdict.kind)
     });
-    if !lost && (is_changing || is_moved) && missing.iter().all(is_under_way) {
+    if !lost && (is_changing || is_moved) && missing.iter().copied().all(is_under_way) {
         Phase::Updating
     } else {
         Phase::Degraded

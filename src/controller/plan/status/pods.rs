@@ -31,7 +31,8 @@ pub(super) fn updated(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict
         return verdict(ConditionType::Updated, false, *reason, why);
     }
     let trouble = trouble(now, decisions.deployment);
-    match unfinished(now, decisions) {
+    let operation = decisions.operation.cloned();
+    match operation.or_else(|| unfinished(now, decisions)) {
         None => as_wanted(decisions.behind),
         Some((reason, why)) => {
             let (reason, why) = match trouble {

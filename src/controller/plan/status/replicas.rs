@@ -10,7 +10,7 @@ use crate::{
 /// The verdict.
 pub(super) fn in_sync(now: &Situation<'_>) -> Verdict {
     let kind = ConditionType::ReplicasInSync;
-    let wanted = usize::from(now.wanted.data.saturating_sub(1));
+    let wanted = usize::from(now.replicas_wanted());
     if figures::replicas_in_sync(now) >= wanted {
         return verdict(
             kind,

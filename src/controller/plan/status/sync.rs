@@ -22,9 +22,11 @@ const RELEVANT: Duration = Duration::from_mins(15);
 /// How far a pod is with a full sync or with loading its files.
 pub(super) fn progress(now: &Situation<'_>, pod: &DataPod) -> Option<SyncProgress> {
     let report = pod.answer.given()?;
-    let (stage, percent) = if report.loading {
+    let is_syncing = matches!(report.role, Role::Replica { syncing: true, .. });
+    let loads_from_socket = is_syncing && report.usage.loading_percent.is_none();
+    let (stage, percent) = if report.loading && !loads_from_socket {
         ("Loading", report.usage.loading_percent)
-    } else if matches!(report.role, Role::Replica { syncing: true, .. }) {
+    } else if is_syncing {
         // A diskless transfer has no known size, but the master counts the keys that it has sent.
         let master = now.master.and_then(|master| master.answer.given());
         ("Transferring", master.and_then(|it| it.usage.fork_percent))

@@ -454,6 +454,9 @@ fn a_serving_group_becomes_a_standby_with_consent_and_after_its_dukes_stop() {
     assert!(scene.seen.status.master.is_some());
 
     mover_reports(&mut scene, &link(HISTORY));
+    scene.wanted.lifecycle.paused = true;
+    assert_eq!(next_stage(&mut scene), Stage::Pending);
+    scene.wanted.lifecycle.paused = false;
     assert_eq!(
         (next_stage(&mut scene), dukes(&scene)),
         (Stage::Demoting, 0)

@@ -446,6 +446,7 @@ fn a_volume_that_was_deleted_keeps_nothing() {
         uid: "volume".to_owned(),
         inherited: false,
         leaving: false,
+        volume: crate::controller::observe::VolumeFacts::default(),
     };
     scene.pod(0).facts.claim = Some(claim.name.clone());
     scene.seen.claims.insert(0, claim.clone());
@@ -475,6 +476,7 @@ fn a_server_that_cannot_read_the_masters_data_is_told_of() {
         now.why_unreadable(&scene.seen.data[1]).is_none()
     };
     assert!(reads((Redis, "8.0.2"), (Redis, "7.0.15")));
+    assert!(reads((Redis, "8.0.2"), (Redis, "8.2.1")));
     assert!(!reads((Redis, "7.0.15"), (Redis, "8.0.2")));
     assert!(reads((Valkey, "8.1.1"), (Redis, "7.2.4")));
     assert!(!reads((Valkey, "8.1.1"), (Redis, "8.0.2")));

@@ -6,14 +6,15 @@ use serde_json::json;
 
 use super::scene::{Scene, follower, syncing};
 use crate::{
-    api::{Phase, condition::ConditionType},
+    api::{Phase, Pipeline, condition::ConditionType},
     controller::{
-        observe::Answer,
+        observe::{Answer, ClaimFacts},
         plan::{
             situation::Situation,
             sizing::{Request, Sizing},
             step::Action,
         },
+        resolve::{Defaults, resolve},
     },
     redis_client::node::{NodeReport, Product},
     render::server_config::Files,
@@ -229,6 +230,73 @@ fn opting_in_with_a_higher_limit_costs_no_write_or_key_during_the_update() {
 }
 
 #[test]
+fn a_cache_recreated_over_its_volumes_is_capped_but_evicts_only_after_an_edit() {
+    let mut scene = inherited();
+    request(&mut scene).percent = Some(50);
+    let claim = ClaimFacts {
+        name: "data-pipeline-tea-0".to_owned(),
+        uid: "retained".to_owned(),
+        inherited: true,
+        leaving: false,
+        volume: crate::controller::observe::VolumeFacts::default(),
+    };
+    scene.seen.claims.insert(0, claim);
+    server(&mut scene, 0).usage.dataset = 700 * MIB;
+    server(&mut scene, 0).usage.policy = "allkeys-lru".into();
+    assert_eq!(max_memory(&mut scene), 801);
+    assert_eq!(scene.said(ConditionType::MemorySafe).0, "NoHeadroom");
+    server(&mut scene, 0).usage.dataset = 780 * MIB;
+    assert_eq!(max_memory(&mut scene), 801);
+
+    (request(&mut scene).percent, scene.seen.spec_generation) = (Some(25), Some(2));
+    assert_eq!(max_memory(&mut scene), 256);
+}
+
+#[test]
+fn full_syncs_are_tuned_only_where_storage_and_spec_allow_it() {
+    let directory = |it| json!({ "storage": { "emptyDir": it } });
+    let volume = json!({ "spec": { "resources": { "requests": { "storage": "8Gi" } } } });
+    let volume = json!({ "storage": { "persistentVolumeClaim": volume } });
+    let custom = json!({ "config": { "repl-diskless-load": "swapdb" } });
+    for (limit, mut spec, expected) in [
+        ("1Gi", json!({}), [true, true]),
+        ("256Mi", json!({}), [false, false]),
+        (
+            "1Gi",
+            directory(json!({ "sizeLimit": "1Gi" })),
+            [true, false],
+        ),
+        (
+            "1Gi",
+            directory(json!({ "medium": "Memory" })),
+            [true, false],
+        ),
+        ("1Gi", volume, [false, false]),
+        ("1Gi", custom, [false, true]),
+    ] {
+        spec["resources"] = json!({ "limits": { "memory": limit } });
+        let parsed = serde_json::from_value(json!({ "pipeline": spec })).unwrap();
+        let mut pipeline = Pipeline::new("tea", parsed);
+        pipeline.metadata.namespace = Some("market".to_owned());
+        pipeline.metadata.uid = Some("7a1e".to_owned());
+        let data = resolve(&pipeline, &Defaults::default()).unwrap().data;
+        for (mut scene, expected) in [(managed(), expected), (inherited(), [false; 2])] {
+            *request(&mut scene) = Request::of(&data);
+            scene.strand(2);
+            reconcile(&mut scene);
+            let files = scene.files();
+            let lines = ["repl-diskless-load on-empty-db", "rdbcompression no"];
+            assert_eq!(
+                lines.map(|it| files.proven.contains(it)),
+                expected,
+                "{spec}"
+            );
+            assert!(files.outdated.is_empty());
+        }
+    }
+}
+
+#[test]
 fn a_small_limit_injected_into_one_pod_does_not_shrink_the_master() {
     let mut scene = managed();
     server(&mut scene, 0).usage.dataset = 120 * MIB;
@@ -360,8 +428,11 @@ fn a_running_sync_shows_its_progress() {
     let mut scene = managed();
     scene.data(2, syncing(0));
     server(&mut scene, 0).usage.fork_percent = Some(47);
-    let sync = scene.plan().status.nodes.remove(2).sync.unwrap();
-    assert_eq!((&*sync.stage, sync.percent), ("Transferring", Some(40)));
+    for loads_from_socket in [false, true] {
+        server(&mut scene, 2).loading = loads_from_socket;
+        let sync = scene.plan().status.nodes.remove(2).sync.unwrap();
+        assert_eq!((&*sync.stage, sync.percent), ("Transferring", Some(40)));
+    }
 }
 
 #[test]

@@ -121,6 +121,8 @@ fn facts(name: String, ip: IpAddr) -> PodFacts {
         is_probed_by_tls: false,
         memory_limit: None,
         oom_killed_at: None,
+        created: None,
+        resize: None,
         grace_period: Duration::from_secs(30),
     }
 }
@@ -152,6 +154,7 @@ pub(in super::super) fn newcomer(index: u32) -> DukeReport {
         passwords: String::new(),
         account: None,
         given_up_bytes: None,
+        external: None,
     }
 }
 

@@ -11,12 +11,14 @@ pub(in super::super) fn lines(plan: &Plan) -> Vec<String> {
 }
 
 /// A step as a line of a transcript.
+#[expect(clippy::too_many_lines, reason = "one short arm per action")]
 fn line(step: &Step) -> String {
     let name = step.action.name();
     match &step.action {
         Action::Adopt { object, .. } | Action::Apply(object) | Action::Create(object) => {
             format!("{name} {}", object.id())
         }
+        Action::Maintain(it) => format!("{name} {}", it.name),
         Action::RefreshSlice { name: slice, .. } => format!("{name} {slice}"),
         Action::DeleteObject { id, .. } => format!("{name} {id}"),
         Action::DeletePod { name: pod, .. } | Action::RenewFiles { name: pod, .. } => {
@@ -45,6 +47,7 @@ fn line(step: &Step) -> String {
             seed.generation,
             seed.epoch
         ),
+        Action::Replicate { node, master, .. } => format!("{name} {} {master}", node.ip()),
         Action::SetClientAccess { node, access } => format!("{name} {} {access:?}", node.ip()),
         Action::DeleteUser { node, name: user }
         | Action::SetUser {
@@ -67,6 +70,7 @@ fn line(step: &Step) -> String {
             let names: Vec<&str> = directives.iter().map(|(key, _)| key.as_str()).collect();
             format!("{name} {} {}", node.ip(), names.join(" "))
         }
+        Action::TellExternal { duke, .. } => format!("{name} {}", duke.ip()),
         Action::TellNodes {
             duke,
             version,
