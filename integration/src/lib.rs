@@ -23,6 +23,7 @@ pub mod image;
 pub mod place;
 pub mod process;
 pub mod progress;
+pub mod s3;
 pub mod scene;
 pub mod servers;
 pub mod verify;

@@ -115,6 +115,12 @@ enum Verb {
         /// Whose: redis-8.0, valkey-8.1, valkey-9.1; everybody's when not said.
         names: Vec<String>,
     },
+    /// Tests backups and restores with an S3 server, on Redis 7.2, Redis 8.8 and Valkey 9.1.
+    Mover {
+        /// Measure speed and memory at 0.2 and 2 GB instead. Needs 12 GB of memory.
+        #[arg(long)]
+        bench: bool,
+    },
     /// Moves masters on loopback, with three servers and in both kinds of groups, and checks that no write is lost.
     Switchovers,
     /// Takes client libraries through failovers, ordered moves and replaced Dukes.
@@ -267,6 +273,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
             progress::print(&unpacked.programs.display().to_string());
         }
         Verb::Mixed { names } => return Ok(verdict(mixed::run(&names).await?)),
+        Verb::Mover { bench } => return Ok(verdict(verify::mover::run(bench).await?)),
         Verb::Switchovers => return Ok(verdict(switchovers::run().await?)),
         Verb::Clients(plan) => return Ok(verdict(Box::pin(clients::run(&plan)).await?)),
         Verb::Nemesis(plan) => return Ok(verdict(Box::pin(nemesis::run(&plan)).await?)),

@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 pub mod clients;
 mod complaints;
 pub mod mixed;
+pub mod mover;
 pub mod nemesis;
 mod operator;
 pub mod policy;

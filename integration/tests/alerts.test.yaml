@@ -231,3 +231,29 @@ tests:
             exp_annotations:
               summary: Pipeline tea/oolong depends on a single node or zone.
               runbook_url: docs/runbooks/PipelineIsNotSpread.md
+
+  - name: a missing master is reported if Prometheus overwrites the namespace, or sees only the Dukes
+    interval: 1m
+    input_series:
+      - series: pipeline_operator_pipeline_master_present{namespace="operators",exported_namespace="tea",pipeline="cache"}
+        values: 0x10
+      - series: pipeline_operator_pipeline_master_present{namespace="operators",exported_namespace="coffee",pipeline="cache"}
+        values: 1x10
+      - series: duke_master_up{namespace="juice",pipeline="cache",pod="duke-1"}
+        values: 0x10
+      - series: duke_master_up{namespace="milk",pipeline="cache",pod="duke-1"}
+        values: 0x10
+      - series: duke_master_up{namespace="milk",pipeline="cache",pod="duke-2"}
+        values: 1x10
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: PipelineHasNoMaster
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: operators, exported_namespace: tea, pipeline: cache }
+            exp_annotations:
+              summary: Pipeline tea/cache has no master and cannot accept writes.
+              runbook_url: docs/runbooks/PipelineHasNoMaster.md
+          - exp_labels: { severity: critical, namespace: juice, pipeline: cache }
+            exp_annotations:
+              summary: Pipeline juice/cache has no master and cannot accept writes.
+              runbook_url: docs/runbooks/PipelineHasNoMaster.md

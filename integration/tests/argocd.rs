@@ -41,6 +41,7 @@ fn argo_cd_shows_how_healthy_a_pipeline_is() {
         ),
         ("{ observedGeneration = 2, phase = 'Degraded' }", "Degraded"),
         ("{ observedGeneration = 2, phase = 'Invalid' }", "Degraded"),
+        ("{ observedGeneration = 2, phase = 'Paused' }", "Suspended"),
     ] {
         let object = format!("{{ metadata = {{ generation = 2 }}, status = {status} }}");
         assert_eq!(run(&script, &object, "result.status"), health, "{status}");

@@ -25,6 +25,7 @@ func main() {
 		Password:      os.Getenv("REDIS_PASSWORD"),
 		TLSConfig:     encryption(),
 	}
+	options.SentinelPassword = os.Getenv("SENTINEL_PASSWORD")
 	var client redis.UniversalClient = redis.NewFailoverClient(options)
 	if kind == "cluster" {
 		options.RouteByLatency = true

@@ -14,6 +14,8 @@ use super::wire::{Wire, encode};
 const VALUE: usize = 1000;
 /// How many commands are under way at once.
 const BATCH: usize = 500;
+/// From this many keys on, each command writes several.
+const LARGE: usize = 1_000_000;
 /// How long a server may take for a batch, or to hand everything to its replicas.
 const PATIENCE: Duration = Duration::from_mins(1);
 
@@ -30,17 +32,34 @@ pub async fn fill(address: &str, prefix: &str, count: usize, witnesses: usize) -
     let mut wire = Wire::open(address).await?;
     let value = noise();
     let numbers: Vec<usize> = (0..count).collect();
-    for batch in numbers.chunks(BATCH) {
+    // One command per key would make this client the bottleneck of a fill with gigabytes.
+    let (name, width) = if count < LARGE {
+        ("SET", 1)
+    } else {
+        ("MSET", 50)
+    };
+    for batch in numbers.chunks(BATCH * width) {
         let mut commands = String::new();
-        for number in batch {
-            commands += &encode(&["SET", &key(prefix, *number), &value])?;
+        for group in batch.chunks(width) {
+            let keys: Vec<String> = group.iter().map(|number| key(prefix, *number)).collect();
+            let mut words = vec![name];
+            words.extend(keys.iter().flat_map(|key| [key.as_str(), value.as_str()]));
+            commands += &encode(&words)?;
         }
         wire.send(&commands).await?;
-        for _ in batch {
+        for _ in batch.chunks(width) {
             let answer = timeout(PATIENCE, wire.next()).await??;
             ensure!(answer == ["OK"], "a write said {answer:?}");
         }
+        if count >= LARGE {
+            // Replicas that fall behind would overrun their output buffers.
+            wait_for_replicas(&mut wire, witnesses).await?;
+        }
     }
+    wait_for_replicas(&mut wire, witnesses).await
+}
+
+async fn wait_for_replicas(wire: &mut Wire, witnesses: usize) -> Result<()> {
     let patience = PATIENCE.as_millis().to_string();
     wire.send(&encode(&["WAIT", &witnesses.to_string(), &patience])?)
         .await?;

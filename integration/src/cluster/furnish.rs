@@ -36,6 +36,7 @@ impl Cluster {
                 "annotations": { "storageclass.kubernetes.io/is-default-class": "true" },
             },
             "provisioner": volume::PROVISIONER,
+            "allowVolumeExpansion": true,
         });
         let client = self.client().await?;
         self.look("the roles and classes are there", async || {

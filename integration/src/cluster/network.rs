@@ -136,7 +136,7 @@ fn route(node: usize) -> String {
 }
 
 /// Feeds lines to `ip`, in a namespace or outside all.
-async fn batch(namespace: Option<&str>, lines: &str) -> Result<()> {
+pub(super) async fn batch(namespace: Option<&str>, lines: &str) -> Result<()> {
     let mut command = Command::new("ip");
     if let Some(namespace) = namespace {
         command.args(["-n", namespace]);

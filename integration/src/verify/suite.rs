@@ -53,6 +53,7 @@ impl Tier {
 const DEFAULT_CLUSTER_TESTS: &str = include_str!("../../tests/cluster/default-tier.txt");
 /// Tests that search large state spaces, which only the full tier runs.
 const EXHAUSTIVE_TESTS: &str = "
+controller::tests::fields::
 lease::tests::partitions::
 story::interrupted::
 story::mishap::
@@ -229,7 +230,7 @@ pub(super) const SUITES: &[Suite] = &[
         "unit",
         60,
         "test --workspace --locked --no-fail-fast --lib \
-         --test tidy --test generated --test compatibility --",
+         --bin pipeline-mover --test tidy --test generated --test compatibility --",
     )
     .quick()
     .skip(EXHAUSTIVE_TESTS)
@@ -349,6 +350,8 @@ pub(super) const SUITES: &[Suite] = &[
         "testbed upstream --isolate --times 3",
     )
     .long(),
+    tests("mover", 45, "testbed mover").full(),
+    check("bench-mover", 90, "testbed mover --bench").long(),
     tests("mixed", 30, "testbed mixed").full(),
     tests("nemesis", 30, "testbed nemesis").full(),
     // Two hundred of each class.

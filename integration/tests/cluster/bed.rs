@@ -34,7 +34,8 @@ pub(crate) mod chart;
 mod fault;
 mod login;
 mod policy;
-mod shell;
+pub(crate) mod registry;
+pub(crate) mod shell;
 
 /// How long a group may take to settle; a busy machine, not a promise.
 pub(crate) const SETTLE: Duration = Duration::from_mins(3);

@@ -12,6 +12,7 @@ mod demo;
 mod discovery;
 mod failover;
 mod field;
+mod installation;
 mod kustomize;
 mod monitoring;
 mod packaging;

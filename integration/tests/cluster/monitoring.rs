@@ -235,9 +235,11 @@ async fn every_panel_of_the_dashboards_has_data_and_alerts_are_raised() -> Resul
     let bed = Bed::get().await?;
     let scene = bed.scene(NAMESPACE).await?;
     define_kinds(&bed).await?;
+    scene.apply(crate::stories::backup::CLAIM).await?;
     let spec = json!({
         "monitoring": { "podMonitor": { "enabled": true }, "prometheusRule": { "enabled": true } },
         "duke": { "exporter": { "enabled": true } },
+        "backup": { "store": { "claimName": "backups" }, "continuous": {} },
         "tls": { "plaintext": "Allowed" },
         "pipeline": { "exporter": { "enabled": true }, "customConfig": ["maxmemory 100mb"] },
     });

@@ -21,10 +21,12 @@ use crate::{
 const TOGETHER: usize = 4;
 
 /// Examples that only the long form starts, since other tests start groups with what they show. The short one validates them.
-const SHOWN_ELSEWHERE: [&str; 13] = [
+const SHOWN_ELSEWHERE: [&str; 15] = [
+    "autopilot.yaml",
     "confirmed.yaml",
     "custom-config.yaml",
     "exporter.yaml",
+    "external.yaml",
     "large.yaml",
     "network.yaml",
     "password.yaml",

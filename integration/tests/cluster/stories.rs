@@ -14,17 +14,22 @@ use serde_json::{Value, json};
 use self::{alone::strikes::blow::Blow, group::Group};
 
 mod alone;
+pub(crate) mod backup;
 mod beside;
 mod busy_master;
 mod counter;
+mod external;
 mod group;
 mod job_queues;
 mod libraries;
 mod memory;
+mod operations;
+mod platforms;
 mod replication;
 mod rotation;
 mod secrecy;
 mod server_images;
+mod standby;
 mod terminal;
 mod workload;
 

@@ -1,7 +1,7 @@
 //! The network policies of one namespace, enforced for a while: the testbed's network knows nothing of them by itself.
 //!
 //! As in real networks, nodes filter what they pass on to pods, a moment after pods and policies have changed; what a node
-//! says itself always arrives. Only rules for ingress from pods are understood.
+//! says itself always arrives. Only rules for ingress from pods and IPv4 ranges are understood.
 
 use std::{fmt::Write as _, time::Duration};
 
@@ -127,6 +127,9 @@ fn ports(rule: &NetworkPolicyIngressRule) -> Result<String> {
 
 /// The addresses of the pods that a policy of the namespace `home` means. Of a namespace only the label with its name is known.
 fn addresses(peer: &NetworkPolicyPeer, home: &str, pods: &[Pod]) -> Result<Vec<String>> {
+    if let Some(block) = &peer.ip_block {
+        return Ok(vec![block.cidr.clone()]);
+    }
     let selector = |labels: &Option<LabelSelector>| labels.clone().map(Selector::try_from);
     let namespaces = selector(&peer.namespace_selector).transpose()?;
     let labelled = selector(&peer.pod_selector)

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use integration::{
     cluster::Outside,
     process,
-    scene::patiently,
+    scene::{PodView, patiently},
     verify::clients::{self, Client, Program, longest},
 };
 use k8s_openapi::api::core::v1::{Secret, Service};
@@ -39,7 +39,7 @@ struct Application {
 impl Application {
     async fn new(group: &Group<'_>, number: u8) -> Result<Self> {
         let machine = Outside::ensure(group.bed.cluster().name(), number).await?;
-        let master = group.settled().await?;
+        let master = settled(group).await?;
         let route = process::run(machine.command("ip").args(["route", "get", &master.ip])).await;
         ensure!(route.is_err(), "pods are reachable: {route:?}");
         let application = Self {
@@ -121,16 +121,31 @@ impl Application {
     ) -> Result<()> {
         let (now, mut gaps) = (Instant::now(), Vec::new());
         for (name, client) in writers {
-            let (writes, has_resumed) = client.writes(now, STEADY, SETTLE).await;
+            let (acks, has_resumed) = client.writes(now, STEADY, SETTLE).await;
             let log = fs::read_to_string(self.log(name))?;
             let errors: Vec<&str> = log.lines().rev().take(30).collect();
             ensure!(has_resumed, "{event}: {name} does not write: {errors:#?}");
-            let gap = longest(&writes, since).unwrap_or_default();
+            let gap = longest(&acks, since).unwrap_or_default();
             gaps.push(format!("{name} {} ms", gap.as_millis()));
         }
         figure(&format!("longest write gap, {event}"), gaps.join(", "));
         Ok(())
     }
+}
+
+/// Like [`Group::settled`], which needs the plaintext port. Returns the master.
+async fn settled(group: &Group<'_>) -> Result<PodView> {
+    patiently("all data pods have their role", 2 * SETTLE, async || {
+        let master = group.scene.ready("demo", SETTLE).await?.master;
+        let pods = group.data().await?;
+        let replicas = pods.iter().filter(|pod| pod.ready && pod.role == "replica");
+        ensure!(replicas.count() == 2, "{pods:?}");
+        let found = pods
+            .into_iter()
+            .find(|pod| pod.name == master && pod.role == "master");
+        found.context("the master has no label yet")
+    })
+    .await
 }
 
 async fn binding(group: &Group<'_>, key: &str) -> Result<String> {
@@ -212,7 +227,7 @@ async fn node_ports_follow_a_switchover() -> Result<()> {
         binding(&group, "external.sentinel.nodes").await?
     );
     let check = async |value: &str| {
-        let name = group.settled().await?.name;
+        let name = settled(&group).await?.name;
         let pod = exposed(&group, |it| it.pod.as_ref() == Some(&name)).await?;
         ensure!(pod.port.is_none(), "the plaintext port is exposed");
         let address = format!("{host}\n{}", pod.tls_port.context("no TLS port")?);
@@ -262,7 +277,7 @@ async fn sentinel_clients_follow_the_master_through_load_balancers() -> Result<(
     for (service, number) in wait_for_services(&group, 4).await?.iter().zip(1..) {
         assign(&group, service, number).await?;
     }
-    let mut master = group.settled().await?.name;
+    let mut master = settled(&group).await?.name;
     let check = async || check_policies(&group, &application).await;
     bed.enforcing(&group.scene, check).await?;
 
@@ -323,5 +338,5 @@ async fn replace_master(group: &Group<'_>, master: &str, event: &str) -> Result<
         _ => drop(group.plugin(&["switchover", "demo"]).await?),
     }
     group.has_another_master(master).await?;
-    Ok(group.settled().await?.name)
+    Ok(settled(group).await?.name)
 }

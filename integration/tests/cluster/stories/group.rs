@@ -316,8 +316,9 @@ impl<'a> Group<'a> {
     /// Has all pods of a part, `pipeline` or `duke`, replaced by asking for so much of a processor.
     pub(super) async fn roll(&self, part: &str, millicores: u32) -> Result<()> {
         let resources = json!({ "requests": { "cpu": format!("{millicores}m") } });
-        self.patch(&json!({ (part): { "resources": resources } }))
-            .await
+        let mut spec = json!({ "pipeline": { "resizePolicy": "Restart" } });
+        spec[part]["resources"] = resources;
+        self.patch(&spec).await
     }
 
     /// Deletes the Pipeline, and waits until its data pods are gone.

@@ -185,7 +185,7 @@ async fn a_quota_that_stops_a_roll_is_told_and_costs_no_write() -> Result<()> {
     obstruct(&group, QUOTA).await?;
     let resources = json!({ "requests": { "cpu": "11m", "memory": "33Mi" } });
     group
-        .change(&json!({ "pipeline": { "resources": resources } }))
+        .change(&json!({ "pipeline": { "resources": resources, "resizePolicy": "Restart" } }))
         .await?;
     patiently("the roll has taken a pod", SETTLE, async || {
         ensure!(group.data().await?.len() < before.len(), "all are there");

@@ -56,7 +56,7 @@ async fn a_roll_of_the_data_pods_loses_no_write() -> Result<()> {
     loses_no_write("data-roll", async |group, round| {
         let cpu = format!("{}m", 10_usize.saturating_add(round));
         let resources = json!({ "requests": { "cpu": cpu, "memory": "32Mi" } });
-        let spec = json!({ "pipeline": { "resources": resources } });
+        let spec = json!({ "pipeline": { "resources": resources, "resizePolicy": "Restart" } });
         group.change(&spec).await
     })
     .await

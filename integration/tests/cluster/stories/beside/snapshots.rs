@@ -80,6 +80,7 @@ async fn the_only_pod_saves_everything_before_it_is_replaced() -> Result<()> {
     group
         .set(&master.name, ("rdb-key-save-delay", "20000"))
         .await?;
+    spec["pipeline"]["resizePolicy"] = json!("Restart");
     spec["pipeline"]["resources"] = json!({ "requests": { "cpu": "11m", "memory": "32Mi" } });
     group.change(&spec).await?;
     patiently("the pod is a new one", 2 * SETTLE, async || {

@@ -64,7 +64,7 @@ async fn stamped(bed: &Bed, group: &Group<'_>) -> Result<()> {
     let written = || bed.requests_about(&group.scene, "statefulsets", "pipeline-demo");
     let counted = written()?;
     let resources = json!({ "requests": { "cpu": "11m", "memory": "33Mi" } });
-    let spec = json!({ "pipeline": { "resources": resources } });
+    let spec = json!({ "pipeline": { "resources": resources, "resizePolicy": "Restart" } });
     group.change(&spec).await?;
     patiently("the roll is done all the same", 2 * SETTLE, async || {
         let now = group.data().await?;
