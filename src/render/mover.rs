@@ -9,9 +9,7 @@ use k8s_openapi::{
             Affinity, Container, PersistentVolumeClaimVolumeSource, PodAffinity, PodAffinityTerm,
             PodSpec, PodTemplateSpec, Probe, Volume,
         },
-        networking::v1::{
-            NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicySpec,
-        },
+        networking::v1::{NetworkPolicy, NetworkPolicyPeer, NetworkPolicySpec},
     },
     apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta},
 };
@@ -20,10 +18,15 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{
-    hash, made_for, network_policy::OPERATOR, pod, server_config::USERS_FOLDER, tls, user::Identity,
+    hash, made_for,
+    network_policy::{OPERATOR, rule},
+    pod,
+    server_config::USERS_FOLDER,
+    tls,
+    user::Identity,
 };
 use crate::api::{
-    PullPolicy, StoreSpec,
+    PullPolicy, REDIS_PORT, REDIS_TLS_PORT, StoreSpec,
     image::SERVER_USER,
     label::{self, Component},
     mover::{COMPONENT, STORE, Task},
@@ -83,10 +86,10 @@ pub(super) fn network_policy(resolved: &Resolved, task: Task) -> Option<NetworkP
     Some(hash::stamp(NetworkPolicy {
         metadata: metadata(resolved, task),
         spec: Some(NetworkPolicySpec {
-            ingress: Some(vec![NetworkPolicyIngressRule {
-                from: Some(vec![data, operator]),
-                ports: None,
-            }]),
+            ingress: Some(vec![
+                rule(&[REDIS_PORT, REDIS_TLS_PORT], vec![data]),
+                rule(&[STATUS_PORT], vec![operator]),
+            ]),
             pod_selector: Some(select(task.selector(&resolved.name))),
             policy_types: Some(vec!["Ingress".to_owned()]),
             egress: None,

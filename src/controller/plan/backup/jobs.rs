@@ -251,6 +251,7 @@ impl<'a> Backups<'a> {
         let jobs = self.now.seen.jobs.iter().map(|job| job.uid.as_str());
         let state: String = jobs
             .chain(cron_job.metadata.uid.as_deref())
+            .chain(self.now.seen.live.get(&self.id).map(Object::hash))
             .chain(self.newest.as_ref().map(|it| it.id.as_str()))
             .collect();
         let suffix = hash::digest(state.as_bytes());
