@@ -1,13 +1,15 @@
 //! Measures a standby's lag. Run it with `cargo test -p pipeline-mover --test link -- --ignored --nocapture`.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::fixture::{Group, Link, until};
 
-const BATCH: u32 = 100;
-const BATCHES: u32 = 2000;
-const PERIOD: Duration = Duration::from_millis(10);
+const BATCH: u32 = 250;
+const BATCHES: u32 = 800;
+const PERIOD: Duration = Duration::from_millis(25);
 
 #[test]
 #[ignore = "benchmark"]
@@ -19,15 +21,19 @@ fn lag_at_ten_thousand_writes_a_second() {
     for standby in &standbys {
         standby.follows(master);
     }
-    let mut connection = master.connect().unwrap();
+    let mut connection = TcpStream::connect(master.0.address).unwrap();
     let mut batch = redis::pipe();
     for key in 0..BATCH {
         batch.set(key, "x".repeat(100));
     }
+    // An unoptimised client library cannot keep this rate.
+    let batch = batch.get_packed_pipeline();
+    let mut replies = b"+OK\r\n".repeat(BATCH as usize);
     let writer = thread::spawn(move || {
         let start = Instant::now();
         for number in 1..=BATCHES {
-            batch.exec(&mut connection).unwrap();
+            connection.write_all(&batch).unwrap();
+            connection.read_exact(&mut replies).unwrap();
             thread::sleep((PERIOD * number).saturating_sub(start.elapsed()));
         }
         f64::from(BATCH * BATCHES) / start.elapsed().as_secs_f64()
@@ -42,7 +48,7 @@ fn lag_at_ten_thousand_writes_a_second() {
             });
         }
         lags.push(start.elapsed());
-        thread::sleep(PERIOD * 5);
+        thread::sleep(PERIOD * 2);
     }
     lags.sort();
     println!(

@@ -142,7 +142,7 @@ impl Server {
         server
     }
 
-    pub(crate) fn connect(&self) -> RedisResult<redis::Connection> {
+    fn connect(&self) -> RedisResult<redis::Connection> {
         redis::Client::open(format!("redis://{}", self.0.address))?.get_connection()
     }
 
