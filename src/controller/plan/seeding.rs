@@ -315,6 +315,7 @@ fn steps(
             steps.push(Step::new(action, why));
         }
     }
+    steps.extend(promotion::label_master(now, chosen.pod));
     steps
 }
 

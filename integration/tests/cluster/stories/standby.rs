@@ -153,14 +153,6 @@ async fn hand_over(source: &Group<'_>, standby: &Group<'_>) -> Result<()> {
         .context("both sides accepted writes")?;
     figure("fence to first write, ms", pause / 1000);
     figure("writes before the fence, all kept", before.len());
-    let stats = ask(standby, &promoted, &["INFO", "stats"]).await?;
-    figure(
-        "at the new master",
-        stats
-            .lines()
-            .find(|it| it.starts_with("sync_full"))
-            .unwrap_or_default(),
-    );
     standby.patch(&json!({ "standby": null })).await
 }
 

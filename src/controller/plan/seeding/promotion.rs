@@ -7,7 +7,13 @@ use pipeline_mover_api::Position;
 use super::{choice::Choice, evidence::is_last_master};
 use crate::{
     api::{FollowStage, FollowStatus, follow::under_way, label},
-    controller::{observe::DataPod, plan::situation::Situation},
+    controller::{
+        observe::DataPod,
+        plan::{
+            situation::Situation,
+            step::{Action, Step},
+        },
+    },
     redis_client::node::{NodeReport, Role},
 };
 
@@ -85,6 +91,19 @@ pub(super) fn choose<'a>(now: &Situation<'a>) -> Option<Choice<'a>> {
         why: "it has the most data, and promotion is forced".to_owned(),
         lost: Some(loss(progress, report)),
     })
+}
+
+/// Routes clients to the first master without waiting for the next reconcile. They cannot write until then.
+pub(super) fn label_master(now: &Situation<'_>, pod: &DataPod) -> Option<Step> {
+    let is_first =
+        now.stage() == Some(FollowStage::Promoting) && now.seen.status.last_master.is_none();
+    let action = Action::LabelPod {
+        name: pod.facts.name.clone(),
+        uid: pod.facts.uid.clone(),
+        role: Some(label::ROLE_MASTER),
+        deposes: false,
+    };
+    is_first.then(|| Step::new(action, format!("{} is master", pod.facts.name)))
 }
 
 fn loss(progress: &FollowStatus, report: &NodeReport) -> String {

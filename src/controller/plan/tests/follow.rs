@@ -195,6 +195,10 @@ fn a_restore_gets_a_master_only_when_every_server_is_complete() {
     );
     all_report(&mut scene, &restarted(HISTORY, 100, 1));
     scene.data(2, restarted(HISTORY, 114, 1));
+    assert_eq!(
+        scene.steps().last().unwrap(),
+        "LabelPod pipeline-tea-2 master"
+    );
     assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.3"]);
 
     scene.data(2, master(114));
