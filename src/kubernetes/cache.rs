@@ -163,7 +163,10 @@ where
                 watched
                     .refused
                     .send_replace(event.as_ref().is_err_and(is_refusal));
-                let mut pause = None;
+                let pause = event.as_ref().is_err_and(is_lasting).then(|| {
+                    next_pause = REFUSAL_PAUSE_MAX.min(next_pause + Duration::from_secs(1));
+                    next_pause
+                });
                 let change = match event {
                     Ok(event) => kept(event, keep).and_then(|event| {
                         watched.apply(&event, &mut writer);
@@ -177,8 +180,6 @@ where
                                 "watch is forbidden; apply the Role or ClusterRole of this operator version"
                             );
                         }
-                        next_pause = REFUSAL_PAUSE_MAX.min(next_pause + Duration::from_secs(1));
-                        pause = Some(next_pause);
                         None
                     }
                     Err(error) => {
@@ -451,6 +452,11 @@ pub(super) fn is_refusal(error: &watcher::Error) -> bool {
     answer(error).is_some_and(|status| status.code == 403)
 }
 
+/// Whether a watch fails until an administrator grants the right or installs the CRD.
+fn is_lasting(error: &watcher::Error) -> bool {
+    answer(error).is_some_and(|status| matches!(status.code, 403 | 404))
+}
+
 /// An object without the record of who manages its fields: that is a third of it, and only the API server reads it.
 fn lean<K: Resource>(mut object: K) -> K {
     object.meta_mut().managed_fields = None;
@@ -555,18 +561,27 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_forbidden_watch_backs_off() {
+        assert_backs_off(403).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_watch_without_its_crd_backs_off() {
+        assert_backs_off(404).await;
+    }
+
+    async fn assert_backs_off(code: u16) {
         let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
         let api = Api::<ConfigMap>::all(Client::new(service, "tea"));
         let (_cache, stream) = Cache::watch(api, watcher::Config::default());
         tokio::spawn(stream.for_each(|_| std::future::ready(())));
-        let status = Status::failure("no right", "Forbidden").with_code(403);
+        let status = Status::failure("refused", "Refused").with_code(code);
         let mut waited = Duration::ZERO;
         for _ in 0..100 {
             let since = tokio::time::Instant::now();
             let (_, respond) = handle.next_request().await.unwrap();
             waited = since.elapsed();
             let body = Body::from(serde_json::to_vec(&status).unwrap());
-            respond.send_response(Response::builder().status(403).body(body).unwrap());
+            respond.send_response(Response::builder().status(code).body(body).unwrap());
         }
         assert!((REFUSAL_PAUSE_MAX..2 * REFUSAL_PAUSE_MAX).contains(&waited));
     }
