@@ -279,7 +279,13 @@ pub async fn observe(
             Answer::NotAsked
         }
     }));
-    let (data, dukes, held, ()) = join4(data, dukes, held, mover::ask(&mut seen.movers)).await;
+    let (data, dukes, held, ()) = join4(
+        data,
+        dukes,
+        held,
+        mover::ask(&mut seen.movers, &seen.status),
+    )
+    .await;
     for (pod, held) in seen.data.iter_mut().zip(held) {
         pod.passwords = held;
     }

@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 use super::{ANSWER_LIMIT, Answer, MainContainer, Observation, PodFacts, job::BackupJob};
 use crate::{
     api::{
+        FollowStage, PipelineStatus,
         mover::{STORE, Task},
         names::Names,
     },
@@ -123,7 +124,15 @@ pub(super) fn read(caches: &Caches, namespace: &str, names: &Names) -> Vec<Mover
 }
 
 /// Fetches the status of every mover that serves one.
-pub(super) async fn ask(movers: &mut [MoverPod]) {
+pub(super) async fn ask(movers: &mut [MoverPod], status: &PipelineStatus) {
+    // A link answers only after a round trip to its source, and clients are waiting for the promotion.
+    if status
+        .standby
+        .as_ref()
+        .is_some_and(|it| it.stage == FollowStage::Promoting)
+    {
+        return;
+    }
     let serves = |pod: &&mut MoverPod| pod.task != Task::Backup && pod.facts.is_living();
     let requests: Vec<_> = movers.iter_mut().filter(serves).map(fetch).collect();
     join_all(requests).await;
