@@ -16,8 +16,7 @@ use super::{
 };
 use crate::{
     api::{
-        ExternalEndpoint, Node, Phase, Pipeline, PipelineStatus, SyncProgress,
-        FollowStatus,
+        ExternalEndpoint, FollowStatus, Node, Phase, Pipeline, PipelineStatus, SyncProgress,
         condition::ConditionType,
         label::{self, Component},
         mover::Task,
@@ -165,7 +164,8 @@ impl Overview {
         });
         let parts = [
             self.headline(),
-            self.following().unwrap_or_else(|| self.leader(now) + &self.prospects()),
+            self.following()
+                .unwrap_or_else(|| self.leader(now) + &self.prospects()),
             self.table(now),
             self.external_table(),
             complaints.collect::<Vec<_>>().concat(),
@@ -450,10 +450,16 @@ mod tests {
 
     #[test]
     fn a_standby_shows_its_source_instead_of_a_missing_master() {
-        let standby = serde_json::json!({ "stage": "Following", "source": "old:6379", "lagSeconds": 4 });
-        let pipeline = serde_json::json!({ "metadata": {}, "spec": {}, "status": { "standby": standby } });
-        let text = Overview::of(&serde_json::from_value(pipeline).unwrap(), &[]).text(Timestamp::UNIX_EPOCH);
-        assert!(text.contains("standby of old:6379: at least 4 s behind"), "{text}");
+        let standby =
+            serde_json::json!({ "stage": "Following", "source": "old:6379", "lagSeconds": 4 });
+        let pipeline =
+            serde_json::json!({ "metadata": {}, "spec": {}, "status": { "standby": standby } });
+        let text = Overview::of(&serde_json::from_value(pipeline).unwrap(), &[])
+            .text(Timestamp::UNIX_EPOCH);
+        assert!(
+            text.contains("standby of old:6379: at least 4 s behind"),
+            "{text}"
+        );
         assert!(!text.contains("no master"), "{text}");
     }
 
