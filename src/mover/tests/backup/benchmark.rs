@@ -76,21 +76,14 @@ fn sync(bed: &Bed, port: u16) -> Duration {
     start.elapsed()
 }
 
-/// Prints the medians.
-fn snapshot_row<const ROUNDS: usize>(bed: &Bed, label: &str) {
+fn snapshot_row(bed: &Bed, label: &str) {
     let mut peak = 0;
-    let rounds = [(); ROUNDS].map(|()| {
-        let (cli, [uploaded, verified]) = (download(bed), back_up(bed, &mut peak));
-        let mover = bed.start_restore(Target::LatestBackup);
-        let (plain, restored) = (sync(bed, bed.master.port), sync(bed, mover.port()));
-        peak = peak.max(mover.process.peak_mib().unwrap());
-        [cli, uploaded, verified, plain, restored]
-    });
-    let [cli, uploaded, verified, plain, restored] = std::array::from_fn(|column| {
-        let mut times = rounds.map(|round| round[column]);
-        times.sort();
-        times[ROUNDS / 2].as_secs_f64()
-    });
+    let (cli, [uploaded, verified]) = (download(bed), back_up(bed, &mut peak));
+    let mover = bed.start_restore(Target::LatestBackup);
+    let (plain, restored) = (sync(bed, bed.master.port), sync(bed, mover.port()));
+    peak = peak.max(mover.process.peak_mib().unwrap());
+    let [cli, uploaded, verified, plain, restored] =
+        [cli, uploaded, verified, plain, restored].map(|time| time.as_secs_f64());
     println!(
         "| {label} | {cli:.1} s | {uploaded:.1} s ({:.2}×) | {verified:.1} s | {plain:.1} s | {restored:.1} s ({:.2}×) | {peak} MiB |",
         uploaded / cli,
@@ -98,7 +91,7 @@ fn snapshot_row<const ROUNDS: usize>(bed: &Bed, label: &str) {
     );
 }
 
-fn backup_and_restore<const ROUNDS: usize>(size: &str, keys: u32) {
+fn backup_and_restore(size: &str, keys: u32) {
     let mut bed = bed();
     // Both servers share one snapshot, which starts within a second of the later request.
     bed.master
@@ -110,21 +103,21 @@ fn backup_and_restore<const ROUNDS: usize>(size: &str, keys: u32) {
         "\n| Data, store | `redis-cli --rdb` | Backup | With verification | Full sync | Restore | Peak memory |"
     );
     println!("|---|--:|--:|--:|--:|--:|--:|");
-    snapshot_row::<ROUNDS>(&bed, &format!("{size}, folder"));
+    snapshot_row(&bed, &format!("{size}, folder"));
     bed.use_bucket();
-    snapshot_row::<ROUNDS>(&bed, &format!("{size}, S3"));
+    snapshot_row(&bed, &format!("{size}, S3"));
 }
 
 #[test]
 #[ignore = "a benchmark"]
 fn small_backup_and_restore() {
-    backup_and_restore::<3>("0.2 GB", 200_000);
+    backup_and_restore("0.2 GB", 200_000);
 }
 
 #[test]
 #[ignore = "a benchmark"]
 fn large_backup_and_restore() {
-    backup_and_restore::<1>("2 GB", 2_000_000);
+    backup_and_restore("2 GB", 2_000_000);
 }
 
 #[test]
