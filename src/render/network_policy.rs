@@ -107,7 +107,7 @@ fn labelled(labels: BTreeMap<String, String>) -> LabelSelector {
     }
 }
 
-fn rule(ports: &[u16], from: Vec<NetworkPolicyPeer>) -> NetworkPolicyIngressRule {
+pub(super) fn rule(ports: &[u16], from: Vec<NetworkPolicyPeer>) -> NetworkPolicyIngressRule {
     let ports = ports.iter().map(|port| NetworkPolicyPort {
         port: Some(IntOrString::Int(i32::from(*port))),
         protocol: Some("TCP".to_owned()),
