@@ -21,7 +21,7 @@ use pipeline_operator::api::{
 };
 use serde_json::json;
 use tempfile::TempDir;
-use tokio::time::Instant;
+use tokio::{process::Command, time::Instant};
 
 use super::{Group, figure, group::CLIENTS};
 use crate::bed::{Bed, SETTLE};
@@ -93,23 +93,36 @@ impl Application {
         let external = binding(group, "external.sentinel.nodes").await?;
         self.expect(&format!("rediss://{external}"), "PING", "PONG")
             .await?;
+        let internal = group.host("duke", 26379);
         let mut writers = Vec::new();
         for (library, program) in programs {
-            // Outside, go-redis verifies the certificate against each announced address.
-            let mut inside = group.bed.program_on(CLIENTS, "env")?;
-            inside.env("REDIS_SERVER_NAME", "pipeline-demo");
-            for (place, mut env, sentinel) in [
-                ("inside", inside, group.host("duke", 26379)),
-                ("outside", self.machine.command("env"), external.clone()),
-            ] {
+            for (place, sentinel) in [("inside", &internal), ("outside", &external)] {
                 let name = format!("{library}-{place}");
-                env.env("REDIS_PASSWORD", &self.password)
-                    .env("REDIS_CA", self.ca());
-                let client = program.start(env, &sentinel, format!("{name}:"), &self.log(&name))?;
+                // A cold JVM on a busy machine can exceed Lettuce's connect timeout, and then exits.
+                let client = patiently(&format!("{name} starts"), SETTLE, async || {
+                    let (env, log) = (self.environment(group, place)?, self.log(&name));
+                    let mut client = program.start(env, sentinel, format!("{name}:"), &log)?;
+                    let (_, has_started) = client.writes(Instant::now(), 1, SETTLE).await;
+                    ensure!(has_started, "{}", fs::read_to_string(log)?);
+                    Ok(client)
+                })
+                .await?;
                 writers.push((name, client));
             }
         }
         Ok(writers)
+    }
+
+    /// The `env` command for a writer. Outside, go-redis verifies the certificate against each announced address.
+    fn environment(&self, group: &Group<'_>, place: &str) -> Result<Command> {
+        let (mut env, server_name) = match place {
+            "inside" => (group.bed.program_on(CLIENTS, "env")?, "pipeline-demo"),
+            _ => (self.machine.command("env"), ""),
+        };
+        env.env("REDIS_PASSWORD", &self.password)
+            .env("REDIS_CA", self.ca())
+            .env("REDIS_SERVER_NAME", server_name);
+        Ok(env)
     }
 
     /// Waits until all writers write again, and prints their longest gaps.
@@ -259,7 +272,7 @@ async fn node_ports_follow_a_switchover() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn sentinel_clients_follow_the_master_through_load_balancers() -> Result<()> {
     let mut programs = Vec::new();
-    for library in ["redis-py", "go-redis", "lettuce"] {
+    for library in ["lettuce", "redis-py", "go-redis"] {
         programs.push((library, clients::program(library).await?));
     }
     // The testbed enforces the network policies of one namespace at a time.
