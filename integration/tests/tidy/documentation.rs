@@ -202,7 +202,7 @@ fn assert_explained(page: &str, words: &[String]) {
 fn every_condition_and_reason_is_explained() {
     let file = "src/api/condition.rs";
     let kinds = quoted(file, "impl ConditionType {", "\n}\n");
-    let reasons = quoted(file, "impl Reason {", "\n}\n");
+    let reasons = quoted(file, "Self::AsWanted =>", "\n}\n");
     assert_explained("docs/conditions.md", &[kinds, reasons].concat());
 }
 
