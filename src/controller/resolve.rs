@@ -84,10 +84,9 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         tolerations: tolerations.clone(),
         ..Placement::default()
     };
-    let name = pipeline.metadata.name.clone().unwrap_or_default();
+    let (name, names) = (pipeline.name_any(), pipeline.names());
     check_name(&name, &mut problems);
     let restarted_at = pipeline.annotations().get(label::RESTARTED_AT).cloned();
-    let names = pipeline.names();
     if let Some(tls) = tls {
         check_tls(tls, &names, &mut problems);
     }
