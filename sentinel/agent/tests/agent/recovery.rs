@@ -68,6 +68,12 @@ impl Group {
             "replica snapshots"
         };
         group.agent.waits_for_lineage(kept);
+        // A master takes a new replication ID for its first replica, and its agent records that at its next poll.
+        let info = group.peer.info();
+        let (_, rest) = info.split_once("master_replid:").unwrap();
+        let master = kept.replace("replica", "master");
+        let lineage = format!("{master} {}", &rest[..40]);
+        group.peer.waits_for_lineage(&lineage);
         group
     }
 
