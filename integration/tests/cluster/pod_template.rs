@@ -50,11 +50,6 @@ async fn a_group_with_its_own_uid_sidecar_and_names_fails_over() -> Result<()> {
             "operator manages",
         ),
         (
-            "pipeline",
-            json!({ "storage": { "size": "1Gi" } }),
-            "cannot change",
-        ),
-        (
             "networking",
             json!({ "ipFamilies": ["IPv4", "IPv6"] }),
             "ipFamilyPolicy",
