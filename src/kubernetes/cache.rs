@@ -29,6 +29,7 @@ use self::index::{Index, Owners};
 use crate::api::label;
 
 mod index;
+mod metadata;
 
 /// Namespace and name.
 pub type NamespacedName = (String, String);

@@ -11,7 +11,7 @@ use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{
     Api, Client, Resource,
-    core::{DeserializeGuard, ObjectMeta},
+    core::{DeserializeGuard, ObjectMeta, PartialObjectMeta},
     runtime::{
         reflector::{ObjectRef, store::WriterDropped},
         watcher,
@@ -43,8 +43,8 @@ const OWNED: &str = "app.kubernetes.io/managed-by=pipeline-operator";
 /// Their labels say nothing: a StatefulSet sets none on a claim that exists, such as a restored one.
 const CLAIMS: &str = "-pipeline-";
 
-/// What is known of a volume claim.
-pub type Claim = PersistentVolumeClaim;
+/// The metadata of a PVC.
+pub type Claim = PartialObjectMeta<PersistentVolumeClaim>;
 
 macro_rules! caches {
     ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident, $ready:ident;)*) => {
@@ -57,6 +57,8 @@ macro_rules! caches {
             pub pods: Cache<Pod>,
             /// The data pods' volume claims, which outlive Pipelines.
             pub claims: Cache<Claim>,
+            /// The same claims with their spec and status.
+            pub(crate) full_claims: Cache<PersistentVolumeClaim>,
             /// Data pods whose end a kubelet has confirmed.
             pub ended: TerminatedPods,
             /// Secrets of the users, which specs name.
@@ -69,9 +71,11 @@ macro_rules! caches {
             #[must_use]
             pub fn watch(source: &Source<'_>) -> Self {
                 let (pipelines, ended) = (source.pipelines(), TerminatedPods::default());
+                let (full_claims, claims) = source.claims(&pipelines);
                 Self {
                     pods: source.pods(&pipelines, &ended),
-                    claims: source.claims(&pipelines),
+                    claims,
+                    full_claims,
                     named_secrets: NamedSecrets::new(source.client.clone(), source.wake.clone()),
                     $($field: OwnedCache::start(source, &pipelines),)*
                     pipelines,
@@ -88,6 +92,7 @@ macro_rules! caches {
                     pipelines: Cache::of(from_slice(&list("pipeline")).unwrap()),
                     pods: Cache::indexed(from_slice(&list("pods")).unwrap()),
                     claims: Cache::of(Vec::new()),
+                    full_claims: Cache::of(Vec::new()),
                     ended: TerminatedPods::default(),
                     named_secrets: NamedSecrets::new(client, wake),
                     $($field: {
@@ -311,11 +316,12 @@ impl Source<'_> {
 
     /// Starts the watch of the volume claims: all are listed, and of those that may be
     /// a data pod's what is looked at is kept.
-    fn claims(&self, pipelines: &Cache<Guarded>) -> Cache<Claim> {
+    fn claims(&self, pipelines: &Cache<Guarded>) -> (Cache<PersistentVolumeClaim>, Cache<Claim>) {
         let config = watcher::Config::default();
         let (cache, stream) = Cache::watch_indexed(self.api(), config, claim, owners_of);
-        self.follow(&cache, stream, pipelines);
-        cache
+        let (metadata, update) = cache.metadata();
+        self.follow(&cache, stream.inspect(update), pipelines);
+        (cache, metadata)
     }
 
     /// Starts the watch of the pods, and notes whose end was confirmed.
@@ -364,7 +370,7 @@ async fn has_group(client: &Client, group: &str) -> bool {
 }
 
 /// What is kept of a volume claim: all but its annotations, if it may be a data pod's.
-fn claim(mut claim: Claim) -> Option<Claim> {
+fn claim(mut claim: PersistentVolumeClaim) -> Option<PersistentVolumeClaim> {
     claim.metadata.name.as_ref()?.contains(CLAIMS).then(|| {
         claim.metadata.annotations = None;
         claim

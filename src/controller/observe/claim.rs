@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::{api::core::v1::PersistentVolumeClaim, apimachinery::pkg::apis::meta::v1::Time};
 
 use crate::{
     api::{
@@ -15,7 +15,7 @@ use crate::{
         names::{DATA_VOLUME, Names},
         quantity,
     },
-    kubernetes::store::{Caches, Claim},
+    kubernetes::store::Caches,
     render::stateful_set::requested_size,
 };
 
@@ -54,7 +54,7 @@ pub(crate) struct VolumeFacts {
     pub(crate) error: Option<String>,
 }
 
-fn volume(claim: &Claim) -> Option<VolumeFacts> {
+fn volume(claim: &PersistentVolumeClaim) -> Option<VolumeFacts> {
     let (spec, status) = (claim.spec.as_ref()?, claim.status.as_ref()?);
     let condition = |kind: &str| {
         let mut all = status.conditions.iter().flatten();
@@ -83,7 +83,7 @@ fn volume(claim: &Claim) -> Option<VolumeFacts> {
 pub(super) fn of(caches: &Caches, pipeline: &Pipeline, names: &Names) -> BTreeMap<u16, ClaimFacts> {
     let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
     let born = pipeline.metadata.creation_timestamp.as_ref();
-    let found = caches.claims.of_pipeline(namespace, names.pipeline());
+    let found = caches.full_claims.of_pipeline(namespace, names.pipeline());
     let found = found
         .iter()
         .filter_map(|claim| Some((ordinal(claim, names)?, facts(claim, names, born)?)));
@@ -115,13 +115,13 @@ fn by_ordinal(
     found.into_iter().collect()
 }
 
-fn ordinal(claim: &Claim, names: &Names) -> Option<u16> {
+fn ordinal(claim: &PersistentVolumeClaim, names: &Names) -> Option<u16> {
     let middle = format!("-{}-", names.data());
     let (_, ordinal) = claim.metadata.name.as_ref()?.rsplit_once(&middle)?;
     ordinal.parse().ok()
 }
 
-fn facts(claim: &Claim, names: &Names, born: Option<&Time>) -> Option<ClaimFacts> {
+fn facts(claim: &PersistentVolumeClaim, names: &Names, born: Option<&Time>) -> Option<ClaimFacts> {
     let made = claim.metadata.creation_timestamp.as_ref();
     let labels = claim.metadata.labels.as_ref();
     // A StatefulSet gives the claims that it makes the labels of its selector.
@@ -143,7 +143,7 @@ mod tests {
 
     use super::*;
 
-    fn claim(name: &str, made: &str, labels: &Value) -> Claim {
+    fn claim(name: &str, made: &str, labels: &Value) -> PersistentVolumeClaim {
         serde_json::from_value(json!({
             "apiVersion": "v1",
             "kind": "PersistentVolumeClaim",

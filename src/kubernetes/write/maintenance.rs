@@ -41,7 +41,7 @@ impl Writer<'_> {
             "spec": { "resources": { "requests": { "storage": size } } },
         }));
         let claim = self.claims().patch(name, &managed(), &patch).await?;
-        self.caches.claims.remember_changed(claim);
+        self.caches.full_claims.remember_changed(claim);
         Ok(())
     }
 
@@ -54,7 +54,7 @@ impl Writer<'_> {
     ) -> kube::Result<()> {
         let deleted = self.claims().delete(name, &exactly(uid, version)).await?;
         if let Some(terminating) = deleted.left() {
-            self.caches.claims.remember_changed(terminating);
+            self.caches.full_claims.remember_changed(terminating);
         }
         Ok(())
     }
