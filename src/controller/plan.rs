@@ -231,7 +231,7 @@ pub fn plan(
 ) -> Plan {
     let (mut operations, wanted) = operations::Operations::begin(wanted, seen);
     let sizing = Sizing::of(&Situation::of(&wanted, seen), memory);
-    let wanted = &follow::requirements(sizing.applied_to(&wanted), seen);
+    let wanted = &follow::requirements(sizing.applied_to(wanted), seen);
     let now = Situation::of(wanted, seen);
     let follow = follow::Follow::of(&now);
     let order = follow.order(&now);

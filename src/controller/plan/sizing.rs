@@ -111,8 +111,7 @@ impl Sizing {
     }
 
     /// The requirements with the derived `maxmemory`, and without the defaults that [`Self::steps`] replaces.
-    pub(crate) fn applied_to(&self, wanted: &Requirements) -> Requirements {
-        let mut wanted = wanted.clone();
+    pub(crate) fn applied_to(&self, mut wanted: Requirements) -> Requirements {
         if self.is_managed {
             for (name, value) in wanted.sizing.iter().flat_map(|it| &it.fast_sync) {
                 wanted.file.text.extend([*name, " ", *value, "\n"]);

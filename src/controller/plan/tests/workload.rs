@@ -10,6 +10,7 @@ use crate::{
     controller::{
         observe::{Answer, ClaimFacts},
         plan::{
+            backup,
             situation::Situation,
             sizing::{Request, Sizing},
             step::Action,
@@ -133,7 +134,7 @@ fn a_new_group_starts_with_half_of_its_usable_memory() {
         scene.seen.data.clear();
         request(&mut scene).limit = Some(1024 * MIB);
         request(&mut scene).files = files;
-        let text = sizing(&mut scene).applied_to(&scene.wanted).file.text;
+        let text = sizing(&mut scene).applied_to(scene.wanted).file.text;
         assert!(
             text.ends_with(&format!("maxmemory {}\n", expected * MIB)),
             "{text}"
@@ -177,8 +178,28 @@ fn a_limit_for_another_client_class_leaves_the_replica_buffer_to_the_operator() 
     let mut scene = managed();
     let all = "normal 0 0 0 pubsub 1 1 1 replica 268435456 67108864 60";
     scene.wanted.live.insert(BUFFERS.into(), all.into());
-    let wanted = sizing(&mut scene).applied_to(&scene.wanted);
+    let wanted = sizing(&mut scene).applied_to(scene.wanted);
     assert_eq!(wanted.live[BUFFERS], "normal 0 0 0 pubsub 1 1 1");
+}
+
+#[test]
+fn an_archive_raises_the_backlog_within_the_memory_budget() {
+    for (limit, interval_seconds, expected) in
+        [(4096, None, 16), (4096, Some(1), 64), (512, Some(1), 32)]
+    {
+        let mut scene = managed();
+        request(&mut scene).limit = Some(limit * MIB);
+        for ordinal in 0..3 {
+            scene.pod(ordinal).facts.memory_limit = Some(limit * MIB);
+        }
+        scene.wanted.backup = Some(backup::Request {
+            interval_seconds,
+            ..backup::Request::default()
+        });
+        reconcile(&mut scene);
+        let backlog = &server(&mut scene, 0).config["repl-backlog-size"];
+        assert_eq!(*backlog, (expected * MIB).to_string(), "{limit} MiB");
+    }
 }
 
 #[test]
