@@ -91,7 +91,7 @@ impl Settings {
 pub(crate) enum Images {
     /// Those that a Pipeline with default settings needs.
     Default,
-    /// Every server and the exporter.
+    /// Every server, the exporter and the mover.
     All,
 }
 
@@ -128,11 +128,14 @@ impl Cluster {
         for name in sweep::dead().await? {
             progress::say(&format!("removed what was left of cluster {name}"));
         }
+        let project = async {
+            match images {
+                Images::All => image::ensure_project().await,
+                Images::Default => image::ensure_without_mover().await,
+            }
+        };
         // The operator compiles beside everything else, which waits for single programs now and then.
-        let (cluster, own) = tokio::join!(
-            Box::pin(Self::stand(settings, images)),
-            image::ensure_project()
-        );
+        let (cluster, own) = tokio::join!(Box::pin(Self::stand(settings, images)), project);
         let cluster = cluster?;
         cluster.load_images(&[own?]).await?;
         Ok(cluster)

@@ -20,10 +20,10 @@ pub(crate) mod oci;
 mod project;
 pub mod released;
 
-pub(crate) use project::layer;
 pub use project::{
     Build, ensure as ensure_project, ensure_former, ensure_optimised, operator, programs,
 };
+pub(crate) use project::{ensure_without_mover, layer};
 
 use archive::{Config, Layer};
 

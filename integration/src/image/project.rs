@@ -46,9 +46,19 @@ pub enum Build {
 /// # Errors
 /// When they do not compile.
 pub async fn ensure() -> Result<Archive> {
-    let folder = operator().await?;
+    pack_development_build(&operator().await?, &[OPERATOR_PROGRAM, MOVER_PROGRAM]).await
+}
+
+/// Like [`ensure`], without the mover, which a Pipeline with default settings does not run.
+pub(crate) async fn ensure_without_mover() -> Result<Archive> {
+    let names = [OPERATOR_PROGRAM];
+    pack_development_build(&development_build(&names).await?, &names).await
+}
+
+/// Makes the image from Duke, its agent, and the dynamically linked programs `names` in `folder`.
+async fn pack_development_build(folder: &Path, names: &[&str]) -> Result<Archive> {
     let mut files = read(&programs().await?, STATIC_PROGRAMS)?;
-    for name in [OPERATOR_PROGRAM, MOVER_PROGRAM] {
+    for &name in names {
         let program = folder.join(name);
         let stripped = tempfile::NamedTempFile::new()?;
         let mut strip = Command::new("strip");
@@ -63,7 +73,7 @@ pub async fn ensure() -> Result<Archive> {
     pack(OPERATOR, files)
 }
 
-/// The same with an [optimised](Build::Optimised) operator.
+/// Like [`ensure`], with an [optimised](Build::Optimised) operator.
 ///
 /// # Errors
 /// When they do not compile.
@@ -160,19 +170,21 @@ pub async fn programs() -> Result<PathBuf> {
 /// When they do not compile.
 pub async fn operator() -> Result<PathBuf> {
     static BUILT: OnceCell<PathBuf> = OnceCell::const_new();
-    let build = async || {
-        let mut command = Command::new("cargo");
-        process::by_hand(&mut command)
-            .current_dir(place::workspace())
-            // With the testbed's package, libraries have the features that they are built with already.
-            .args(["build", "--locked", "--package", "integration"])
-            .args(["--package", OPERATOR_PROGRAM, "--bin", OPERATOR_PROGRAM])
-            .args(["--package", MOVER_PROGRAM, "--bin", MOVER_PROGRAM])
-            .args(["--bin", "kubectl-pipeline"]);
-        progress::step("building the operator", process::run(&mut command)).await?;
-        Ok(place::target()?.join("debug"))
-    };
+    let build = || development_build(&[OPERATOR_PROGRAM, MOVER_PROGRAM, "kubectl-pipeline"]);
     BUILT.get_or_try_init(build).await.cloned()
+}
+
+/// Builds the binaries `names` as the tests do, and returns their directory.
+async fn development_build(names: &[&str]) -> Result<PathBuf> {
+    let mut command = Command::new("cargo");
+    process::by_hand(&mut command)
+        .current_dir(place::workspace())
+        // With the testbed's package, libraries have the features that they are built with already.
+        .args(["build", "--locked", "--package", "integration"])
+        .args(["--package", OPERATOR_PROGRAM, "--package", MOVER_PROGRAM])
+        .args(names.iter().flat_map(|name| ["--bin", name]));
+    progress::step("building the operator", process::run(&mut command)).await?;
+    Ok(place::target()?.join("debug"))
 }
 
 async fn compile_own(programs: &[&str], build: Build) -> Result<PathBuf> {
