@@ -257,3 +257,54 @@ tests:
             exp_annotations:
               summary: Pipeline juice/cache has no master and cannot accept writes.
               runbook_url: docs/runbooks/PipelineHasNoMaster.md
+
+  - name: lasting failures of backups, the archive, a standby and external access fire until they end
+    interval: 1m
+    input_series:
+      - series: pipeline_operator_pipeline_condition{namespace="tea",pipeline="failing",condition="BackedUp"}
+        values: 0x40 1x10
+      - series: pipeline_operator_pipeline_condition{namespace="tea",pipeline="failing",condition="Archiving"}
+        values: 0x40 1x10
+      - series: pipeline_operator_pipeline_condition{namespace="tea",pipeline="failing",condition="Following"}
+        values: 0x40 1x10
+      - series: pipeline_operator_pipeline_condition{namespace="tea",pipeline="failing",condition="Exposed"}
+        values: 0x40 1x10
+      - series: pipeline_operator_pipeline_standby_lag_seconds{namespace="tea",pipeline="slow"}
+        values: 31x40 1x10
+    promql_expr_test:
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
+        eval_time: 35m
+        exp_samples:
+          - { labels: '{alertname="PipelineIsNotBackedUp",pipeline="failing"}', value: 1 }
+          - { labels: '{alertname="PipelineIsNotArchiving",pipeline="failing"}', value: 1 }
+          - { labels: '{alertname="PipelineIsNotExposed",pipeline="failing"}', value: 1 }
+          - { labels: '{alertname="PipelineStandbyIsBehind",pipeline="failing"}', value: 1 }
+          - { labels: '{alertname="PipelineStandbyIsBehind",pipeline="slow"}', value: 1 }
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
+        eval_time: 45m
+        exp_samples: []
+
+  - name: a restore fires if it fails or takes over an hour
+    interval: 1m
+    input_series:
+      - series: pipeline_operator_pipeline_condition{namespace="tea",pipeline="slow",condition="Restored"}
+        values: 0x70
+      - series: pipeline_operator_pipeline_condition_reason{namespace="tea",pipeline="slow",condition="Restored",reason="Restoring"}
+        values: 1x70
+      - series: pipeline_operator_pipeline_condition{namespace="tea",pipeline="done",condition="Restored"}
+        values: 0x30 1x40
+      - series: pipeline_operator_pipeline_condition_reason{namespace="tea",pipeline="failing",condition="Restored",reason="SourceUnavailable"}
+        values: 1x70
+    promql_expr_test:
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="PipelineRestoreIsFailing",pipeline="failing"}', value: 1 }
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
+        eval_time: 70m
+        exp_samples:
+          - { labels: '{alertname="PipelineRestoreIsFailing",pipeline="failing"}', value: 1 }
+          - { labels: '{alertname="PipelineRestoreIsFailing",pipeline="slow"}', value: 1 }
