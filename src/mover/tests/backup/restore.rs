@@ -16,6 +16,10 @@ fn flipped(bytes: &[u8]) -> Vec<u8> {
 
 /// The file that `SAVE` writes.
 fn saved(server: &Server) -> Vec<u8> {
+    // The server notices only after a delay that the child process of a full sync has exited.
+    until("no background save runs", || {
+        server.info("rdb_bgsave_in_progress") == "0"
+    });
     server.run("SAVE");
     fs::read(server.process.folder.path().join("dump.rdb")).unwrap()
 }
