@@ -99,8 +99,12 @@ async fn fill_and_lose_a_pod(bed: &Bed, namespace: &str, spec: &Value) -> Result
 /// Tries to write as much as the memory limit. Returns how many keys the group has to keep.
 async fn fill(group: &Group<'_>, spec: &Value, master: &str) -> Result<u64> {
     let limit = spec["pipeline"]["resources"]["limits"]["memory"].as_str();
-    let limit = limit.and_then(|it| it.strip_suffix("Mi"));
-    let writes = limit.context("the limit is not in Mi")?.parse::<u64>()? * 256;
+    let limit = limit.context("the spec has no memory limit")?;
+    let mebibytes: u64 = match limit.strip_suffix("Gi") {
+        Some(number) => number.parse::<u64>()? * 1024,
+        None => limit.trim_end_matches("Mi").parse()?,
+    };
+    let writes = mebibytes * 256;
     let mut command = cli(group, spec, master).await?;
     command.args(["-r", &writes.to_string(), "EVAL", ADD_KEY, "0"]);
     let output = timeout(2 * SETTLE, command.output()).await??;
