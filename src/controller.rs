@@ -23,8 +23,8 @@ use tokio::{
     task::JoinSet,
 };
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tokio_util::sync::CancellationToken;
-use tracing::{debug, field::Empty, info_span, warn};
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
+use tracing::{Instrument as _, debug, field::Empty, info_span, warn};
 
 use self::{
     desired_state::{encryption::Known, passwords::KnownPasswords},
@@ -289,7 +289,7 @@ impl Controller {
             .take_until(stopped)
             .map(Ok::<ObjectRef<Guarded>, std::convert::Infallible>);
         let passes = controller::applier(
-            |pipeline, context| Box::pin(reconcile(pipeline, context)),
+            |pipeline, context| Box::pin(reconcile_in_task(pipeline, context)),
             |pipeline, error, context| retry(&pipeline, error, &context),
             Arc::clone(context),
             context.caches.pipelines.store(),
@@ -342,6 +342,20 @@ impl Context {
             .unwrap_or_else(PoisonError::into_inner)
             .remove(key);
         self.metrics.forget(namespace, name);
+    }
+}
+
+/// Runs [`reconcile`] in a task that is cancelled when this future is dropped, as on loss of the Lease.
+///
+/// Whenever one reconcile wakes, `kube` polls all that have started, on one thread. Without tasks,
+/// the cost of each server's reply would grow with the number of Pipelines that wait for a turn.
+async fn reconcile_in_task(guarded: Arc<Guarded>, context: Arc<Context>) -> Result<Action, Error> {
+    let task = tokio::spawn(reconcile(guarded, context).in_current_span());
+    match AbortOnDropHandle::new(task).await {
+        Ok(result) => result,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The runtime is shutting down.
+        Err(_) => Ok(Action::await_change()),
     }
 }
 

@@ -7,6 +7,7 @@ use kube::client::Body;
 use tokio::time::timeout;
 
 use super::*;
+use crate::controller::reconcile_in_task;
 
 #[tokio::test(start_paused = true)]
 async fn a_switch_is_followed_without_a_turn_and_the_whole_pass_waits_for_one() {
@@ -27,6 +28,23 @@ async fn a_switch_is_followed_without_a_turn_and_the_whole_pass_waits_for_one() 
 
     drop(busy);
     waiting.await.unwrap();
+    assert!(api.objects().contains_key(SECRET));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dropped_reconcile_does_not_continue_in_its_task() {
+    let api = cluster(&json!({}));
+    let (context, (namespace, name)) = (Arc::new(operator(&api)), key());
+    let pipeline = context.caches.pipelines.get(&namespace, &name).unwrap();
+    let start = || reconcile_in_task(Arc::clone(&pipeline), Arc::clone(&context));
+    let long = Duration::from_mins(1);
+    let busy = context.turns.acquire().await.unwrap();
+    assert!(timeout(long, start()).await.is_err());
+    drop(busy);
+    tokio::time::sleep(long).await;
+    assert_eq!(api.requests(), [""; 0]);
+
+    start().await.unwrap();
     assert!(api.objects().contains_key(SECRET));
 }
 
