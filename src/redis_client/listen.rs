@@ -214,7 +214,8 @@ async fn listen(
         let stream = secure(address, tls).await?;
         Ok(PubSub::new(&login.set_skip_set_lib_name(), stream).await)
     };
-    let opened = tokio::time::timeout(limit, opened).await;
+    // Boxed, or every subscription would keep the memory of a TLS handshake.
+    let opened = tokio::time::timeout(limit, Box::pin(opened)).await;
     let opened: Result<_, super::Error> = opened.map_err(silent)?;
     let mut subscription = opened?.map_err(|error| ours(&error))?;
     tokio::time::timeout(limit, subscription.subscribe(&CHANNELS[..]))
