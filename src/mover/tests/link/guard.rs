@@ -49,6 +49,9 @@ fn an_empty_source_is_refused_across_restarts_until_it_is_accepted() {
 #[test]
 fn a_source_that_restarts_from_an_old_snapshot_is_refused() {
     let (mut master, mut link, standby) = following("");
+    until("no background save runs", || {
+        master.info("rdb_bgsave_in_progress") == "0"
+    });
     master.run("SAVE");
     standby.follows(&master);
     let data = standby.digest();
