@@ -36,6 +36,11 @@ pub(crate) fn has_two_budgets(error: &kube::Error) -> bool {
     status.code == 500 && status.message.contains("more than one PodDisruptionBudget")
 }
 
+/// Whether RBAC denied the request. Quotas and admission policies use the same code and reason, so only the message tells.
+pub(crate) fn is_denied_by_rbac(error: &kube::Error) -> bool {
+    matches!(error, kube::Error::Api(status) if status.code == 403 && status.message.contains("is forbidden: User "))
+}
+
 /// Whether there is no such kind: a missing object or namespace is named in the answer.
 pub(crate) fn is_unknown_kind(error: &kube::Error) -> bool {
     let kube::Error::Api(status) = error else {
@@ -50,6 +55,21 @@ mod tests {
     use kube::core::Status;
 
     use super::*;
+
+    #[test]
+    fn an_exceeded_quota_is_not_an_rbac_denial() {
+        let is_denied = |cause: &str| {
+            let status = Status::failure(
+                &format!("cronjobs.batch is forbidden: {cause}"),
+                "Forbidden",
+            );
+            is_denied_by_rbac(&kube::Error::Api(status.with_code(403).boxed()))
+        };
+        assert!(is_denied(
+            r#"User "operator" cannot create resource "cronjobs""#
+        ));
+        assert!(!is_denied("exceeded quota: jobs"));
+    }
 
     #[test]
     fn a_kind_that_is_not_there_is_told_from_an_object_that_is_not() {

@@ -1,7 +1,7 @@
 //! Why a step could not be taken, and what that means for the next pass.
 
 use crate::{
-    kubernetes::error::{is_budget_spent, is_conflict, is_gone},
+    kubernetes::error::{is_budget_spent, is_conflict, is_denied_by_rbac, is_gone},
     redis_client,
 };
 
@@ -104,7 +104,12 @@ impl Error {
         match self {
             Self::Api { target, source, .. } => {
                 if let kube::Error::Api(status) = source.as_ref() {
-                    format!("{target}: {} ({})", status.message, status.reason)
+                    let remedy = if is_denied_by_rbac(source) {
+                        ". Apply the RBAC rules of this operator version"
+                    } else {
+                        ""
+                    };
+                    format!("{target}: {} ({}){remedy}", status.message, status.reason)
                 } else {
                     format!("{target}: {source}")
                 }

@@ -100,13 +100,7 @@ impl<'a> Backups<'a> {
 
     fn refusal(&self, memory: &Memory) -> Option<(Reason, String)> {
         let refusal = memory.refusals.get(&self.id.to_string())?;
-        let message = refusal.message.as_ref()?;
-        let remedy = if message.contains("\"cronjobs\"") {
-            ". Apply the RBAC rules of this operator version"
-        } else {
-            ""
-        };
-        Some((Reason::Blocked, format!("{message}{remedy}")))
+        Some((Reason::Blocked, refusal.message.clone()?))
     }
 
     /// Why a Job, or its last attempt, failed or cannot start.
