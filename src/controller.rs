@@ -23,7 +23,10 @@ use tokio::{
     task::JoinSet,
 };
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
+use tokio_util::{
+    sync::CancellationToken,
+    task::{AbortOnDropHandle, TaskTracker},
+};
 use tracing::{Instrument as _, debug, field::Empty, info_span, warn};
 
 use self::{
@@ -173,6 +176,8 @@ struct Context {
     turns: Semaphore,
     /// A separate queue for groups with unresponsive pods, so that they do not delay the others.
     unresponsive_turns: Semaphore,
+    /// The tasks of the reconciles that have started.
+    reconciles: TaskTracker,
 }
 
 /// What the controller needs from outside.
@@ -249,6 +254,7 @@ impl Controller {
             caches,
             turns: Semaphore::new(CONCURRENCY),
             unresponsive_turns: Semaphore::new(UNRESPONSIVE_CONCURRENCY),
+            reconciles: TaskTracker::new(),
         });
         Self {
             context,
@@ -333,6 +339,12 @@ fn listeners(
 }
 
 impl Context {
+    /// Waits until no reconcile runs. A cancelled one continues on its thread up to its next `await`.
+    async fn until_idle(&self) {
+        self.reconciles.close();
+        self.reconciles.wait().await;
+    }
+
     fn forget(&self, key: &NamespacedName) {
         let (namespace, name) = key;
         self.listeners.forget(key);
@@ -350,7 +362,8 @@ impl Context {
 /// Whenever one reconcile wakes, `kube` polls all that have started, on one thread. Without tasks,
 /// the cost of each server's reply would grow with the number of Pipelines that wait for a turn.
 async fn reconcile_in_task(guarded: Arc<Guarded>, context: Arc<Context>) -> Result<Action, Error> {
-    let task = tokio::spawn(reconcile(guarded, context).in_current_span());
+    let work = reconcile(guarded, Arc::clone(&context)).in_current_span();
+    let task = context.reconciles.spawn(work);
     match AbortOnDropHandle::new(task).await {
         Ok(result) => result,
         Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),

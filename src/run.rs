@@ -193,6 +193,7 @@ async fn work(
             tokio::time::sleep(FAREWELL_LIMIT).await;
         } => None,
     };
+    controller.until_idle().await;
     metrics.lead(false);
     match lost {
         // A controller that was told to end cannot go on.

@@ -38,4 +38,9 @@ impl Controllers {
     pub(crate) async fn work(&mut self, stop: CancellationToken) {
         join_all(self.0.iter_mut().map(|it| it.work(stop.clone()))).await;
     }
+
+    /// After [`Self::work`] was dropped, waits until its reconciles have stopped.
+    pub(crate) async fn until_idle(&self) {
+        join_all(self.0.iter().map(|it| it.context.until_idle())).await;
+    }
 }

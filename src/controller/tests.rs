@@ -9,6 +9,7 @@ use kube::{
 };
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
+use tokio_util::task::TaskTracker;
 
 use self::api::{Api, EvictionRefusal, Fault};
 use super::{
@@ -69,6 +70,7 @@ fn operator(api: &Api) -> Context {
         defaults: Defaults::default(),
         turns: Semaphore::new(1),
         unresponsive_turns: Semaphore::new(1),
+        reconciles: TaskTracker::new(),
     }
 }
 

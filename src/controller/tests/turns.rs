@@ -39,9 +39,12 @@ async fn a_dropped_reconcile_does_not_continue_in_its_task() {
     let start = || reconcile_in_task(Arc::clone(&pipeline), Arc::clone(&context));
     let long = Duration::from_mins(1);
     let busy = context.turns.acquire().await.unwrap();
-    assert!(timeout(long, start()).await.is_err());
+    let mut waiting = Box::pin(start());
+    assert!(timeout(long, &mut waiting).await.is_err());
+    assert!(timeout(long, context.until_idle()).await.is_err());
+    drop(waiting);
     drop(busy);
-    tokio::time::sleep(long).await;
+    timeout(long, context.until_idle()).await.unwrap();
     assert_eq!(api.requests(), [""; 0]);
 
     start().await.unwrap();
