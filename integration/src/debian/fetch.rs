@@ -39,10 +39,6 @@ impl Drop for Workshop {
 impl Workshop {
     /// An empty one, when no other one of the suite is left. `name` says what it is for.
     pub(super) async fn new(suite: &str, name: &str) -> Result<Self> {
-        ensure!(
-            Path::new("/usr/bin/apt-get").exists() && Path::new("/usr/bin/dpkg-deb").exists(),
-            "images and stock programs are made of Debian's packages: apt and dpkg are needed"
-        );
         let all = place::folder(place::cache()?.join("apt"))?;
         let lock = place::wait_for_lock(&all, suite).await?;
         let folder = all.join(format!("{suite}-{name}"));
@@ -121,6 +117,10 @@ impl Workshop {
     }
 
     fn apt(&self, kind: &str) -> Result<Command> {
+        ensure!(
+            Path::new("/usr/bin/apt-get").exists() && Path::new("/usr/bin/dpkg-deb").exists(),
+            "images and stock programs are made of Debian's packages: apt and dpkg are needed"
+        );
         let shared = place::cache()?
             .join("apt")
             .join(format!("lists-{}-{kind}", self.suite));
