@@ -43,6 +43,13 @@ fn main() -> io::Result<ExitCode> {
         )?;
         return Ok(ExitCode::FAILURE);
     }
+    if needs_cluster && !has_go() {
+        writeln!(
+            io::stderr(),
+            "error: the demo's cluster needs Go 1.26 or later on PATH. Install it from https://go.dev/dl."
+        )?;
+        return Ok(ExitCode::FAILURE);
+    }
     let plan = if is_yours { ON_YOURS } else { ON_OUR_CLUSTER };
     writeln!(io::stderr(), "{plan}")?;
 
@@ -71,6 +78,15 @@ fn main() -> io::Result<ExitCode> {
     writeln!(io::stderr(), "compiling: {seconds} s")?;
     let words = env::args_os().skip(1);
     Err(cargo("run").args(["--", "demo"]).args(words).exec())
+}
+
+/// Whether Go can read the testbed's modules. The testbed would find out only after minutes of compiling.
+fn has_go() -> bool {
+    let listed = Command::new("go")
+        .arg("list")
+        .current_dir("integration/go/pause")
+        .output();
+    listed.is_ok_and(|output| output.status.success())
 }
 
 /// Starts the downloads and Duke's build. The testbed repeats these steps, so it reports their errors.

@@ -205,9 +205,11 @@ impl Stage {
             Self::Own(cluster) => {
                 let name = cluster.name();
                 format!(
-                    "look around:  export KUBECONFIG={}\n              kubectl get pipeline,pods,services\n              \
+                    "look around:  cargo testbed --cluster {name} kubectl -- get pipeline,pods,services\n              \
                      cargo testbed --cluster {name} run node-1 redis-cli \
                      -h duke-{PIPELINE}.default.svc.cluster.local -p 26379 sentinel masters\n\
+                     your kubectl: export KUBECONFIG={}\n\
+                     for backups, standbys and other server versions: cargo testbed --cluster {name} up\n\
                      tear down:    cargo testbed --cluster {name} down",
                     cluster.kubeconfig().display()
                 )
