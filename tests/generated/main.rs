@@ -92,6 +92,12 @@ fn everything_speaks_of_one_version() {
         let text = fs::read_to_string(path(file)).unwrap();
         assert!(text.contains(image::OPERATOR), "{file}");
     }
+    for file in ["README.md", "docs/installation.md", "docs/upgrades.md"] {
+        assert!(
+            read(file).contains(&format!("/pipelineoperator:{tag}")),
+            "{file}"
+        );
+    }
     let chart = fs::read_to_string(path("charts/pipelineoperator/Chart.yaml")).unwrap();
     assert!(
         chart.contains(&format!("\nversion: {tag}\nappVersion: {tag}\n")),
