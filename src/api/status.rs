@@ -183,6 +183,9 @@ pub struct PipelineStatus {
     /// The class that PVCs are moved to, after a change of the spec.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_storage_class: Option<String>,
+    /// The storage class in the StatefulSet's claim template. Empty if the template names none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub template_storage_class: Option<String>,
 
     /// UIDs of the data pods that are known to have stopped for hibernation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -4316,6 +4316,12 @@ spec:
                 description: The class that PVCs are moved to, after a change of the spec.
                 nullable: true
                 type: string
+              templateStorageClass:
+                description: >-
+                  The storage class in the StatefulSet's claim template. Empty if the template
+                  names none.
+                nullable: true
+                type: string
               totalDukes:
                 description: "Deprecated: use `dukes`."
                 format: int32

@@ -185,6 +185,7 @@ impl Operations {
         plan.steps.extend(self.steps);
         let status = &mut plan.status;
         status.volume_size = storage::size(now);
+        status.template_storage_class = storage::template::last_class(now);
         status.target_storage_class =
             storage::template::target_class(now, self.successor.is_some());
         let is_recorded = |uid: &String| status.data_nodes.iter().any(|node| node.uid == *uid);

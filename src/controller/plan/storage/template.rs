@@ -80,6 +80,14 @@ pub(in crate::controller::plan) fn interim(
     Some(interim)
 }
 
+/// The class in the live claim template. The status keeps it while the StatefulSet does not exist.
+pub(in crate::controller::plan) fn last_class(now: &Situation<'_>) -> Option<String> {
+    let Some(live) = now.seen.stateful_set(&now.wanted.names) else {
+        return now.seen.status.template_storage_class.clone();
+    };
+    claim(live).map(|_| class(live).cloned().unwrap_or_default())
+}
+
 /// The class that PVCs are moved to. The status records it until all have it, because
 /// the recreated StatefulSet shows no trace of the change.
 pub(in crate::controller::plan) fn target_class(
@@ -88,7 +96,13 @@ pub(in crate::controller::plan) fn target_class(
 ) -> Option<String> {
     let wanted = now.wanted.lifecycle.volume_class.as_ref();
     let live = now.seen.stateful_set(&now.wanted.names);
-    let is_changed = is_interim && live.and_then(claim).is_some() && live.and_then(class) != wanted;
+    let is_changed = if live.is_none_or(|live| class(live) == wanted) {
+        // The spec may have changed between the StatefulSet's deletion and its creation.
+        let before = now.seen.status.template_storage_class.as_ref();
+        before.is_some() && before != wanted
+    } else {
+        is_interim && live.and_then(claim).is_some()
+    };
     let is_recorded = now.seen.status.target_storage_class.as_ref() == wanted;
     let mut claims = now.seen.claims.values();
     let is_unfinished = claims.any(|it| it.leaving || it.volume.class.as_ref() != wanted);

@@ -110,6 +110,23 @@ fn a_new_class_replaces_one_volume_at_a_time() {
 }
 
 #[test]
+fn a_class_that_is_changed_while_the_stateful_set_is_recreated_takes_effect() {
+    changing(&stored("1Gi", "a"), &stored("2Gi", "a"), |model| {
+        let is_deleted = (0..10).any(|_| {
+            execute_once(model);
+            model.set().is_none()
+        });
+        assert!(is_deleted);
+        model.spec = stored("2Gi", "b");
+        model.settle();
+        assert_eq!(model.state(), READY);
+        for ordinal in 0..3 {
+            assert_eq!(model.volume(ordinal).class.as_deref(), Some("b"));
+        }
+    });
+}
+
+#[test]
 fn no_volume_is_deleted_without_a_master_and_complete_replicas() {
     let faults: [fn(&mut Scene); 2] = [
         |scene| (0..3).for_each(|ordinal| scene.crash(ordinal)),
