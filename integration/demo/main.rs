@@ -83,7 +83,7 @@ fn main() -> io::Result<ExitCode> {
 /// Whether Go can read the testbed's modules. The testbed would find out only after minutes of compiling.
 fn has_go() -> bool {
     let listed = Command::new("go")
-        .arg("list")
+        .args(["list", "-buildvcs=false"])
         .current_dir("integration/go/pause")
         .output();
     listed.is_ok_and(|output| output.status.success())
