@@ -1,24 +1,20 @@
-//! The operator and its Dukes on a real cluster: every story here is told with real servers, real
-//! containers and real faults.
+//! End-to-end tests on a real cluster, filed by feature.
 //!
-//! The tests share one cluster and run one after the other; each has a namespace of its own that
-//! enforces Pod Security `restricted`.
+//! The tests share one cluster. Each has its own namespace, which enforces the `restricted` Pod Security level. A test that
+//! disturbs nodes or the operator takes exclusive access with `Bed::alone`.
 
+mod backup;
 mod bed;
-mod bundle;
-mod change;
 mod cleanup;
-mod demo;
-mod discovery;
+mod clients;
 mod failover;
-mod field;
 mod installation;
-mod kustomize;
-mod monitoring;
-mod packaging;
-mod pod_template;
-mod quickstart;
-mod recovery;
-mod rest;
-mod stories;
+mod operator;
+mod overload;
+mod plugin;
+mod security;
+mod standby;
+mod storage;
+mod support;
 mod tiers;
+mod updates;

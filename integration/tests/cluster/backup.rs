@@ -1,0 +1,3 @@
+//! Backups, the archive and restores.
+
+pub(crate) mod restore;

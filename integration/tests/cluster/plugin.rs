@@ -1,0 +1,3 @@
+//! `kubectl pipeline`.
+
+mod commands;

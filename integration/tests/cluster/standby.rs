@@ -1,0 +1,4 @@
+//! Standbys, and migration from other deployments.
+
+mod migration;
+mod promotion;

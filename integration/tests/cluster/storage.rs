@@ -1,0 +1,5 @@
+//! Volumes, snapshots and resynchronisation.
+
+mod replication;
+mod snapshots;
+mod volumes;

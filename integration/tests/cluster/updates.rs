@@ -1,0 +1,12 @@
+//! Planned changes to a running group: configuration, rolling updates, scaling and drains.
+
+mod change;
+mod drained_together;
+mod drains;
+mod field;
+mod operations;
+mod pod_template;
+mod rollout;
+mod scale_in;
+mod server_images;
+mod settings;
