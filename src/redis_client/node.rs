@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use pipeline_mover_api::RdbFormat;
 use redis::cmd;
 use sha2::{Digest as _, Sha256};
 
@@ -17,12 +18,10 @@ use super::{Connection, Credentials, Error, history::History, info::Info};
 use crate::{api::access::Logins, render::hash};
 
 pub use client_access::{delete_user, set_client_access, set_own_users, set_user};
-pub(crate) use format::RdbFormat;
 pub(crate) use replicate::replicate;
 pub(crate) use usage::Usage;
 
 mod client_access;
-mod format;
 mod replicate;
 mod usage;
 
@@ -204,6 +203,11 @@ pub struct Follower {
 }
 
 impl NodeReport {
+    /// The RDB format that the server writes.
+    pub(crate) fn rdb_format(&self) -> Option<RdbFormat> {
+        RdbFormat::of_release(self.product == Product::Valkey, &self.version)
+    }
+
     /// Whether the node is a replica of nothing, as every freshly started node is.
     #[must_use]
     pub fn is_blank(&self) -> bool {

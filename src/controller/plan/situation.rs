@@ -16,7 +16,7 @@ use crate::{
     kubernetes::kind::{Kind, ObjectId},
     redis_client::{
         duke::{DukeReport, KnownNode},
-        node::{NodeReport, RdbFormat, Role},
+        node::{NodeReport, Role},
     },
 };
 
@@ -366,7 +366,7 @@ impl<'a> Situation<'a> {
     pub fn why_unreadable(&self, pod: &DataPod) -> Option<String> {
         let server = pod.answer.given()?;
         let master = self.master?.answer.given()?;
-        let is_readable = RdbFormat::of(server)?.reads(RdbFormat::of(master)?);
+        let is_readable = server.rdb_format()?.reads(master.rdb_format()?);
         (!is_readable).then(|| {
             format!(
                 "its server, {:?} {}, may not be able to load the RDB format of the master, {:?} {}; \

@@ -5,6 +5,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use pipeline_mover_api::RdbFormat;
+
 pub(crate) use self::request::{DERIVED, Request};
 use self::{
     budget::{BUFFER_DEFAULT, Budget, MIB},
@@ -23,7 +25,7 @@ use crate::{
             step::Step,
         },
     },
-    redis_client::node::{NodeReport, RdbFormat, Role, Usage},
+    redis_client::node::{NodeReport, Role, Usage},
 };
 
 mod budget;
@@ -325,7 +327,7 @@ fn incompatible_image(now: &Situation<'_>, request: &Request) -> Option<(Reason,
     let (present, image) = (pod.facts.image.as_ref()?, &request.image);
     // Admission may have moved the pod's image to a mirror.
     let is_changed = present.rsplit('/').next() != image.rsplit('/').next();
-    let is_readable = RdbFormat::of_image(image)?.reads(RdbFormat::of(report)?);
+    let is_readable = RdbFormat::of_image(image)?.reads(report.rdb_format()?);
     (is_changed && !is_readable).then(|| {
         let message = format!(
             "{image} cannot read the RDB format of {:?} {}, so the operator does not update the data pods; set \

@@ -1,6 +1,7 @@
 //! The header and trailer of an RDB file. The mover does not parse what lies between them.
 
 use crc_fast::{CrcAlgorithm, Digest};
+use pipeline_mover_api::RdbFormat;
 
 pub(crate) const HEADER_BYTES: u64 = 9;
 /// The end-of-file opcode and the checksum.
@@ -10,18 +11,7 @@ const END_OF_FILE: u8 = 0xff;
 /// The format that a header names, such as `REDIS0011` or `VALKEY080`.
 pub(crate) fn format(header: &[u8]) -> Option<&str> {
     let text = str::from_utf8(header).ok()?;
-    let version = text
-        .strip_prefix("REDIS")
-        .or_else(|| text.strip_prefix("VALKEY"))?;
-    version.parse::<u16>().is_ok().then_some(text)
-}
-
-/// Whether no version of this server family reads the format. The families share formats up to version 11 (Redis 7.2).
-pub(crate) fn is_foreign(format: &str, is_valkey: bool) -> bool {
-    match format.strip_prefix("REDIS") {
-        Some(version) => is_valkey && version > "0011",
-        None => !is_valkey,
-    }
+    RdbFormat::of_header(text).map(|_| text)
 }
 
 /// Computes a file's CRC-64 as a server does, and compares it with the trailer.
@@ -85,20 +75,6 @@ mod tests {
                 changed[index] ^= 1;
                 assert!(checksum(&changed, chunk).is_err());
             }
-        }
-    }
-
-    #[test]
-    fn the_families_share_formats_up_to_version_11() {
-        for (format, redis, valkey) in [
-            ("REDIS0011", false, false),
-            ("REDIS0012", false, true),
-            ("VALKEY080", true, false),
-        ] {
-            assert_eq!(
-                (is_foreign(format, false), is_foreign(format, true)),
-                (redis, valkey)
-            );
         }
     }
 }

@@ -8,6 +8,7 @@ pub mod backup;
 pub mod catalogue;
 pub mod connection;
 mod failure;
+mod format;
 mod group;
 pub mod link;
 mod position;
@@ -16,6 +17,7 @@ mod store;
 
 pub use self::{
     failure::{Cause, Failure},
+    format::RdbFormat,
     group::{Group, Listen, Service},
     position::{InvalidPosition, Position},
     store::{Owner, Store},

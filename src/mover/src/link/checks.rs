@@ -1,6 +1,9 @@
 //! Compares the source's master with the standby's servers.
 
-use pipeline_mover_api::link::{Cause, Check, Finding, Problem, Target};
+use pipeline_mover_api::{
+    RdbFormat,
+    link::{Cause, Check, Finding, Problem, Target},
+};
 
 use crate::client::Info;
 
@@ -25,13 +28,12 @@ pub(super) fn compatibility(source: &Info, target: &Target) -> Result<(), Proble
         .or_else(|| source.get("redis_version"))
         .unwrap_or_default();
     let (theirs, ours) = (series(version), series(&target.version));
-    // Valkey forked from Redis 7.2 and kept its format until 9.0.
-    let is_readable = match (valkey.is_some(), target.valkey) {
-        (false, true) => theirs <= (7, 2),
-        (true, false) => theirs < (9, 0) && ours >= (7, 2),
-        _ => theirs <= ours,
-    };
-    if is_readable {
+    let written = RdbFormat::of_release(valkey.is_some(), version);
+    let formats = RdbFormat::of_release(target.valkey, &target.version).zip(written);
+    let is_readable = formats.is_none_or(|(ours, written)| ours.reads(written));
+    // A later series of one family can keep the format and still add commands.
+    let has_newer_commands = valkey.is_some() == target.valkey && theirs > ours;
+    if is_readable && !has_newer_commands {
         return Ok(());
     }
     let name = |is_valkey| if is_valkey { "Valkey" } else { "Redis" };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pipeline_mover_api::{Cause, Failure};
+use pipeline_mover_api::{Cause, Failure, RdbFormat};
 use tokio::io::{AsyncWriteExt as _, WriteHalf};
 use tokio::time::sleep;
 use tracing::info;
@@ -110,7 +110,7 @@ impl Feed<'_> {
     }
 
     async fn send(&mut self, plan: &Plan) -> Result<(), Error> {
-        if rdb::is_foreign(&plan.format, self.is_valkey) {
+        if RdbFormat::of_header(&plan.format).is_some_and(|it| it.is_foreign_to(self.is_valkey)) {
             let family = if self.is_valkey { "Valkey" } else { "Redis" };
             return Err(Failure::new(
                 Cause::UnsupportedFormat,

@@ -1,0 +1,107 @@
+//! Which servers can read each other's RDB files.
+
+/// The newest RDB version that Redis and Valkey have in common.
+const COMMON: u32 = 11;
+
+/// A release series as major and minor version, and the RDB version that it introduced.
+type Row = ((u32, u32), u32);
+
+const REDIS: &[Row] = &[
+    ((6, 0), 9),
+    ((7, 0), 10),
+    ((7, 2), COMMON),
+    ((7, 4), 12),
+    ((8, 6), 13),
+    ((8, 8), 14),
+];
+const VALKEY: &[Row] = &[((7, 2), COMMON), ((9, 0), 80)];
+
+/// An RDB format.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct RdbFormat {
+    is_valkey: bool,
+    version: u32,
+}
+
+impl RdbFormat {
+    /// The format that a release writes. Releases newer than the table count as its last row.
+    #[must_use]
+    pub fn of_release(is_valkey: bool, version: &str) -> Option<Self> {
+        let mut numbers = version.split(['-', '@']).next()?.split('.');
+        let major: u32 = numbers.next()?.parse().ok()?;
+        // A tag without a minor version points at the newest one.
+        let minor = numbers
+            .next()
+            .map_or(Some(u32::MAX), |it| it.parse().ok())?;
+        let rows = if is_valkey { VALKEY } else { REDIS };
+        let row = rows.iter().rfind(|(first, _)| *first <= (major, minor));
+        row.map(|&(_, version)| Self { is_valkey, version })
+    }
+
+    /// The format that an image writes. Only tags of `redis` and `valkey` images name a version.
+    #[must_use]
+    pub fn of_image(image: &str) -> Option<Self> {
+        let (name, tag) = image.rsplit('/').next()?.split_once(':')?;
+        match name {
+            "redis" => Self::of_release(false, tag),
+            "valkey" | "valkey-bundle" => Self::of_release(true, tag),
+            _ => None,
+        }
+    }
+
+    /// The format that a file's header names, such as `REDIS0011` or `VALKEY080`.
+    #[must_use]
+    pub fn of_header(header: &str) -> Option<Self> {
+        let valkey = header.strip_prefix("VALKEY");
+        let version = valkey.or_else(|| header.strip_prefix("REDIS"))?;
+        Some(Self {
+            is_valkey: valkey.is_some(),
+            version: version.parse().ok()?,
+        })
+    }
+
+    /// Whether no release of Valkey, or else of Redis, reads this format.
+    #[must_use]
+    pub fn is_foreign_to(self, is_valkey: bool) -> bool {
+        self.is_valkey != is_valkey && self.version > COMMON
+    }
+
+    /// Whether a server with this format can read the `written` one.
+    #[must_use]
+    pub fn reads(self, written: Self) -> bool {
+        written.version <= self.version && !written.is_foreign_to(self.is_valkey)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_reads_older_formats_of_its_own_family_and_the_common_ones() {
+        for (reader, writer, expected) in [
+            ("redis:7.4", "redis:8.2", true),
+            ("redis:8.2", "redis:8.6", false),
+            ("redis:7.0", "valkey:8.1", false),
+            ("redis:7.2", "valkey:8.1", true),
+            ("redis:8", "valkey:9.0", false),
+            ("valkey:9", "redis:7.2.16-alpine", true),
+            ("valkey:9", "redis:7.4", false),
+        ] {
+            let [reads, written] = [reader, writer].map(|it| RdbFormat::of_image(it).unwrap());
+            assert_eq!(reads.reads(written), expected, "{reader} from {writer}");
+        }
+    }
+
+    #[test]
+    fn the_families_share_formats_up_to_version_11() {
+        for (header, expected) in [
+            ("REDIS0011", [false, false]),
+            ("REDIS0012", [false, true]),
+            ("VALKEY080", [true, false]),
+        ] {
+            let format = RdbFormat::of_header(header).unwrap();
+            assert_eq!([false, true].map(|it| format.is_foreign_to(it)), expected);
+        }
+    }
+}
