@@ -13,6 +13,7 @@ use crate::{
 };
 
 mod model;
+mod modes;
 
 const READY: &str = "Ready AsWanted";
 const EXPANDED: &str = "ExpandClaim 0, ExpandClaim 1, ExpandClaim 2";

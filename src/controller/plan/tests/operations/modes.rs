@@ -1,0 +1,129 @@
+//! One table of what the operator does and reports in each mode.
+
+use std::{collections::BTreeSet, fmt::Write as _, time::Duration};
+
+use serde_json::json;
+
+use super::{model::Model, stored};
+use crate::{
+    api::{
+        FollowStage, FollowStatus, Lifecycle, Promote, SourceSpec,
+        condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
+        follow::{Origin, Request},
+    },
+    controller::plan::{Plan, backup, tests::scene::follower},
+};
+
+#[derive(Clone, Copy, Debug)]
+enum Case {
+    Serving,
+    Following,
+    Hibernating,
+    Invalid,
+    InvalidStandby,
+}
+
+/// Each gives the operator something to do.
+const CHANGES: [fn(&mut Model); 9] = [
+    |model| model.scene.pod(1).facts.role = Some("master".to_owned()),
+    |model| model.scene.wanted.live = [("hz".to_owned(), "20".to_owned())].into(),
+    |model| model.scene.pod(2).facts.revision = "old".to_owned(),
+    |model| model.spec["pipeline"]["image"] = json!("redis:7.4"),
+    |model| model.spec["pipeline"]["storage"]["size"] = json!("2Gi"),
+    |model| model.scene.seen.switchover = Some("pipeline-tea-1".to_owned()),
+    |model| model.scene.dukes_forget(),
+    |model| model.scene.report(0).nodes.clear(),
+    crowd_dukes,
+];
+
+fn crowd_dukes(model: &mut Model) {
+    for (index, node) in (0..).zip(["a", "b", "c"]) {
+        model.scene.pod(index).facts.node = Some(node.to_owned());
+        model.scene.duke(index.into()).facts.node = Some("a".to_owned());
+    }
+    model.plan();
+    model.scene.wait(Duration::from_mins(1));
+}
+
+/// A group whose status has every condition at True, for the previous generation.
+fn group(case: Case, paused: bool) -> Model {
+    let mut model = Model::running(&stored("1Gi", "a"));
+    model.spec["paused"] = json!(paused);
+    let (wanted, seen) = (&mut model.scene.wanted, &mut model.scene.seen);
+    wanted.backup = Some(backup::Request {
+        interval_seconds: Some(1),
+        is_hibernated: matches!(case, Case::Hibernating),
+        ..backup::Request::default()
+    });
+    let all = ConditionType::ALL.map(|kind| Verdict {
+        kind,
+        truth: ConditionStatus::True,
+        reason: Reason::AsWanted,
+        message: String::new(),
+    });
+    condition::merge(&mut seen.status.conditions, &all, Some(1), seen.time);
+    seen.spec_generation = Some(2);
+    match case {
+        Case::Serving | Case::Invalid => {}
+        Case::Hibernating => model.spec["hibernated"] = json!(true),
+        Case::Following | Case::InvalidStandby => {
+            let origin = Origin::Standby(SourceSpec::default(), Promote::WhenFenced);
+            wanted.follow.origin = Some(Box::new(origin));
+            wanted.follow.has_standby = true;
+            seen.status.standby = Some(FollowStatus {
+                stage: FollowStage::Following,
+                ..FollowStatus::default()
+            });
+            model.scene.dukes_forget();
+            model.scene.data(0, follower(99, 100));
+        }
+    }
+    model
+}
+
+fn plan(case: Case, model: &mut Model) -> Plan {
+    if !matches!(case, Case::Invalid | Case::InvalidStandby) {
+        return model.plan();
+    }
+    let wanted = &mut model.scene.wanted;
+    (wanted.backup, wanted.follow) = (None, Request::default());
+    (wanted.live, wanted.lifecycle) = ([].into(), Lifecycle::default());
+    model.scene.refuse()
+}
+
+fn describe(case: Case, paused: bool) -> String {
+    let mut actions = BTreeSet::new();
+    for change in CHANGES {
+        let mut model = group(case, paused);
+        change(&mut model);
+        let steps = plan(case, &mut model).steps;
+        actions.extend(steps.iter().map(|step| step.action.name()));
+    }
+    let status = plan(case, &mut group(case, paused)).status;
+    let phase = status.phase.unwrap().as_str();
+    let mut text = format!("{case:?}, paused {paused}: {phase}\n");
+    writeln!(text, "  actions: {}", Vec::from_iter(actions).join(" ")).unwrap();
+    for truth in ["True", "False", "Unknown"] {
+        let found = status.conditions.iter().filter(|it| it.status == truth);
+        let names = found.map(|it| match it.observed_generation {
+            Some(2) => format!(" {}", it.type_),
+            _ => format!(" {}(outdated)", it.type_),
+        });
+        writeln!(text, "  {truth}:{}", names.collect::<String>()).unwrap();
+    }
+    text
+}
+
+#[test]
+fn each_mode_has_its_actions_and_conditions() {
+    let valid = [Case::Serving, Case::Following, Case::Hibernating];
+    let valid = valid.into_iter().flat_map(|it| [(it, false), (it, true)]);
+    let rows = valid.chain([(Case::Invalid, false), (Case::InvalidStandby, false)]);
+    let mut table: String = rows.map(|(case, paused)| describe(case, paused)).collect();
+    let mut model = group(Case::Serving, true);
+    crowd_dukes(&mut model);
+    model.plan();
+    let attempts = model.scene.memory.crowding.map_or(0, |it| it.attempts);
+    writeln!(table, "Attempts to spread Dukes during a pause: {attempts}").unwrap();
+    insta::assert_snapshot!(table);
+}
