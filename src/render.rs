@@ -184,6 +184,8 @@ pub(crate) struct State<'a> {
     pub(crate) binding: Option<Binding<'a>>,
     pub(crate) files: &'a Files,
     pub(crate) data_replicas: u16,
+    /// Whether the StatefulSet is scaled to zero. The Services of its pods stay.
+    pub(crate) stops_data: bool,
     pub(crate) duke_replicas: u32,
     /// Whether the Dukes have no state, so that all can be replaced at once.
     pub(crate) has_blank_dukes: bool,
@@ -227,6 +229,7 @@ pub fn objects(
         files: &Files::of(resolved),
         data_replicas: resolved.data.replicas,
         duke_replicas: resolved.duke.replicas.into(),
+        stops_data: false,
         has_blank_dukes: false,
         durability: resolved.durability,
         encryption: Encryption::default(),
@@ -242,7 +245,12 @@ pub fn objects(
 /// Renders each object of a Pipeline for the given state.
 pub(crate) fn objects_with(resolved: &Resolved, state: &State<'_>) -> Objects {
     let mut stateful_set = stateful_set::stateful_set(resolved);
-    stateful_set.spec.replicas = Some(state.data_replicas.into());
+    let running = if state.stops_data {
+        0
+    } else {
+        state.data_replicas
+    };
+    stateful_set.spec.replicas = Some(running.into());
     let mut deployment = deployment::deployment(resolved);
     deployment.spec.replicas = i32::try_from(state.duke_replicas).ok();
     if state.has_blank_dukes {

@@ -16,7 +16,10 @@ use self::{encryption::Wish, passwords::KnownPasswords};
 use super::{
     client_access::{Login, overwritten::PasswordHistory},
     observe::{self, PodFacts, Questions},
-    plan::{Requirements, backup, config_file::ConfigFile, credentials::PasswordStatus, sizing},
+    plan::{
+        Requirements, backup, config_file::ConfigFile, credentials::PasswordStatus, mode::Activity,
+        sizing,
+    },
     resolve::{Defaults, lifecycle::keep_pinned_template, resolve},
 };
 use crate::{
@@ -303,6 +306,7 @@ fn wanted(
         history: PasswordHistory::default(),
         binding: resolved.binding,
         follow: resolved.follow.clone(),
+        activity: Activity::default(),
         external: external::wanted(resolved),
         encryption,
     }
@@ -366,6 +370,7 @@ fn without_spec(namespace: &str, caches: &Caches, names: Names) -> Requirements 
         history: PasswordHistory::default(),
         binding: true,
         follow: crate::api::follow::Request::default(),
+        activity: Activity::default(),
         external: Vec::new(),
         encryption: None,
     }

@@ -1,33 +1,30 @@
-//! Decides: what was seen and what is wanted in, steps and a status out. Pure.
+//! Turns the spec and an observation into steps and a status. Pure.
 //!
-//! One module per concern; this one holds their order, which is the order of the steps:
-//! who is in the slices and labels, then objects, then a missing master, then what the Dukes know,
-//! then settings, then pods that have to go. Each step carries the reason for it, and what is not
-//! done now says what it waits for.
+//! [`plan`] decides the mode first, then runs one stage per folder. Each stage asks what the mode allows and returns steps
+//! and verdicts. A folder imports only from the ones before it: `config`, `pods`, `master`, `objects`, `backup`, `status`.
 
 use std::{collections::BTreeMap, time::Duration};
 
-use k8s_openapi::api::apps::v1::Deployment;
-use kube::ResourceExt as _;
-
-pub use self::halt::{Halt, halt};
+pub(crate) use self::config::{sizing, tls};
 use self::{
-    config_file::ConfigFile,
-    credentials::{PasswordStatus, application},
-    membership::{Membership, respread::respread},
-    objects::Changes,
-    order::{
-        OrderAnswer, rotation,
-        switchover::{self, Switchover},
-    },
-    roles::Endpoints,
-    roll::Roll,
-    seeding::Seeding,
+    config::{Config, config_file::ConfigFile, credentials::PasswordStatus, tls::Wish},
+    master::{Master, membership::respread::respread, roles::Endpoints},
+    mode::Change,
+    objects::{external, renewal, writes::Writes},
+    order::OrderAnswer,
+    pods::hibernation::Hibernation,
+    selection::Selection,
     situation::Situation,
-    sizing::Sizing,
     status::{Decisions, figures::Figures, phase},
     step::{Action, Step},
-    tls::Wish,
+    update::{Candidate, Update},
+};
+pub use self::{
+    config::{config_file, credentials, settings},
+    halt::halt,
+    master::{membership, roles, seeding},
+    mode::Halt,
+    pods::{disruption, roll, scale},
 };
 use super::{
     client_access::{Decision, overwritten::PasswordHistory, user::UserDecision},
@@ -35,36 +32,25 @@ use super::{
     observe::Observation,
 };
 use crate::{
-    api::{Durability, PipelineStatus, label, names::Names},
-    kubernetes::kind::{Kind, Object, ObjectId},
+    api::{Durability, Phase, PipelineStatus, names::Names},
+    kubernetes::kind::Object,
     render::{ApplicationUser, server_config::Files, tls::Bundle, user::rotation::NextStage},
 };
 
+mod answer;
 pub(crate) mod backup;
-pub mod config_file;
-pub mod credentials;
-pub mod disruption;
-mod external;
-mod follow;
+mod config;
 mod halt;
-mod hibernation;
-mod manual_failover;
-pub mod membership;
+mod master;
+pub(crate) mod mode;
 pub mod objects;
-mod operations;
 pub mod order;
-mod resize;
-pub mod roles;
-pub mod roll;
-pub mod scale;
-pub mod seeding;
-pub mod settings;
+mod pods;
+mod selection;
 pub mod situation;
-pub(crate) mod sizing;
 pub mod status;
 pub mod step;
-mod storage;
-pub(super) mod tls;
+mod update;
 
 #[cfg(test)]
 mod tests;
@@ -122,6 +108,8 @@ pub struct Requirements {
     pub encryption: Option<Wish>,
     /// The restore, standby or write fence that the spec asks for.
     pub(crate) follow: crate::api::follow::Request,
+    /// What the group is doing. The first stage of a plan sets it.
+    pub(crate) activity: mode::Activity,
 }
 
 impl Requirements {
@@ -175,6 +163,8 @@ pub struct RenderInput {
     pub users: BTreeMap<String, ApplicationUser>,
     /// What the group's own passwords are to be written for, if they are being changed.
     pub next_passwords: Option<NextStage>,
+    /// Whether the data pods are scaled to zero. Their Services and files stay.
+    pub(crate) stops_data: bool,
     /// What a standby's link has to know of the servers.
     pub(crate) link: crate::render::follow::LinkState,
 }
@@ -229,104 +219,121 @@ pub fn plan(
     renderer: &impl Render,
     memory: &mut Memory,
 ) -> Plan {
-    let (mut operations, wanted) = operations::Operations::begin(wanted, seen);
-    let sizing = Sizing::of(&Situation::of(&wanted, seen), memory);
-    let wanted = &follow::requirements(sizing.applied_to(wanted), seen);
-    let now = Situation::of(wanted, seen);
-    let follow = follow::Follow::of(&now);
-    let order = follow.order(&now);
-    let deployment = deployment(seen, &wanted.names);
-
-    let settings = settings::settle(&now, memory);
-    let users = application::settle(&now, memory);
-    let restarts = config_file::restarts(&now, &settings);
-    let switchover = switchover::read(&now, memory);
-    let rotation = rotation::read(&now);
-    let rolled = roll::roll(&now, seen.stateful_set(&wanted.names), &restarts, memory);
-    let rolled = switchover.before(sizing.restrain(rolled, &now), memory);
-    let files = config_file::decide(&now, &settings, rolled.next(&now));
-    let mut objects = renderer.render(&render_input(&now, files, &users, &rotation, &follow));
-    let behind = operations.adapt(&now, &sizing, &mut objects);
-    let mut changes = objects::changes(objects, seen, memory);
-    let troubles = hold_back_dependents(&now, &sizing, &mut changes, memory);
-    let surplus = objects::surplus(&changes.wanted, wanted, seen);
-    let seeding = manual_failover::restrain(seeding::seed(&now, memory, &order), &now, &order);
-    let blocker = rollout_blocker(&now, &seeding, &changes, &rolled, deployment, memory);
-    let roll = blocker.map_or(rolled, Roll::Waiting);
-    let roll = operations.decide(&now, &mut changes, roll, memory);
+    // Mode
+    let selection = Selection::of(wanted, seen, memory);
+    let (now, sizing) = (&Situation::of(&selection.wanted, seen), &selection.sizing);
+    // Master
+    let master = Master::plan(now, memory);
+    let (switchover, awaited_switchover, switched) = master.switchover.parts();
+    // Configuration
+    let config = Config::plan(now, memory);
+    // Objects
+    let candidate = Candidate::select(now, &selection, &master, &config, memory);
+    let input = render_input(now, &selection, &master, &config, &candidate);
+    let writes = Writes::plan(now, renderer.render(&input), sizing, memory);
+    // Pods
+    let update = Update::plan(now, &selection, candidate, &master, &writes, memory);
+    let (replacement, awaited_pod) = update.roll.parts();
+    // Backups
+    let backup = backup::settle(now, &writes.changes, memory);
+    // Status
+    let mut waiting_for = master.waiting_for();
+    waiting_for.extend(awaited_pod.into_iter().chain(awaited_switchover));
     let decisions = Decisions {
-        seeding: &seeding,
-        order: &order,
-        roll: &roll,
-        restarts: &restarts,
-        switchover: &switchover,
-        settings: &settings,
-        users: &users,
-        rotation: &rotation,
-        troubles: &troubles,
-        deployment: unchanged(deployment, &changes),
-        behind: &behind,
-        sizing: &sizing,
-        operation: operations.unfinished.as_ref(),
-        follow: &follow,
-        binding: tells_applications(&now, &changes, memory),
+        seeding: &master.seeding,
+        order: &master.order,
+        switchover: &master.switchover,
+        follow: &master.follow,
+        restarts: &config.restarts,
+        settings: &config.settings,
+        users: &config.users,
+        rotation: &config.rotation,
+        sizing,
+        troubles: &writes.troubles,
+        deployment: writes.unchanged_deployment(now),
+        behind: &writes.behind,
+        binding: writes.has_binding(now, memory),
+        has_successor: writes.successor.is_some(),
+        roll: &update.roll,
+        operation: update.unfinished.as_ref(),
+        backup: &backup,
+        waiting_for,
     };
-    let mut status = status::status(&now, &decisions, memory);
-    status::failover::remember(&now, memory);
+    let status = status::status(now, &decisions, memory);
+    status::failover::remember(now, memory);
 
-    let jobs = backup::settle(&now, &changes, &mut status, memory);
-    follow::refresh_link(&now, &changes, memory);
-    let renewals = objects::renewal::steps(&now, &changes, memory);
-    let writes = [changes.slices, roles::label(&now), changes.others, surplus];
-    let mut steps: Vec<Step> = writes.into_iter().flatten().collect();
-    let mut report = Vec::new();
-    instruct_dukes(&now, seeding, &mut steps, &mut report);
-    steps.extend(settings.steps.into_iter().chain(sizing.steps(&now, memory)));
-    steps.extend(credentials::steps(&now, users));
-    steps.extend(settings::encryption::steps(&now, memory));
-    follow.extend(&mut steps, &mut report);
-    go_on_with(roll, &mut steps, &mut report);
-    let answer = follow_order(switchover, &mut steps, &mut report);
-    // They change the versions of pods, by which deletions go.
-    steps.extend(renewals.into_iter().chain(jobs));
-    steps.extend(respread(&now, deployment, memory, steps.is_empty()));
-    status.waiting_for = report;
-    let answers = [order.answer(), answer, rotation.answer()];
-    let plan = Plan {
-        requeue: follow.pause(&now, pause(&now, &steps, &status, memory)),
+    // Steps: what routes clients comes first.
+    let renewals = renewal::steps(now, &writes.changes, memory);
+    let mut steps = writes.changes.slices;
+    steps.extend(roles::label(now));
+    steps.extend(update.marks);
+    steps.extend(writes.changes.others.into_iter().chain(writes.surplus));
+    steps.extend(
+        external::steps(now)
+            .into_iter()
+            .chain(master.duke_steps(now)),
+    );
+    steps.extend(config.steps(now, sizing, memory));
+    steps.extend_from_slice(master.follow.steps(now));
+    steps.extend(replacement.into_iter().chain(switchover));
+    // Renewals change the resource versions of pods, on which deletions are conditional.
+    steps.extend(renewals.into_iter().chain(backup.steps).chain(update.steps));
+    steps.extend(respread(now, now.deployment(), memory, steps.is_empty()));
+    check(now, &steps);
+    let requeue = master
+        .follow
+        .pause(now, requeue(now, &steps, &status, memory));
+    let answers = [master.order.answer(), switched, config.rotation.answer()];
+    Plan {
         steps,
         status,
-        figures: Some(Figures::of(&now)),
+        figures: Some(Figures::reported(now)),
+        requeue,
         answers: answers.into_iter().flatten().collect(),
-    };
-    operations.finish(&now, plan)
+    }
+}
+
+/// Makes every test of a plan also test that its concerns asked the mode.
+fn check(now: &Situation<'_>, steps: &[Step]) {
+    let is_allowed = |step: &Step| now.may(Change::of(&step.action, &now.wanted.names));
+    debug_assert!(
+        steps.iter().all(is_allowed),
+        "{:?} forbids one of {steps:?}",
+        now.mode()
+    );
 }
 
 fn render_input(
     now: &Situation<'_>,
-    files: Files,
-    users: &application::Users,
-    rotation: &rotation::Rotation,
-    follow: &follow::Follow,
+    selection: &Selection,
+    master: &Master<'_>,
+    config: &Config,
+    candidate: &Candidate<'_>,
 ) -> RenderInput {
+    let has_dukes = !selection.hibernation.has_begun();
     RenderInput {
         endpoints: roles::endpoints(now),
         data: scale::data_now(now),
-        dukes: membership::dukes_now(now),
-        has_blank_dukes: membership::may_replace_all(now),
+        stops_data: selection.hibernation == Hibernation::Stopped,
+        dukes: if has_dukes {
+            membership::dukes_now(now)
+        } else {
+            0
+        },
+        has_blank_dukes: has_dukes && membership::may_replace_all(now),
         durability: now.durability(),
         budget_closed: disruption::may_be_evicted(now).err(),
         duke_budget_closed: membership::may_be_evicted(now).err(),
-        files,
+        files: config_file::decide(now, &config.settings, candidate.pod),
         tls: settings::encryption::decide(now),
-        users: users.in_file.clone(),
-        next_passwords: rotation.next(),
-        link: follow.link(now),
+        users: config.users.in_file.clone(),
+        next_passwords: config.rotation.next(),
+        link: master.follow.link(now),
     }
 }
 
-/// How long until the next look.
-fn pause(
+/// The time until the next reconcile.
+fn requeue(
     now: &Situation<'_>,
     steps: &[Step],
     status: &PipelineStatus,
@@ -336,164 +343,15 @@ fn pause(
     let is_waiting = now.seen.switchover.is_some()
         || memory.departure.is_some()
         || recorded.any(|node| seeding::record::is_awaited(now, node));
-    if steps.is_empty() && !is_waiting && phase::is_at_rest(status) {
+    let is_at_rest = match status.phase {
+        Some(Phase::Hibernated) => true,
+        Some(Phase::Hibernating) => false,
+        _ => !is_waiting && phase::is_at_rest(status),
+    };
+    if steps.is_empty() && is_at_rest {
         LATER
     } else {
         SOON
-    }
-}
-
-/// Replaces the next pod, or says what that waits for.
-fn go_on_with(roll: Roll, steps: &mut Vec<Step>, report: &mut Vec<String>) {
-    match roll {
-        Roll::Done => {}
-        Roll::Step(step) => steps.push(step),
-        Roll::Waiting(why) => report.push(why),
-    }
-}
-
-/// Does what a human ordered about the master's place; gives the answer if there is one.
-fn follow_order(
-    order: Switchover,
-    steps: &mut Vec<Step>,
-    report: &mut Vec<String>,
-) -> Option<OrderAnswer> {
-    match order {
-        Switchover::None => None,
-        Switchover::Answered(answer) => Some(answer),
-        Switchover::Step(step) => {
-            steps.push(step);
-            None
-        }
-        Switchover::Waiting(why) => {
-            report.push(why);
-            None
-        }
-    }
-}
-
-/// Whether there is a Secret for applications when the steps are done.
-fn tells_applications(now: &Situation<'_>, changes: &Changes, memory: &Memory) -> bool {
-    let binding = secret(now.wanted.names.binding_secret());
-    let is_made = changes.differs(&binding.to_string()) && !memory.is_foreign(&binding);
-    now.wanted.binding && (now.seen.live.contains_key(&binding) || is_made)
-}
-
-fn secret(name: String) -> ObjectId {
-    ObjectId {
-        kind: Kind::Secret,
-        name,
-    }
-}
-
-/// What has to happen before the next pod is replaced.
-fn rollout_blocker(
-    now: &Situation<'_>,
-    seeding: &Seeding,
-    changes: &Changes,
-    rolled: &Roll,
-    deployment: Option<&Deployment>,
-    memory: &Memory,
-) -> Option<String> {
-    let names = &now.wanted.names;
-    let files = ObjectId {
-        kind: Kind::ConfigMap,
-        name: names.data(),
-    };
-    if matches!(seeding, Seeding::Steps(_)) {
-        // Whoever is being made master is not replaced in the same breath.
-        return Some("the operator is selecting a master".to_owned());
-    }
-    if let Some(mount) = objects::foreign_mount(names, Kind::StatefulSet, memory) {
-        return Some(format!(
-            "pods would mount {mount}, which does not belong to this Pipeline"
-        ));
-    }
-    if changes.touches_pods {
-        return Some("the StatefulSet is being updated".to_owned());
-    }
-    // The agent beside a server is of the Dukes' image: that it starts is proven on a Duke first. A
-    // pod that is of no use is replaced all the same.
-    let next = rolled.next(now);
-    let serves = next.is_some_and(|pod| pod.facts.ready);
-    if serves && !membership::dukes_are_updated(now, deployment) {
-        return Some("waiting for the rolling update of the Dukes".to_owned());
-    }
-    let is_written = !changes.differs(&files.to_string());
-    (next.is_some() && !is_written).then(|| "waiting for the ConfigMap to be updated".to_owned())
-}
-
-/// Leaves out what would make pods with files that are not theirs, or passwords that running
-/// servers do not know; says what is wrong with the objects.
-fn hold_back_dependents(
-    now: &Situation<'_>,
-    sizing: &Sizing,
-    changes: &mut Changes,
-    memory: &mut Memory,
-) -> objects::Troubles {
-    let names = &now.wanted.names;
-    let troubles = objects::troubles(changes, memory);
-    let stateful_set = ObjectId {
-        kind: Kind::StatefulSet,
-        name: names.data(),
-    };
-    let deployment = ObjectId {
-        kind: Kind::Deployment,
-        name: names.duke(),
-    };
-    if sizing.blocker.is_some() && now.seen.stateful_set(names).is_some() {
-        changes.hold_back(&stateful_set);
-    }
-    for id in [&stateful_set, &deployment] {
-        if objects::foreign_mount(names, id.kind, memory).is_some() {
-            changes.hold_back(id);
-        }
-    }
-    if credentials::client::shortcoming(now).is_some() || credentials::client::is_master_silent(now)
-    {
-        // Applications are told a password when every server takes it.
-        changes.hold_back(&secret(names.binding_secret()));
-    }
-    external::hold_back(now, changes);
-    if !credentials::secret::may_write(now) {
-        for name in [names.users_secret(), names.auth_secret()] {
-            changes.hold_back(&secret(name));
-        }
-    }
-    if !now.wanted.passwords.is_known {
-        // What an earlier Pipeline of the name left goes with it: nobody could log in to its pods.
-        for id in [stateful_set, deployment] {
-            if now.seen.lost.contains_key(&id) {
-                changes.hold_back(&id);
-            }
-        }
-    }
-    troubles
-}
-
-/// What the Dukes are told: a master if they have none, and otherwise who there is.
-fn instruct_dukes(
-    now: &Situation<'_>,
-    seeding: Seeding,
-    steps: &mut Vec<Step>,
-    report: &mut Vec<String>,
-) {
-    steps.extend(external::steps(now));
-    let lists = || {
-        Membership::of(now)
-            .map(|membership| membership.steps(now))
-            .unwrap_or_default()
-    };
-    match seeding {
-        Seeding::NotNeeded => {
-            steps.extend(lists());
-        }
-        Seeding::Waiting(why) | Seeding::Undecided(why) => {
-            // Dukes recover memory from each other only when they know each other.
-            steps.extend(lists());
-            report.push(why);
-        }
-        Seeding::Steps(seeding) => steps.extend(seeding),
     }
 }
 
@@ -522,28 +380,4 @@ pub fn announce(
         requeue: Duration::ZERO,
         answers: Vec::new(),
     }
-}
-
-/// A Deployment whose pods are about to be asked for otherwise says nothing of those that are wanted.
-fn unchanged<'a>(live: Option<&'a Deployment>, changes: &Changes) -> Option<&'a Deployment> {
-    let made_for = |one: &Deployment| one.annotations().get(label::MADE_FOR).cloned();
-    live.filter(|live| {
-        let before = made_for(live);
-        let objects = changes
-            .others
-            .iter()
-            .filter_map(|step| step.action.object());
-        let mut written = objects
-            .filter_map(Object::as_deployment)
-            .filter(|it| it.metadata.name == live.metadata.name);
-        before.is_none() || written.all(|wanted| made_for(wanted) == before)
-    })
-}
-
-fn deployment<'a>(seen: &'a Observation, names: &Names) -> Option<&'a Deployment> {
-    let id = ObjectId {
-        kind: Kind::Deployment,
-        name: names.duke(),
-    };
-    seen.live.get(&id)?.as_deployment()
 }

@@ -7,13 +7,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{assert_none, sources};
 
 /// Modules of the operator, lowest layer first. Within a list, a module may import only from those before it.
-const LAYERS: [&[&str]; 2] = [
+const LAYERS: [&[&str]; 3] = [
     &["api", "kubernetes", "render", "controller"],
     &[
         "controller::observe",
         "controller::resolve",
         "controller::plan",
         "controller::apply",
+    ],
+    &[
+        "controller::plan::step",
+        "controller::plan::mode",
+        "controller::plan::situation",
+        "controller::plan::config",
+        "controller::plan::pods",
+        "controller::plan::master",
+        "controller::plan::objects",
+        "controller::plan::backup",
+        "controller::plan::selection",
+        "controller::plan::update",
+        "controller::plan::status",
     ],
 ];
 

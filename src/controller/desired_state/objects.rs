@@ -51,6 +51,7 @@ impl Render for DesiredState {
             binding: self.binding(tls),
             files: &input.files,
             data_replicas: input.data,
+            stops_data: input.stops_data,
             duke_replicas: input.dukes,
             has_blank_dukes: input.has_blank_dukes,
             durability: input.durability,

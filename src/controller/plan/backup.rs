@@ -4,8 +4,8 @@ use self::{archive::Archive, jobs::Backups};
 use super::{objects::Changes, situation::Situation, step::Step};
 use crate::{
     api::{
-        BackupStatus, PipelineStatus,
-        condition::{self, ConditionType, Reason, Verdict},
+        BackupStatus,
+        condition::{ConditionType, Reason, Verdict},
         resolved::Resolved,
     },
     controller::memory::Memory,
@@ -46,42 +46,40 @@ impl Request {
     }
 }
 
-/// Sets `status.backup`, `BackedUp` and `Archiving`, and returns the Jobs to create or delete.
-pub(super) fn settle(
-    now: &Situation<'_>,
-    changes: &Changes,
-    status: &mut PipelineStatus,
-    memory: &mut Memory,
-) -> Vec<Step> {
+/// The decisions about backups.
+#[derive(Debug, Default)]
+pub(crate) struct Outcome {
+    /// The next value of `status.backup`.
+    pub(super) status: Option<BackupStatus>,
+    /// `BackedUp` and `Archiving`, where the spec has them.
+    pub(super) verdicts: Vec<Verdict>,
+    /// The Jobs to create or delete.
+    pub(super) steps: Vec<Step>,
+}
+
+pub(super) fn settle(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Outcome {
     // Each Job has a new name and is never written again.
     memory.written.retain(|id, _| id.kind != Kind::Job);
-    let request = now.wanted.backup.as_ref();
-    let before = status.backup.take();
-    status.backup = request.map(|Request { store, .. }| {
-        let same = before.filter(|it| it.store == *store);
-        same.unwrap_or_else(|| BackupStatus {
-            store: store.clone(),
+    let mut outcome = Outcome::default();
+    let Some(request) = &now.wanted.backup else {
+        return outcome;
+    };
+    let before = now.seen.status.backup.clone();
+    let before = before.filter(|it| it.store == request.store);
+    let stored = outcome
+        .status
+        .insert(before.unwrap_or_else(|| BackupStatus {
+            store: request.store.clone(),
             ..BackupStatus::default()
-        })
-    });
-    let (mut steps, mut verdicts) = (Vec::new(), Vec::new());
-    if let Some((request, stored)) = request.zip(status.backup.as_mut())
-        && !request.is_hibernated
-    {
+        }));
+    if !request.is_hibernated {
         let archive = Archive::observe(now, request, stored, memory);
         let backups = Backups::observe(now, request, stored);
-        steps = backups.steps(archive.as_ref(), changes);
-        verdicts.push(backups.verdict(memory));
-        verdicts.extend(archive.map(|it| it.verdict));
+        outcome.steps = backups.steps(archive.as_ref(), changes);
+        outcome.verdicts.push(backups.verdict(memory));
+        outcome.verdicts.extend(archive.map(|it| it.verdict));
     }
-    for kind in [ConditionType::BackedUp, ConditionType::Archiving] {
-        if !verdicts.iter().any(|verdict| verdict.kind == kind) {
-            status.conditions.retain(|it| it.type_ != kind.as_str());
-        }
-    }
-    let (generation, time) = (now.seen.spec_generation, now.seen.time);
-    condition::merge(&mut status.conditions, &verdicts, generation, time);
-    steps
+    outcome
 }
 
 fn verdict(kind: ConditionType, (reason, message): (Reason, String)) -> Verdict {

@@ -1,43 +1,21 @@
 //! The plan for a group that is only served as it is: its spec cannot be followed, or its Pipeline was deleted.
 
 use super::{
-    Kept, LATER, Plan, RenderSlices, Requirements, SOON, disruption, external,
-    membership::{self, Membership},
-    objects, order, roles, seeding, settings,
+    Kept, LATER, Plan, RenderSlices, Requirements, SOON, check,
+    config::settings,
+    master::{self, membership, roles, seeding},
+    mode::Halt,
+    objects::{self, external},
+    order,
+    pods::disruption,
+    selection,
     situation::Situation,
     status::{self, figures::Figures},
 };
 use crate::{
-    controller::{memory::Memory, observe::Observation, plan::tls::Wish},
+    controller::{memory::Memory, observe::Observation},
     kubernetes::kind::{Kind, Object},
 };
-
-/// Why a group is only served as it is.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Halt<'a> {
-    /// Its spec cannot be followed, for these reasons.
-    BadSpec(&'a str),
-    /// Its Pipeline was deleted, and somebody's finalizer keeps it; a sentence.
-    Deletion(&'a str),
-}
-
-impl Halt<'_> {
-    /// The reasons, or the sentence.
-    #[must_use]
-    pub fn message(&self) -> &str {
-        match self {
-            Self::BadSpec(message) | Self::Deletion(message) => message,
-        }
-    }
-
-    /// Why an order is not followed, a clause. It would be followed when that is over, which may be days later.
-    fn refusal(&self) -> String {
-        match self {
-            Self::BadSpec(errors) => format!("correct the spec first: {errors}"),
-            Self::Deletion(message) => (*message).to_owned(),
-        }
-    }
-}
 
 /// The plan for a spec that is not followed: the group that exists is still served. Services and
 /// labels follow its master, new Dukes and data pods are made known, its certificate is renewed as long as the spec still
@@ -50,12 +28,7 @@ pub fn halt(
     why: Halt<'_>,
     memory: &mut Memory,
 ) -> Plan {
-    let reports = seen.dukes.iter().filter_map(|pod| pod.answer.given());
-    let wanted = Requirements {
-        quorum: reports.map(|report| report.quorum).max(),
-        encryption: wanted.encryption.as_ref().and_then(Wish::kept),
-        ..wanted.clone()
-    };
+    let wanted = selection::halted(wanted, seen);
     let now = Situation::of(&wanted, seen);
     let status = status::halted(&now, why, memory);
     let kept = renderer.render_kept(&Kept {
@@ -77,14 +50,10 @@ pub fn halt(
     steps.extend(settings::encryption::steps(&now, memory));
     steps.extend(external::steps(&now));
     if !seeding::is_needed(&now) {
-        let membership = Membership::of(&now);
-        steps.extend(
-            membership
-                .map(|lists| lists.steps(&now))
-                .unwrap_or_default(),
-        );
+        steps.extend(master::lists(&now));
     }
     steps.extend(renewals);
+    check(&now, &steps);
     let requeue = if steps.is_empty() { LATER } else { SOON };
     Plan {
         steps,

@@ -19,10 +19,12 @@ use crate::{
     kubernetes::kind::{Kind, Object, ObjectId},
 };
 
+pub(super) mod external;
 mod legacy;
 mod refresh;
 pub mod renewal;
 pub mod template;
+pub(super) mod writes;
 
 /// Stands in the reason for writing the StatefulSet or the Deployment when that follows an order to restart their pods.
 pub const RESTART_ORDERED: &str = "is starting a rolling restart, requested";

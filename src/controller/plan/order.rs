@@ -1,24 +1,11 @@
 //! What people order by annotations of a Pipeline, because they want it now and not for good.
 
 use super::situation::Situation;
-
-pub mod data_loss;
-pub mod rotation;
-pub mod switchover;
-
-/// The answer to an order. It is told by an event, and the annotation is removed: an order that was left behind would be
-/// followed years later.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct OrderAnswer {
-    /// The annotation.
-    pub annotation: &'static str,
-    /// Its value as it was written.
-    pub order: String,
-    /// Whether it was followed.
-    pub granted: bool,
-    /// A sentence for an event.
-    pub note: String,
-}
+pub use super::{
+    answer::OrderAnswer,
+    config::rotation,
+    master::{data_loss, switchover},
+};
 
 /// The answers to all orders of this moment while none is followed, for a reason that is a clause.
 #[must_use]

@@ -3,10 +3,16 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Service};
+use k8s_openapi::api::{
+    apps::v1::{Deployment, StatefulSet},
+    core::v1::Service,
+};
 use serde::de::DeserializeOwned;
 
-use super::Requirements;
+use super::{
+    Requirements,
+    mode::{Change, Mode, workloads},
+};
 use crate::{
     api::{
         Durability, FollowStage, follow::under_way, label::ROLE_MASTER, mover::Task,
@@ -66,6 +72,34 @@ impl<'a> Situation<'a> {
             agreed,
             master,
         }
+    }
+
+    pub(crate) fn mode(&self) -> Mode {
+        Mode {
+            activity: self.wanted.activity,
+            is_paused: self.wanted.lifecycle.paused,
+        }
+    }
+
+    /// Whether the mode allows a class of changes.
+    pub(crate) fn may(&self, change: Change) -> bool {
+        self.mode().allows(change)
+    }
+
+    /// The live Deployment of the Dukes.
+    pub(super) fn deployment(&self) -> Option<&'a Deployment> {
+        let [_, id] = workloads(&self.wanted.names);
+        self.seen.live.get(&id)?.as_deployment()
+    }
+
+    /// How many data pods must respond before a promotion so that no confirmed write is lost, if that is known.
+    ///
+    /// A pod counts from its first sync, because it has confirmed nothing before, until another pod has replaced it.
+    pub(super) fn witnesses(&self) -> Option<usize> {
+        let durability = self.wanted.durability;
+        let pods = self.seen.status.data_nodes.len();
+        let is_known = pods > 0 || self.is_fresh() || !durability.is_confirmed();
+        is_known.then(|| durability.witnesses(pods))
     }
 
     /// Whether the group has no master by design, because it is being restored or is a standby.

@@ -6,43 +6,47 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::{
-    api::apps::v1::Deployment,
-    apimachinery::pkg::apis::meta::v1::{Condition, Time},
-};
+use k8s_openapi::{api::apps::v1::Deployment, apimachinery::pkg::apis::meta::v1::Time};
 
 use super::{
-    Halt, config_file,
-    credentials::{self, application::Users},
-    external,
-    follow::Follow,
-    objects::Troubles,
-    order::{
-        data_loss::{self, Order},
+    backup,
+    config::{
+        config_file,
+        credentials::{self, application::Users},
         rotation::Rotation,
+        settings::{Settings, encryption},
+        sizing::Sizing,
+    },
+    master::{
+        data_loss::{self, Order},
+        follow::Follow,
+        roles,
+        seeding::{self, Seeding, record},
         switchover::Switchover,
     },
-    roles,
-    roll::{self, Roll},
-    seeding::{self, Seeding, record},
-    settings::{Settings, encryption},
+    mode::{Activity, Halt},
+    objects::{Troubles, external},
+    pods::{
+        roll::{self, Roll},
+        storage,
+    },
     situation::Situation,
-    sizing::Sizing,
 };
 use crate::{
     api::{
-        BindingReference, Failover, LastMaster, Phase, PipelineStatus,
+        BindingReference, Failover, LastMaster, PipelineStatus,
         condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
         label::{self, Component},
     },
     controller::{memory::Memory, observe::DataPod},
     kubernetes::kind::Kind,
-    redis_client::node::Role,
 };
 
+mod conditions;
 pub mod failover;
 pub mod figures;
 mod image;
+mod master;
 mod nodes;
 pub mod phase;
 mod pods;
@@ -84,74 +88,111 @@ pub struct Decisions<'a> {
     pub(crate) operation: Option<&'a (Reason, String)>,
     /// About a restore or a standby.
     pub(crate) follow: &'a Follow,
+    /// About backups and the archive.
+    pub(crate) backup: &'a backup::Outcome,
+    /// Whether the live StatefulSet has an outdated claim template.
+    pub(crate) has_successor: bool,
+    /// What the plan's concerns wait for.
+    pub(crate) waiting_for: Vec<String>,
 }
 
 /// The whole status.
 #[must_use]
 pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> PipelineStatus {
-    let seen = now.seen;
-    let mut status = follow(now, memory);
-    show_master(&mut status, now, roles::present_master(now));
+    let mut status = observed(now, memory);
     record::keep(&mut status, now, memory);
-    nodes::show(&mut status, now);
     nodes::count(&mut status, now);
-    external::show(&mut status, now);
+    show_decisions(&mut status, now, decisions);
+    let verdicts = verdicts(now, decisions, memory);
+    conclude(status, now, verdicts, None)
+}
+
+/// The fields that need no valid spec.
+fn observed(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
+    let mut status = follow(now, memory);
+    show_master(&mut status, roles::present_master(now));
+    nodes::show(&mut status, now);
+    status.external = external::endpoints(now);
+    status.observed_generation = now.seen.spec_generation;
+    status
+}
+
+fn show_decisions(status: &mut PipelineStatus, now: &Situation<'_>, decisions: &Decisions<'_>) {
+    let names = &now.wanted.names;
     status.was_spread = spread::has_room(now).then_some(true);
-    status.observed_generation = seen.spec_generation;
     status.memory = decisions.sizing.status();
     status.target_master = decisions.switchover.target(now);
     status.pending_restart = roll::pending(now, decisions.restarts);
     status.binding = decisions.binding.then(|| BindingReference {
-        name: now.wanted.names.binding_secret(),
+        name: names.binding_secret(),
     });
-    let selector = label::selector(now.wanted.names.pipeline(), Component::Data);
+    let selector = label::selector(names.pipeline(), Component::Data);
     status.selector = Some(label::query(&selector));
-
-    let encryption = encryption::verdict(now);
-    if encryption.is_none() {
-        let kind = ConditionType::TlsReady.as_str();
-        status.conditions.retain(|known| known.type_ != kind);
+    status.restore = decisions.follow.restore_status(now);
+    status.standby = decisions.follow.standby_status(now);
+    status.backup.clone_from(&decisions.backup.status);
+    status.volume_size = storage::size(now);
+    status.template_storage_class = storage::template::last_class(now);
+    status.target_storage_class = storage::template::target_class(now, decisions.has_successor);
+    if now.is_following() {
+        // These describe data that is being replaced.
+        (status.last_master, status.had_data) = (None, None);
+        status.data_nodes.clear();
+        status.histories.clear();
     }
-    let verdicts = [
+    if now.mode().activity == Activity::Hibernating {
+        status.stopped_pods = now.seen.ended.iter().cloned().collect();
+        status.waiting_for.clear();
+    } else {
+        let is_recorded = |uid: &String| status.data_nodes.iter().any(|node| node.uid == *uid);
+        status.stopped_pods.retain(is_recorded);
+        status.waiting_for.clone_from(&decisions.waiting_for);
+    }
+}
+
+/// Every concern's verdict. Of two with the same rank, `Ready` quotes the earlier one.
+fn verdicts(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> Vec<Verdict> {
+    let mut verdicts = vec![
         accepted(),
         objects(decisions.troubles),
         credentials::verdict(now, decisions.users, decisions.rotation),
-        master(now, decisions),
-        agreement(now),
+        master::available(now, decisions),
+        master::agreement(now),
         sync::explain(replicas::in_sync(now), now, memory),
         configuration(now, decisions.settings),
         pods::updated(now, decisions),
         resources::available(now, decisions.sizing),
+        spread::verdict(now),
     ];
-    let mut verdicts: Vec<Verdict> = verdicts.into_iter().chain(encryption).collect();
-    decisions.follow.report(now, &mut status, &mut verdicts);
-    let (generation, time) = (seen.spec_generation, seen.time);
-    condition::merge(&mut status.conditions, &verdicts, generation, time);
-    let told = data_loss::loss(now, decisions.order);
-    condition::merge(&mut status.conditions, told.as_slice(), generation, time);
-    let lost = data_lost(&status.conditions);
-    let ready = phase::readiness(&verdicts, lost.as_deref());
-    let is_moved = failover::is_freshly_moved(&status, time);
-    status.phase = Some(phase::phase(
-        &seen.status,
-        &verdicts,
-        lost.is_some(),
-        is_moved,
-    ));
-    status.phase_reason = (ready.truth != ConditionStatus::True).then(|| ready.message.clone());
-    let mut others = vec![ready, spread::verdict(now)];
-    others.extend(resources::memory_safe(now, decisions.sizing, memory));
-    others.extend(image::supported(now));
-    condition::merge(&mut status.conditions, &others, generation, time);
-    status
+    let optional = [
+        encryption::verdict(now),
+        decisions.follow.verdict.clone(),
+        master::switching_over(now),
+        data_loss::loss(now, decisions.order),
+        resources::memory_safe(now, decisions.sizing, memory),
+        image::supported(now),
+        external::verdict(now),
+    ];
+    verdicts.extend(optional.into_iter().flatten());
+    verdicts.extend(decisions.backup.verdicts.iter().cloned());
+    verdicts
 }
 
-/// What was lost, until somebody has accepted it.
-fn data_lost(conditions: &[Condition]) -> Option<String> {
-    let kind = ConditionType::DataLost.as_str();
-    let mut found = conditions.iter().filter(|known| known.type_ == kind);
-    let lost = found.next().filter(|known| known.status == "True")?;
-    Some(lost.message.clone())
+/// Writes the conditions and the phase.
+fn conclude(
+    mut status: PipelineStatus,
+    now: &Situation<'_>,
+    verdicts: Vec<Verdict>,
+    halt: Option<Halt<'_>>,
+) -> PipelineStatus {
+    let verdicts = conditions::write(&mut status, now, verdicts);
+    let (phase, ready) = phase::summary(now, &status, verdicts, halt);
+    let unready = (ready.truth != ConditionStatus::True).then(|| ready.message.clone());
+    status.phase = Some(phase);
+    status.phase_reason = halt.map(|it| it.message().to_owned()).or(unready);
+    let (generation, time) = (now.seen.spec_generation, now.seen.time);
+    condition::merge(&mut status.conditions, &[ready], generation, time);
+    status
 }
 
 /// The status with the master that the Dukes agreed on as the last one, and everything else as it
@@ -196,17 +237,7 @@ pub fn follow(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
 }
 
 /// Names the master that is there, or nobody.
-fn show_master(status: &mut PipelineStatus, now: &Situation<'_>, master: Option<&DataPod>) {
-    let kind = ConditionType::SwitchingOver;
-    if master.is_none() && now.has_majority() && now.is_moving_master() {
-        let switching = [verdict(kind, true, Reason::FailingOver, failover::IS_MOVED)];
-        let (generation, time) = (now.seen.spec_generation, now.seen.time);
-        condition::merge(&mut status.conditions, &switching, generation, time);
-    } else {
-        status
-            .conditions
-            .retain(|known| known.type_ != kind.as_str());
-    }
+fn show_master(status: &mut PipelineStatus, master: Option<&DataPod>) {
     status.master = master.map(|pod| pod.facts.name.clone());
     status.master_address = master
         .and_then(DataPod::address)
@@ -221,7 +252,9 @@ fn show_master(status: &mut PipelineStatus, now: &Situation<'_>, master: Option<
 pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
     let mut status = follow(now, memory);
     if let (Some(master), false) = (now.master, now.is_failing_over()) {
-        show_master(&mut status, now, Some(master));
+        show_master(&mut status, Some(master));
+        let switching = ConditionType::SwitchingOver.as_str();
+        status.conditions.retain(|known| known.type_ != switching);
         let message = format!("{} accepts writes", master.facts.name);
         let verdict = verdict(
             ConditionType::MasterAvailable,
@@ -240,75 +273,24 @@ pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
     status
 }
 
-/// What depends on a spec that is followed.
-const UNSEEN_WITHOUT_SPEC: [ConditionType; 8] = [
-    ConditionType::ObjectsApplied,
-    ConditionType::CredentialsApplied,
-    ConditionType::ConfigApplied,
-    ConditionType::Updated,
-    ConditionType::Spread,
-    ConditionType::ResourcesAvailable,
-    ConditionType::MemorySafe,
-    ConditionType::ImageSupported,
-];
-
 /// The status of a Pipeline whose spec is not followed.
 #[must_use]
 pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineStatus {
-    let mut status = follow(now, memory);
-    show_master(&mut status, now, roles::present_master(now));
-    nodes::show(&mut status, now);
+    let mut status = observed(now, memory);
     status.target_master = None;
-    status.external = external::endpoints(now);
     status.waiting_for = vec![why.message().to_owned()];
-    status.observed_generation = now.seen.spec_generation;
-    status.phase_reason = Some(why.message().to_owned());
-    let not_ready = |reason, message| verdict(ConditionType::Ready, false, reason, message);
-    let (phase, of_its_own) = match why {
-        Halt::BadSpec(errors) => {
-            let (kind, reason) = (ConditionType::SpecAccepted, Reason::InvalidSpec);
-            let ready = not_ready(reason, format!("SpecAccepted: {errors}"));
-            let accepted = verdict(kind, false, reason, errors);
-            (Phase::Invalid, vec![accepted, ready])
-        }
-        Halt::Deletion(message) => {
-            let ready = not_ready(Reason::Blocked, message.to_owned());
-            (Phase::Deleting, vec![ready])
-        }
-    };
-    status.phase = Some(phase);
-    let available = if seeding::is_needed(now) {
-        let kind = ConditionType::MasterAvailable;
-        let message = "the group has no master, and the operator selects none while it is not applying the spec";
-        verdict(kind, false, Reason::NoMaster, message)
-    } else {
-        master_of_dukes(now)
-    };
-    let group = [available, agreement(now), replicas::in_sync(now)];
-    let unknown = |kind: ConditionType| Verdict {
-        kind,
-        truth: ConditionStatus::Unknown,
-        reason: Reason::NotYet,
-        message: "not evaluated while the operator is not applying the spec".to_owned(),
-    };
-    let tls = ConditionType::TlsReady;
-    let mut before = status.conditions.iter();
-    let tls = before
-        .any(|known| known.type_ == tls.as_str())
-        .then(|| unknown(tls));
-    let verdicts: Vec<Verdict> = of_its_own
-        .into_iter()
-        .chain(group)
-        .chain(encryption::verdict(now).or(tls))
-        .chain(UNSEEN_WITHOUT_SPEC.map(unknown))
-        .collect();
-    condition::merge(
-        &mut status.conditions,
-        &verdicts,
-        now.seen.spec_generation,
-        now.seen.time,
-    );
-    status
+    let mut verdicts = vec![
+        master::available_while_halted(now),
+        master::agreement(now),
+        replicas::in_sync(now),
+    ];
+    verdicts.extend(encryption::verdict(now));
+    verdicts.extend(master::switching_over(now));
+    if let Halt::BadSpec(errors) = why {
+        let kind = ConditionType::SpecAccepted;
+        verdicts.push(verdict(kind, false, Reason::InvalidSpec, errors));
+    }
+    conclude(status, now, verdicts, Some(why))
 }
 
 fn verdict(
@@ -350,156 +332,6 @@ fn objects(troubles: &Troubles) -> Verdict {
     let mut clauses = vec!["all objects are up to date"];
     clauses.extend(rewritten.iter().map(String::as_str));
     verdict(kind, true, Reason::AsWanted, clauses.join("; "))
-}
-
-fn master(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
-    let no =
-        |reason, message: String| verdict(ConditionType::MasterAvailable, false, reason, message);
-    if let Some(request) = super::manual_failover::awaited_request(now) {
-        return no(Reason::SwitchoverRequired, request);
-    }
-    match decisions.seeding {
-        Seeding::Waiting(why) => {
-            let why = match pods::trouble(now, decisions.deployment) {
-                Some(trouble) => format!("{why}; {trouble}"),
-                None => why.clone(),
-            };
-            return no(Reason::NoMaster, why);
-        }
-        Seeding::Undecided(why) => return no(Reason::NeedsDecision, why.clone()),
-        Seeding::Steps(_) => {
-            return no(
-                Reason::Seeding,
-                "the operator is selecting a master".to_owned(),
-            );
-        }
-        Seeding::NotNeeded => {}
-    }
-    let found = master_of_dukes(now);
-    // Who waited for a new group connects at once. Later the agents see to those whom the Service sends elsewhere.
-    let is_new = matches!(
-        now.seen.status.phase,
-        None | Some(Phase::Pending | Phase::Hibernating | Phase::Hibernated)
-    );
-    let selected = &now.seen.selected;
-    let is_selected = now.master.is_some_and(|pod| pod.facts.is_among(selected));
-    if is_new && found.truth == ConditionStatus::True && !is_selected {
-        let why = format!(
-            "waiting for Service/{} to route to the master",
-            now.wanted.names.data()
-        );
-        return no(Reason::NotYet, why);
-    }
-    found
-}
-
-/// Whether the master that the Dukes know takes writes.
-fn master_of_dukes(now: &Situation<'_>) -> Verdict {
-    let no =
-        |reason, message: String| verdict(ConditionType::MasterAvailable, false, reason, message);
-    if !now.has_majority() {
-        return no(Reason::NoMajority, lack_of_dukes(now));
-    }
-    // The Dukes say why a promotion has to wait.
-    let said = now.remembering().map(|(_, report)| report.reason.as_str());
-    let said = said.into_iter().find(|reason| !reason.is_empty());
-    let with = |what: &str| match said {
-        Some(why) => format!("{what}: {why}"),
-        None => what.to_owned(),
-    };
-    if now.is_failing_over() || now.master_is_down() {
-        let what = if now.is_moving_master() {
-            failover::IS_MOVED
-        } else {
-            "the Dukes are performing a failover"
-        };
-        return no(Reason::FailingOver, with(what));
-    }
-    let Some(pod) = now.master else {
-        return no(Reason::FailingOver, with("the master's pod is gone"));
-    };
-    let name = &pod.facts.name;
-    if pod
-        .answer
-        .given()
-        .is_some_and(|report| report.role != Role::Master)
-    {
-        return no(
-            Reason::FailingOver,
-            format!("{name} has been restarted and is not master yet"),
-        );
-    }
-    if now.wanted.follow.read_only {
-        let message = format!("{name} is master; spec.readOnly makes it reject writes");
-        return verdict(
-            ConditionType::MasterAvailable,
-            true,
-            Reason::ReadOnly,
-            message,
-        );
-    }
-    let following = figures::replicas_in_sync(now);
-    let needed = now.wanted.live.get("min-replicas-to-write");
-    let needed = needed.and_then(|number| number.parse::<usize>().ok());
-    if let Some(needed) = needed.filter(|needed| following < *needed) {
-        return no(
-            Reason::TooFewReplicas,
-            format!("{name} rejects writes until {needed} of its replicas are in sync"),
-        );
-    }
-    let kind = ConditionType::MasterAvailable;
-    verdict(
-        kind,
-        true,
-        Reason::AsWanted,
-        format!("{name} accepts writes"),
-    )
-}
-
-/// Why nobody is sure who is master. Dukes whose node has died count until they are known to be gone.
-fn lack_of_dukes(now: &Situation<'_>) -> String {
-    let what = "too few Dukes are available to identify the master";
-    let lost = now
-        .silent()
-        .filter(|duke| duke.facts.is_overdue(now.seen.time));
-    let lost: Vec<String> = lost
-        .map(|duke| {
-            let node = duke.facts.node.as_deref().unwrap_or("no node");
-            format!("{} on {node}", duke.facts.name)
-        })
-        .collect();
-    if lost.is_empty() {
-        return what.to_owned();
-    }
-    format!(
-        "{what}; {} may still be voting. If that node is permanently gone, remove it with \
-         kubectl delete node so that the operator can replace its Dukes",
-        lost.join(", ")
-    )
-}
-
-fn agreement(now: &Situation<'_>) -> Verdict {
-    let kind = ConditionType::DukesAgree;
-    let (answering, remembering) = (now.answering().count(), now.remembering().count());
-    let (majority, size) = (now.majority(), now.size);
-    if answering < majority {
-        let message = format!("fewer than {majority} of {size} Dukes respond");
-        return verdict(kind, false, Reason::NoMajority, message);
-    }
-    if remembering < majority {
-        let message = format!("fewer than {majority} of {size} Dukes have election state");
-        return verdict(kind, false, Reason::NoMemory, message);
-    }
-    if now.agreeing() < majority {
-        let message = format!("fewer than {majority} of {size} Dukes agree on the master");
-        return verdict(kind, false, Reason::Disagreement, message);
-    }
-    verdict(
-        kind,
-        true,
-        Reason::AsWanted,
-        "a majority of the Dukes agrees on the master",
-    )
 }
 
 fn configuration(now: &Situation<'_>, settings: &Settings) -> Verdict {

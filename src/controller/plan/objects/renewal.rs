@@ -12,12 +12,13 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{Changes, mounts};
 use crate::{
+    api::mover::Task,
     controller::{
         memory::Memory,
         observe::PodFacts,
         plan::{
-            order::rotation,
-            settings::encryption,
+            config::{rotation, settings::encryption},
+            master::follow::standby,
             situation::Situation,
             step::{Action, Step},
         },
@@ -40,13 +41,14 @@ pub fn steps(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Vec
         .chain(encryption::with_former_files(now))
         .collect();
     let is_recent = |since: &Timestamp| time.duration_since(*since) < UNASKED;
-    memory.stale_files_since = if rewrites_a_mounted_secret(now, changes) {
-        Some(time)
-    } else if behind.is_empty() {
-        memory.stale_files_since.filter(is_recent)
-    } else {
-        memory.stale_files_since.or(Some(time))
-    };
+    memory.stale_files_since =
+        if rewrites_a_mounted_secret(now, changes) || rewrites_link_config(now, changes) {
+            Some(time)
+        } else if behind.is_empty() {
+            memory.stale_files_since.filter(is_recent)
+        } else {
+            memory.stale_files_since.or(Some(time))
+        };
     let since = memory.stale_files_since.filter(is_recent);
     let Some(since) = since.filter(|since| time.duration_since(*since) >= NEWS) else {
         return Vec::new();
@@ -75,6 +77,11 @@ fn rewrites_a_mounted_secret(now: &Situation<'_>, changes: &Changes) -> bool {
     let mounted = mounts(&now.wanted.names, Kind::StatefulSet);
     let mut secrets = mounted.iter().filter(|id| id.kind == Kind::Secret);
     secrets.any(|id| now.seen.live.contains_key(id) && changes.differs(&id.to_string()))
+}
+
+/// A standby's link reads its ConfigMap while it runs.
+fn rewrites_link_config(now: &Situation<'_>, changes: &Changes) -> bool {
+    now.seen.mover(Task::Link).is_some() && changes.differs(&standby::config_id(now).to_string())
 }
 
 fn request(pod: &PodFacts, at: Timestamp) -> Step {

@@ -3,7 +3,11 @@
 use k8s_openapi::jiff::Timestamp;
 use pipeline_mover_api::{archive, link};
 
-use crate::{api::mover::Task, controller::plan::situation::Situation, render::tls::Bundle};
+use crate::{
+    api::mover::Task,
+    controller::plan::{mode::Activity, situation::Situation},
+    render::tls::Bundle,
+};
 
 /// Numbers of one group at one moment.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -23,6 +27,15 @@ pub struct Figures {
 }
 
 impl Figures {
+    /// The figures for the metrics. A hibernating group wants no pods, so that no alert fires.
+    pub(crate) fn reported(now: &Situation<'_>) -> Self {
+        if now.mode().activity == Activity::Hibernating {
+            Self::default()
+        } else {
+            Self::of(now)
+        }
+    }
+
     /// Reads them off what was seen and what is wanted.
     #[must_use]
     pub fn of(now: &Situation<'_>) -> Self {

@@ -1,12 +1,68 @@
 //! The one word of a status, and the sentence that goes with it: what a person has to know first.
 
-use crate::api::{
-    Phase, PipelineStatus,
-    condition::{ConditionStatus, ConditionType, Reason, Verdict},
+use super::{failover, verdict};
+use crate::{
+    api::{
+        Phase, PipelineStatus,
+        condition::{ConditionStatus, ConditionType, Reason, Verdict},
+    },
+    controller::plan::{
+        mode::{Activity, Halt},
+        situation::Situation,
+    },
 };
 
+/// The phase and the condition `Ready`, for a status that has its other conditions.
+pub(super) fn summary(
+    now: &Situation<'_>,
+    status: &PipelineStatus,
+    mut verdicts: Vec<Verdict>,
+    halt: Option<Halt<'_>>,
+) -> (Phase, Verdict) {
+    let (phase, reason, message) = match halt {
+        Some(Halt::BadSpec(errors)) => (
+            Phase::Invalid,
+            Reason::InvalidSpec,
+            format!("SpecAccepted: {errors}"),
+        ),
+        Some(Halt::Deletion(message)) => (Phase::Deleting, Reason::Blocked, message.to_owned()),
+        None if now.mode().activity == Activity::Hibernating => hibernation(now),
+        None => {
+            verdicts.retain(|it| !it.kind.is_advisory() && it.kind != ConditionType::DataLost);
+            return running(now, status, &verdicts);
+        }
+    };
+    (phase, verdict(ConditionType::Ready, false, reason, message))
+}
+
+fn hibernation(now: &Situation<'_>) -> (Phase, Reason, String) {
+    let dukes = now.seen.dukes.iter().map(|pod| &pod.facts);
+    let mut pods = dukes.chain(now.seen.data.iter().map(|pod| &pod.facts));
+    if let Some(pod) = pods.next() {
+        let message = format!("waiting for {} to stop", pod.name);
+        return (Phase::Hibernating, Reason::Hibernating, message);
+    }
+    let message = "all pods are stopped, and the volumes are kept".to_owned();
+    (Phase::Hibernated, Reason::Hibernated, message)
+}
+
+fn running(now: &Situation<'_>, status: &PipelineStatus, verdicts: &[Verdict]) -> (Phase, Verdict) {
+    let kind = ConditionType::DataLost.as_str();
+    let mut conditions = status.conditions.iter();
+    let lost = conditions.find(|it| it.type_ == kind && it.status == "True");
+    let is_moved = failover::is_freshly_moved(status, now.seen.time);
+    let mut phase = phase(&now.seen.status, verdicts, lost.is_some(), is_moved);
+    if now.mode().is_paused && matches!(phase, Phase::Ready | Phase::Updating) {
+        phase = Phase::Paused;
+    }
+    (
+        phase,
+        readiness(verdicts, lost.map(|it| it.message.as_str())),
+    )
+}
+
 /// The verdict on everything, from all others, and from whether data was lost.
-pub(super) fn readiness(verdicts: &[Verdict], lost: Option<&str>) -> Verdict {
+fn readiness(verdicts: &[Verdict], lost: Option<&str>) -> Verdict {
     let of = |truth, reason, message| Verdict {
         kind: ConditionType::Ready,
         truth,
@@ -159,12 +215,7 @@ fn is_under_way(verdict: &Verdict) -> bool {
 }
 
 /// The one word: the worst of what does not hold. That the master `is_moved` just now is a change like that of pods.
-pub(super) fn phase(
-    before: &PipelineStatus,
-    verdicts: &[Verdict],
-    lost: bool,
-    is_moved: bool,
-) -> Phase {
+fn phase(before: &PipelineStatus, verdicts: &[Verdict], lost: bool, is_moved: bool) -> Phase {
     let missing: Vec<&Verdict> = verdicts
         .iter()
         .filter(|verdict| verdict.truth != ConditionStatus::True)

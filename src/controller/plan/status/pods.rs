@@ -14,7 +14,7 @@ use crate::{
     },
     controller::{
         observe::{DataPod, MainContainer, PodFacts},
-        plan::{membership, roll::Roll, situation::Situation},
+        plan::{master::membership, pods::roll::Roll, situation::Situation},
     },
     kubernetes::kind::Kind,
     redis_client::node::Unwritten,

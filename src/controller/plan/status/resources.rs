@@ -9,8 +9,8 @@ use crate::{
         memory::Memory,
         observe::{Answer, DataPod, incident::Incident},
         plan::{
+            config::sizing::{Sizing, mebibytes},
             situation::Situation,
-            sizing::{Sizing, mebibytes},
         },
     },
 };

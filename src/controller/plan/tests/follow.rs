@@ -20,7 +20,7 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{Answer, mover::MoverPod},
-        plan::{LATER, disruption, follow::requirements, situation::Situation, step::Action},
+        plan::{LATER, disruption, selection::Selection, situation::Situation, step::Action},
     },
     kubernetes::kind::Object,
     redis_client::node::NodeReport,
@@ -448,7 +448,11 @@ fn a_forced_promotion_takes_the_fullest_server_and_reports_the_last_contact() {
 
 #[test]
 fn a_serving_group_becomes_a_standby_with_consent_and_after_its_dukes_stop() {
-    let dukes = |it: &Scene| requirements(it.wanted.clone(), &it.seen).dukes;
+    let dukes = |it: &Scene| {
+        Selection::of(&it.wanted, &it.seen, &mut Memory::default())
+            .wanted
+            .dukes
+    };
     let mut scene = Scene::settled(3, 3);
     set_standby(&mut scene, Promote::Never);
     assert_eq!(pass(&mut scene), NOTHING);

@@ -22,8 +22,8 @@ use crate::{
         observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase},
         plan::{
             Halt, Kept, Plan, Render, RenderInput, RenderSlices, Requirements,
-            config_file::ConfigFile, credentials::PasswordStatus, halt, plan, roles::Endpoints,
-            step::Action,
+            config_file::ConfigFile, credentials::PasswordStatus, halt, mode::Activity, plan,
+            roles::Endpoints, step::Action,
         },
     },
     kubernetes::kind::{Kind, Object, ObjectId},
@@ -168,6 +168,7 @@ impl Scene {
             history: PasswordHistory::default(),
             binding: true,
             follow: api::follow::Request::default(),
+            activity: Activity::default(),
             external: Vec::new(),
             encryption: None,
         };

@@ -42,8 +42,14 @@ struct Workloads(Resolved);
 impl Render for Workloads {
     fn render(&self, input: &RenderInput) -> Vec<Object> {
         let mut set = stateful_set(&self.0);
-        set.spec.replicas = Some(input.data.into());
-        vec![set.into(), deployment(&self.0).into()]
+        set.spec.replicas = Some(if input.stops_data {
+            0
+        } else {
+            input.data.into()
+        });
+        let mut dukes = deployment(&self.0);
+        dukes.spec.replicas = input.dukes.try_into().ok();
+        vec![set.into(), dukes.into()]
     }
 }
 

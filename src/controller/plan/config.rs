@@ -1,0 +1,55 @@
+//! What servers and Dukes are configured with: directives, derived sizes, credentials and TLS.
+
+use std::collections::BTreeSet;
+
+use self::{
+    credentials::application::{self, Users},
+    rotation::Rotation,
+    settings::Settings,
+    sizing::Sizing,
+};
+use super::{mode::Change, situation::Situation, step::Step};
+use crate::controller::memory::Memory;
+
+pub mod config_file;
+pub mod credentials;
+pub mod rotation;
+pub mod settings;
+pub(crate) mod sizing;
+pub(crate) mod tls;
+
+/// How the configuration differs from the spec.
+#[derive(Debug)]
+pub(super) struct Config {
+    pub(super) settings: Settings,
+    pub(super) users: Users,
+    /// The UIDs of the data pods that must restart to load their configuration file.
+    pub(super) restarts: BTreeSet<String>,
+    pub(super) rotation: Rotation,
+}
+
+impl Config {
+    pub(super) fn plan(now: &Situation<'_>, memory: &Memory) -> Self {
+        let settings = settings::settle(now, memory);
+        Self {
+            users: application::settle(now, memory),
+            restarts: config_file::restarts(now, &settings),
+            rotation: rotation::read(now),
+            settings,
+        }
+    }
+
+    /// The commands for running servers and Dukes.
+    pub(super) fn steps(&self, now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Vec<Step> {
+        let mut steps = Vec::new();
+        if now.may(Change::Settings) {
+            steps.extend(self.settings.steps.iter().cloned());
+            steps.extend(sizing.steps(now, memory));
+            steps.extend(credentials::steps(now, self.users.clone()));
+        }
+        if now.may(Change::Tls) {
+            steps.extend(settings::encryption::steps(now, memory));
+        }
+        steps
+    }
+}

@@ -1,0 +1,209 @@
+//! What the status says of the users' passwords. Pure.
+//!
+//! Servers read their users when they start. So the passwords with which they were started are kept in
+//! use whatever happens to the Secret: a changed one is put back. When nobody knows them any more, new
+//! ones would only lock out whoever starts next; then the Secret is left as it is until a person has
+//! decided.
+
+use self::{application::Users, secret::anyone_runs};
+use super::rotation::{self, Rotation};
+use crate::{
+    api::condition::{ConditionStatus, ConditionType, Reason, Verdict},
+    controller::{
+        observe::Answer,
+        plan::{situation::Situation, step::Step},
+    },
+    render::Passwords,
+};
+
+pub mod application;
+pub mod client;
+pub mod secret;
+
+/// What is known of the passwords.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct PasswordStatus {
+    /// Whether there are any: in the Secret, or in mind since it was there.
+    pub is_known: bool,
+    /// Keys of the Secret that somebody has changed, and that are put back.
+    pub changed: Vec<&'static str>,
+    /// Keys of the Secret that somebody has changed, and of which nobody knows the former value.
+    pub doubtful: Vec<&'static str>,
+    /// Those in force, and how far their change is.
+    pub in_force: Passwords,
+}
+
+impl Default for PasswordStatus {
+    fn default() -> Self {
+        Self {
+            is_known: true,
+            changed: Vec::new(),
+            doubtful: Vec::new(),
+            in_force: Passwords::default(),
+        }
+    }
+}
+
+/// What to tell servers about those who may log in; `users` is what was decided about applications.
+#[must_use]
+pub fn steps(now: &Situation<'_>, users: Users) -> Vec<Step> {
+    let clients = client::steps(now).into_iter().chain(users.steps);
+    clients.chain(rotation::steps(now)).collect()
+}
+
+/// The verdict on the passwords.
+#[must_use]
+pub fn verdict(now: &Situation<'_>, users: &Users, rotation: &Rotation) -> Verdict {
+    let (truth, reason, message) = judge(now, users, rotation);
+    Verdict {
+        kind: ConditionType::CredentialsApplied,
+        truth,
+        reason,
+        message,
+    }
+}
+
+fn judge(
+    now: &Situation<'_>,
+    users: &Users,
+    rotation: &Rotation,
+) -> (ConditionStatus, Reason, String) {
+    let knowledge = &now.wanted.passwords;
+    let secret = format!("Secret/{}", now.wanted.names.users_secret());
+    let no = |reason, message| (ConditionStatus::False, reason, message);
+    if !knowledge.is_known && anyone_runs(now) {
+        let name = now.wanted.names.pipeline();
+        return no(
+            Reason::SecretLost,
+            format!(
+                "{secret} is missing, and running pods still use its passwords; restore it from a \
+                 backup. Without a backup, delete all pods at once (kubectl delete pod -l \
+                 kubernetes.lol/pipeline={name}) to generate new passwords; data that is not on a \
+                 persistent volume is then lost"
+            ),
+        );
+    }
+    if !knowledge.doubtful.is_empty() {
+        let keys = listed(&knowledge.doubtful);
+        return no(
+            Reason::SecretChanged,
+            format!(
+                "{keys} of {secret} was changed while the operator was not running, and users.acl \
+                 still has the previous password; restore the previous value"
+            ),
+        );
+    }
+    let refusing = refusing(now);
+    if let Some((_, words)) = refusing.first() {
+        let pods: Vec<&str> = refusing.iter().map(|(pod, _)| *pod).collect();
+        return no(
+            Reason::CredentialsRefused,
+            format!(
+                "{} rejected the operator's login ({words}) because its passwords differ from \
+                 {secret}; restore the Secret that it started with, or delete the pod if another pod \
+                 has its data",
+                pods.join(", ")
+            ),
+        );
+    }
+    if let Some((pod, words)) = refuses_the_dukes(now) {
+        return no(
+            Reason::CredentialsRefused,
+            format!(
+                "{pod} rejected the Dukes' login ({words}): it or a Duke has a password for user duke \
+                 that differs from {secret}; delete that pod if another pod has its data"
+            ),
+        );
+    }
+    let shortcoming = client::shortcoming(now).or_else(|| users.shortcoming.clone());
+    if let Some((reason, message)) = shortcoming {
+        return no(reason, message);
+    }
+    if !knowledge.changed.is_empty() {
+        let keys = listed(&knowledge.changed);
+        return no(
+            Reason::SecretChanged,
+            format!(
+                "{keys} of {secret} was changed outside the operator, which restored it because \
+                 running servers accept only the previous password"
+            ),
+        );
+    }
+    if let Some((reason, message)) = rotation.shortcoming() {
+        return no(reason, message);
+    }
+    if let Some(notice) = now.wanted.history.notice() {
+        return (ConditionStatus::True, Reason::PasswordOverwritten, notice);
+    }
+    after(now)
+}
+
+/// What is said when all is well: for as long as the spec stays as it is, that something was put back.
+fn after(now: &Situation<'_>) -> (ConditionStatus, Reason, String) {
+    let before = now.seen.status.conditions.iter().find(|known| {
+        known.type_ == ConditionType::CredentialsApplied.as_str()
+            && known.observed_generation == now.seen.spec_generation
+    });
+    let was_changed = [Reason::SecretChanged, Reason::PutBack].map(Reason::as_str);
+    match before.filter(|known| was_changed.contains(&known.reason.as_str())) {
+        Some(known) => (
+            ConditionStatus::True,
+            Reason::PutBack,
+            known.message.clone(),
+        ),
+        None => (
+            ConditionStatus::True,
+            Reason::AsWanted,
+            "all servers have the current passwords".to_owned(),
+        ),
+    }
+}
+
+fn listed(keys: &[&str]) -> String {
+    format!("key {}", keys.join(", "))
+}
+
+/// Who refuses the operator's password, and with what words. Pods that go are left out: those of a
+/// Pipeline that was made anew may have been an earlier one's.
+fn refusing<'a>(now: &Situation<'a>) -> Vec<(&'a str, &'a str)> {
+    let data = now
+        .seen
+        .data
+        .iter()
+        .filter(|pod| pod.facts.is_living())
+        .map(|pod| (pod.facts.name.as_str(), missing(&pod.answer)));
+    let dukes = now
+        .seen
+        .dukes
+        .iter()
+        .filter(|pod| pod.facts.is_living())
+        .map(|pod| (pod.facts.name.as_str(), missing(&pod.answer)));
+    data.chain(dukes)
+        .filter_map(|(pod, words)| Some((pod, words?)))
+        .filter(|(_, words)| is_login_refusal(words))
+        .collect()
+}
+
+/// A data pod that refuses the Dukes' password, and its words.
+fn refuses_the_dukes(now: &Situation<'_>) -> Option<(String, String)> {
+    now.answering().find_map(|(_, report)| {
+        let mut refusals = report.nodes.iter();
+        let node = refusals.find(|node| !node.up && is_login_refusal(&node.refusal))?;
+        let pod = now.seen.data_at(node.address.ip());
+        let name = pod.map_or_else(|| node.address.to_string(), |pod| pod.facts.name.clone());
+        Some((name, node.refusal.clone()))
+    })
+}
+
+fn missing<T>(answer: &Answer<T>) -> Option<&str> {
+    match answer {
+        Answer::Missing(error) => error.answer(),
+        Answer::Given(_) | Answer::NotAsked => None,
+    }
+}
+
+fn is_login_refusal(words: &str) -> bool {
+    ["WRONGPASS", "NOAUTH", "NOPERM"]
+        .iter()
+        .any(|code| words.starts_with(code))
+}

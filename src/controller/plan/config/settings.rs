@@ -1,0 +1,132 @@
+//! Brings running servers to the custom configuration, where they take it without a restart. Pure.
+//!
+//! A value that a server refused is not sent again until it, or the server's process, changes; the
+//! refusal is in the condition `ConfigApplied`, and the file keeps the former value.
+
+use std::collections::BTreeMap;
+
+use duke_core::settings::{Durability, WITNESSES};
+
+pub use self::outcome::Settings;
+use super::config_file;
+use crate::{
+    api::directive::{default_value, is_same},
+    controller::{
+        memory::{Attempt, Memory, Setting},
+        observe::DataPod,
+        plan::{
+            situation::Situation,
+            step::{Action, Step},
+        },
+    },
+    redis_client::{duke::DukeReport, node::NodeReport},
+};
+
+pub mod encryption;
+pub mod outcome;
+
+/// Compares what servers say with what is wanted.
+#[must_use]
+pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
+    let mut settings = Settings::default();
+    // Whoever goes counts, too: its successor starts with the file that is there then.
+    for pod in &now.seen.data {
+        let (Some(report), Some(_)) = (pod.answer.given(), pod.address()) else {
+            continue;
+        };
+        settings
+            .unfinished
+            .extend(config_file::unfinished_log(now, pod));
+        for (directive, value) in &now.wanted.live {
+            let tried = last_attempt(memory, report, directive).filter(|it| it.value == *value);
+            if let Some(refusal) = tried.and_then(|tried| tried.refusal.as_ref()) {
+                settings.differs = true;
+                settings
+                    .refused
+                    .push(format!("{}: {directive}: {refusal}", pod.facts.name));
+                continue;
+            }
+            let reported = report.config.get(directive);
+            if reported.is_none() && default_value(directive) == Some(value) {
+                // What is usual wherever there is such a setting, and this server has none.
+                continue;
+            }
+            if tried.is_some()
+                || reported.is_some_and(|reported| is_same(directive, value, reported))
+            {
+                continue;
+            }
+            settings.differs = true;
+            settings.steps.extend(set(pod, directive, value.clone()));
+        }
+    }
+    settings.differs |= !settings.unfinished.is_empty();
+    let mut wanted = now.wanted.duke_settings.clone();
+    let when_cut_off = now.durability().when_cut_off().as_str();
+    wanted.insert(Durability::OPTION.to_owned(), when_cut_off.to_owned());
+    let witnesses = now.witnesses();
+    wanted.extend(witnesses.map(|count| (WITNESSES.to_owned(), count.to_string())));
+    settings.steps.extend(tell_dukes(now, &wanted));
+    settings
+}
+
+/// The last attempt to set a directive on this server process.
+pub(crate) fn last_attempt<'a>(
+    memory: &'a Memory,
+    server: &NodeReport,
+    directive: &str,
+) -> Option<&'a Attempt> {
+    memory.attempts.get(&Setting {
+        run_id: server.run_id.clone(),
+        directive: directive.to_owned(),
+    })
+}
+
+/// The step that sets a directive, unless the server is stopping or loading. A loading server refuses some directives.
+pub(crate) fn set(pod: &DataPod, directive: &str, value: String) -> Option<Step> {
+    let report = pod.answer.given();
+    let report = report.filter(|report| pod.facts.is_living() && !report.loading)?;
+    let action = Action::SetNode {
+        node: pod.address()?,
+        run_id: report.run_id.clone(),
+        directive: directive.to_owned(),
+        value,
+    };
+    let why = format!("{} has an outdated value for {directive}", pod.facts.name);
+    Some(Step::new(action, why))
+}
+
+fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Step> {
+    let mut steps = Vec::new();
+    let staying = now
+        .remembering()
+        .filter(|(pod, report)| now.is_in_office(pod, report));
+    for (pod, report) in staying {
+        let Some(duke) = pod.address() else { continue };
+        for (option, value) in differing(wanted, report) {
+            let why = format!("{} has an outdated value for {option}", pod.facts.name);
+            let action = Action::SetDuke {
+                duke,
+                option,
+                value,
+            };
+            steps.push(Step::new(action, why));
+        }
+    }
+    steps
+}
+
+/// The Sentinel settings that a Duke knows with another value.
+fn differing(wanted: &BTreeMap<String, String>, report: &DukeReport) -> Vec<(String, String)> {
+    wanted
+        .iter()
+        .filter(|(option, value)| {
+            let known = report
+                .settings
+                .get(*option)
+                .filter(|known| !known.is_empty());
+            known.is_some_and(|known| known != *value)
+        })
+        .map(|(option, value)| (option.clone(), value.clone()))
+        .collect()
+}

@@ -1,0 +1,330 @@
+//! Derives `maxmemory` and the replication buffers, and blocks changes after which pods could not hold the data. Pure.
+//!
+//! `maxmemory` goes into the configuration file like a directive of the spec, so that it holds while no operator runs. The
+//! buffers follow the workload and are only set on running servers.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use pipeline_mover_api::RdbFormat;
+
+pub(crate) use self::request::{DERIVED, Request};
+use self::{
+    budget::{BUFFER_DEFAULT, Budget, MIB},
+    request::{BACKLOG, BUFFERS, MAX_MEMORY, SYNC_DELAY, is_replica_class},
+};
+use super::{config_file, settings};
+use crate::{
+    api::{MemoryStatus, condition::Reason, directive::is_same},
+    controller::{
+        memory::Memory,
+        observe::{DataPod, incident::Incident},
+        plan::{
+            Requirements,
+            situation::{Situation, positive},
+            step::Step,
+        },
+    },
+    redis_client::node::{NodeReport, Role, Usage},
+};
+
+mod budget;
+mod request;
+
+/// Marks the configuration of a group whose memory the operator sizes. A group that ran under a limit without this line may
+/// hold more than the derived `maxmemory`, and is left alone until its spec has the `memory` section.
+const MANAGED: &str = "# The operator sizes this group's memory.\n";
+/// How long after an overrun the replicas' buffer gets all that the budget allows.
+const OVERRUN: Duration = Duration::from_mins(2);
+
+/// The decisions about memory. Sizes are in bytes, and absent where the operator does not set them.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Sizing {
+    is_managed: bool,
+    max_memory: Option<u64>,
+    backlog: Option<u64>,
+    replica_buffer: Option<u64>,
+    /// The derived `maxmemory`, if it is not applied because the data does not fit into it.
+    pub(crate) withheld: Option<u64>,
+    /// Why the StatefulSet must not be updated, with the remedy.
+    pub(crate) blocker: Option<(Reason, String)>,
+}
+
+impl Sizing {
+    /// Decides, and notes the master's write rate and full syncs in `memory`.
+    pub(crate) fn of(now: &Situation<'_>, memory: &mut Memory) -> Self {
+        let Some(request) = &now.wanted.sizing else {
+            return Self::default();
+        };
+        if let Some(master) = master(now) {
+            let lagging = now.others().filter(|pod| !now.says_in_sync(pod));
+            let lagging = lagging.map(|pod| pod.facts.uid.clone()).collect();
+            let (generation, at) = (now.seen.spec_generation, now.seen.at);
+            memory.replication.update(master, lagging, generation, at);
+        }
+        let is_managed = is_managed(now, request);
+        let too_small = too_small(now, request, is_managed);
+        let usage = fullest(now).map(|(_, report)| &report.usage);
+        let blocker = match usage {
+            Some(_) => incompatible_image(now, request).or(too_small),
+            None => recorded_blocker(now),
+        };
+        let limit = pod_limits(now).chain(request.limit).min();
+        let derived = limit
+            .and_then(|limit| request.max_memory(limit))
+            .filter(|_| is_managed);
+        let max_memory = derived.and_then(|derived| safe_max_memory(now, request, derived));
+        // The pods keep their limit while a change is blocked.
+        let limit = if blocker.is_some() {
+            pod_limits(now).min()
+        } else {
+            limit
+        };
+        let budget = Budget {
+            limit: limit.map(|limit| request.usable(limit)),
+            max_memory: max_memory.or_else(|| Some(usage?.max_memory).filter(|it| *it > 0)),
+            dataset: usage.map_or(0, |usage| usage.dataset),
+            write_rate: memory.replication.write_rate(),
+        };
+        let before = now.seen.status.memory.unwrap_or_default();
+        let floor = now
+            .wanted
+            .backup
+            .as_ref()
+            .map_or(0, crate::controller::plan::backup::Request::backlog_floor);
+        let backlog = budget.backlog(positive(before.backlog_bytes).max(floor));
+        let buffer = positive(before.replica_buffer_bytes);
+        let buffer = budget.replica_buffer(buffer, has_overrun(now, memory));
+        // An upgrade must not break syncs that worked with the default.
+        let buffer = if is_managed {
+            buffer
+        } else {
+            buffer.max(BUFFER_DEFAULT)
+        };
+        Self {
+            is_managed,
+            max_memory,
+            backlog: (is_managed && request.leaves(BACKLOG)).then_some(backlog),
+            replica_buffer: request.leaves(BUFFERS).then_some(buffer),
+            withheld: derived
+                .filter(|_| max_memory != derived && usage.is_some() && blocker.is_none()),
+            blocker,
+        }
+    }
+
+    /// The requirements with the derived `maxmemory`, and without the defaults that [`Self::steps`] replaces.
+    pub(crate) fn applied_to(&self, mut wanted: Requirements) -> Requirements {
+        if self.is_managed {
+            for (name, value) in wanted.sizing.iter().flat_map(|it| &it.fast_sync) {
+                wanted.file.text.extend([*name, " ", *value, "\n"]);
+            }
+            wanted.file.text.push_str(MANAGED);
+        }
+        if let Some(size) = self.max_memory.map(|size| size.to_string()) {
+            wanted.file.text.extend([MAX_MEMORY, " ", &size, "\n"]);
+            let names = wanted.file.live.split_whitespace().chain([MAX_MEMORY]);
+            wanted.file.live = Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" ");
+            wanted.live.insert(MAX_MEMORY.to_owned(), size);
+        }
+        if let (Some(limits), Some(_)) = (wanted.live.get_mut(BUFFERS), self.replica_buffer) {
+            let words: Vec<&str> = limits.split_whitespace().collect();
+            let others = words.chunks(4).filter(|class| !is_replica_class(class[0]));
+            *limits = others.collect::<Vec<_>>().concat().join(" ");
+        }
+        wanted
+    }
+
+    /// Sets the buffers on running servers, and the back-off of full syncs on the master.
+    pub(crate) fn steps(&self, now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
+        let request = now.wanted.sizing.as_ref();
+        let may_delay = request.is_some_and(|it| it.leaves(SYNC_DELAY))
+            && !now.wanted.live.contains_key(SYNC_DELAY);
+        let backoff = memory.replication.backoff();
+        let of_pod = |pod: &DataPod| {
+            let is_master = now.master.is_some_and(|it| it.ordinal == pod.ordinal);
+            let delay = backoff.filter(|_| is_master).unwrap_or_default();
+            let buffer = self.replica_buffer;
+            [
+                (BACKLOG, self.backlog.map(|size| size.to_string())),
+                (BUFFERS, buffer.map(|size| format!("replica {size} 0 0"))),
+                (SYNC_DELAY, may_delay.then(|| delay.as_secs().to_string())),
+            ]
+            .map(|(directive, value)| set(pod, directive, value?, memory))
+        };
+        now.seen.data.iter().flat_map(of_pod).flatten().collect()
+    }
+
+    /// The sizes for the status.
+    pub(crate) fn status(&self) -> Option<MemoryStatus> {
+        let signed = |size: Option<u64>| size?.try_into().ok();
+        let status = MemoryStatus {
+            max_memory_bytes: signed(self.max_memory),
+            backlog_bytes: signed(self.backlog),
+            replica_buffer_bytes: signed(self.replica_buffer),
+        };
+        (status != MemoryStatus::default()).then_some(status)
+    }
+
+    /// Whether the operator sets `maxmemory`.
+    pub(crate) fn derives_max_memory(&self) -> bool {
+        self.max_memory.is_some()
+    }
+}
+
+/// A size for messages, in Kubernetes' spelling.
+pub(crate) fn mebibytes(size: u64) -> String {
+    format!("{}Mi", size.div_ceil(MIB))
+}
+
+/// The step that gives a server a value, unless it has the value or has refused it.
+fn set(pod: &DataPod, directive: &str, value: String, memory: &Memory) -> Option<Step> {
+    let report = pod.answer.given()?;
+    let tried = settings::last_attempt(memory, report, directive);
+    let is_refused = tried.is_some_and(|tried| tried.refusal.is_some());
+    if is_refused || is_same(directive, &value, report.config.get(directive)?) {
+        return None;
+    }
+    settings::set(pod, directive, value)
+}
+
+fn master<'a>(now: &Situation<'a>) -> Option<&'a NodeReport> {
+    let report = now.master?.answer.given();
+    report.filter(|report| report.role == Role::Master)
+}
+
+/// The server whose data a new pod would get: the master, or else the one with most keys.
+fn fullest<'a>(now: &Situation<'a>) -> Option<(&'a DataPod, &'a NodeReport)> {
+    now.master.zip(master(now)).or_else(|| {
+        let pods = now.seen.data.iter();
+        let answers = pods.filter_map(|pod| Some((pod, pod.answer.given()?)));
+        let holders = answers.filter(|(_, report)| report.keys > 0 && !report.loading);
+        holders.max_by_key(|(_, report)| report.keys)
+    })
+}
+
+fn pod_limits<'a>(now: &Situation<'a>) -> impl Iterator<Item = u64> + use<'a> {
+    // A pod that never started holds no data, and is replaced if its limit is outdated.
+    let running = now.seen.data.iter().filter(|pod| pod.facts.is_running());
+    running.filter_map(|pod| pod.facts.memory_limit)
+}
+
+/// Whether `maxmemory` and the backlog can be derived without refusing writes that the group has accepted so far.
+fn is_managed(now: &Situation<'_>, request: &Request) -> bool {
+    let seen = now.seen;
+    let is_marked = match config_file::present_or_orphaned(now) {
+        Some(files) => files.proven.contains(MANAGED),
+        None => seen.data.is_empty() && seen.status.last_master.is_none(),
+    };
+    let before = seen.status.memory.unwrap_or_default();
+    let was_managed = before.backlog_bytes.or(before.max_memory_bytes).is_some();
+    let is_unlimited = master(now).is_some_and(|master| master.usage.max_memory == 0)
+        && pod_limits(now).next().is_none();
+    is_marked || was_managed || is_unlimited || request.percent.is_some()
+}
+
+/// The derived `maxmemory` if it costs neither writes nor keys, and else the present one.
+///
+/// The one exception is a cache whose spec asks for less memory: it shrinks by eviction. Creating a Pipeline over retained
+/// volumes is not such a request.
+fn safe_max_memory(now: &Situation<'_>, request: &Request, derived: u64) -> Option<u64> {
+    let Some((pod, NodeReport { usage, .. })) = fullest(now) else {
+        let may_hold_data = now.seen.status.last_master.is_some() || is_recreated(now);
+        return if may_hold_data {
+            configured_max_memory(now)
+        } else {
+            Some(derived)
+        };
+    };
+    if (1..=derived).contains(&usage.max_memory) || fits(usage, derived) {
+        return Some(derived);
+    }
+    let present = Some(usage.max_memory).filter(|size| *size > 0);
+    let requested = request
+        .limit
+        .filter(|it| request.max_memory(*it) == Some(derived));
+    let Some(limit) = requested.filter(|_| usage.evicts_any_key()) else {
+        return present;
+    };
+    let is_edited = request.percent.is_some() && now.seen.spec_generation > Some(1);
+    if !is_recreated(now) || is_edited || is_lowered(pod, limit) {
+        return Some(derived);
+    }
+    // Without any `maxmemory` the cache would grow until it is killed. The backlog takes an eighth at most.
+    let needed = (usage.dataset / 7 * 8).next_multiple_of(MIB) + MIB;
+    present.or_else(|| Some(needed.min(request.usable(limit) / 10 * 9)))
+}
+
+/// Whether the group was created over existing volumes, whose data was written under another spec.
+fn is_recreated(now: &Situation<'_>) -> bool {
+    now.seen.claims.values().any(|claim| claim.inherited)
+}
+
+fn is_lowered(pod: &DataPod, limit: u64) -> bool {
+    pod.facts.memory_limit.is_none_or(|present| limit < present)
+}
+
+/// The `maxmemory` that the operator wrote into the configuration file.
+fn configured_max_memory(now: &Situation<'_>) -> Option<u64> {
+    let text = config_file::present_or_orphaned(now)?.proven;
+    let line = text.split_once(MANAGED)?.1.lines().next()?;
+    line.strip_prefix(MAX_MEMORY)?.trim().parse().ok()
+}
+
+/// Whether a server's data and backlog fit into a `maxmemory`.
+fn fits(usage: &Usage, max_memory: u64) -> bool {
+    if (1..=max_memory).contains(&usage.max_memory) {
+        // A full server hovers around its `maxmemory`.
+        return usage.dataset <= max_memory + max_memory / 50;
+    }
+    let backlog = usage.counted.saturating_sub(usage.dataset);
+    usage.dataset + backlog.min(max_memory / 8) <= max_memory
+}
+
+/// The blocker that the status has for this spec. It stands while no server can be asked.
+fn recorded_blocker(now: &Situation<'_>) -> Option<(Reason, String)> {
+    let conditions = now.seen.status.conditions.iter();
+    let mut current = conditions.filter(|it| it.observed_generation == now.seen.spec_generation);
+    current.find_map(|known| {
+        let mut reasons = [Reason::IncompatibleImage, Reason::MemoryLimitTooLow].into_iter();
+        let reason = reasons.find(|reason| reason.as_str() == known.reason)?;
+        Some((reason, known.message.clone()))
+    })
+}
+
+fn has_overrun(now: &Situation<'_>, memory: &Memory) -> bool {
+    let overrun = Incident::OutputBufferOverrun;
+    let age = |pod| memory.incidents.age(pod, overrun, now.seen.at);
+    memory.replication.failures() > 0 || now.master.and_then(age).is_some_and(|it| it < OVERRUN)
+}
+
+/// Blocks a lower memory limit that the data does not fit into.
+fn too_small(now: &Situation<'_>, request: &Request, is_managed: bool) -> Option<(Reason, String)> {
+    let ((pod, report), limit) = (fullest(now)?, request.limit?);
+    let derived = request.max_memory(limit).filter(|_| is_managed);
+    let room = derived.unwrap_or_else(|| request.usable(limit) / 10 * 9);
+    (is_lowered(pod, limit) && !fits(&report.usage, room)).then(|| {
+        let message = format!(
+            "the data does not fit into the {} that a memory limit of {} leaves for it, so the operator does not update the \
+             data pods; raise spec.pipeline.resources.limits.memory or delete keys",
+            mebibytes(room),
+            mebibytes(limit),
+        );
+        (Reason::MemoryLimitTooLow, message)
+    })
+}
+
+/// Blocks an image whose server cannot read the data.
+fn incompatible_image(now: &Situation<'_>, request: &Request) -> Option<(Reason, String)> {
+    let (pod, report) = fullest(now)?;
+    let (present, image) = (pod.facts.image.as_ref()?, &request.image);
+    // Admission may have moved the pod's image to a mirror.
+    let is_changed = present.rsplit('/').next() != image.rsplit('/').next();
+    let is_readable = RdbFormat::of_image(image)?.reads(report.rdb_format()?);
+    (is_changed && !is_readable).then(|| {
+        let message = format!(
+            "{image} cannot read the RDB format of {:?} {}, so the operator does not update the data pods; set \
+             spec.pipeline.image back to {present}, or copy the keys into a new Pipeline",
+            report.product, report.version,
+        );
+        (Reason::IncompatibleImage, message)
+    })
+}

@@ -1,0 +1,82 @@
+//! Which server is master: bootstrap, switchover requests, the Dukes' membership, role labels, restores and standbys.
+
+use self::{
+    data_loss::Order, follow::Follow, membership::Membership, seeding::Seeding,
+    switchover::Switchover,
+};
+use super::{mode::Change, situation::Situation, step::Step};
+use crate::controller::memory::Memory;
+
+pub mod data_loss;
+pub(super) mod follow;
+pub(super) mod manual_failover;
+pub mod membership;
+pub mod roles;
+pub mod seeding;
+pub mod switchover;
+
+/// The decisions about the master.
+#[derive(Debug)]
+pub(super) struct Master<'a> {
+    pub(super) follow: Follow,
+    /// The request to accept a data loss.
+    pub(super) order: Order<'a>,
+    pub(super) switchover: Switchover,
+    pub(super) seeding: Seeding,
+}
+
+impl<'a> Master<'a> {
+    pub(super) fn plan(now: &Situation<'a>, memory: &mut Memory) -> Self {
+        let follow = Follow::of(now);
+        if !now.may(Change::Master) {
+            return Self::hibernating(now, follow, memory);
+        }
+        let order = follow.order(now);
+        Self {
+            switchover: switchover::read(now, memory),
+            seeding: manual_failover::seed(now, memory, &order),
+            follow,
+            order,
+        }
+    }
+
+    /// Refuses requests, which would otherwise take effect when the group wakes.
+    fn hibernating(now: &Situation<'a>, follow: Follow, memory: &mut Memory) -> Self {
+        seeding::remember(now, memory);
+        memory.switchover = None;
+        let why = "the group is hibernated";
+        let (order, target) = (now.seen.order.as_deref(), now.seen.switchover.as_deref());
+        let order = order.map(|it| data_loss::refusal(it, why));
+        let switchover = target.map(|it| switchover::refusal(it, why));
+        Self {
+            follow,
+            order: order.map_or(Order::None, Order::Answered),
+            switchover: switchover.map_or(Switchover::None, Switchover::Answered),
+            seeding: Seeding::NotNeeded,
+        }
+    }
+
+    /// A bootstrap, or else the membership lists, which Dukes also need to recover their state from each other.
+    pub(super) fn duke_steps(&self, now: &Situation<'_>) -> Vec<Step> {
+        match &self.seeding {
+            Seeding::Steps(steps) => steps.clone(),
+            Seeding::NotNeeded | Seeding::Waiting(_) | Seeding::Undecided(_) => lists(now),
+        }
+    }
+
+    /// What the bootstrap and a restore or standby wait for.
+    pub(super) fn waiting_for(&self) -> Vec<String> {
+        let bootstrap = match &self.seeding {
+            Seeding::Waiting(why) | Seeding::Undecided(why) => Some(why),
+            Seeding::NotNeeded | Seeding::Steps(_) => None,
+        };
+        let all = bootstrap.into_iter().chain(&self.follow.waiting);
+        all.cloned().collect()
+    }
+}
+
+/// The steps that bring the Dukes' membership lists up to date.
+pub(super) fn lists(now: &Situation<'_>) -> Vec<Step> {
+    let membership = Membership::of(now).filter(|_| now.may(Change::Membership));
+    membership.map(|it| it.steps(now)).unwrap_or_default()
+}

@@ -1,0 +1,50 @@
+//! With `automaticFailover: false`, a user decides which pod replaces a failed master. Pure.
+
+use super::{
+    data_loss::Order,
+    seeding::{self, Seeding},
+};
+use crate::{
+    api::label,
+    controller::{
+        memory::Memory,
+        plan::{situation::Situation, step::Action},
+    },
+};
+
+const WHAT: &str = "the master is down and spec.automaticFailover is false";
+
+/// What a user has to do, if the Dukes could replace a failed master and wait for a request.
+pub(crate) fn awaited_request(now: &Situation<'_>) -> Option<String> {
+    let is_down = now.has_majority() && now.master_is_down() && !now.is_failing_over();
+    let is_awaited = is_down && now.remembering().any(|(_, duke)| duke.awaits_request());
+    let name = now.wanted.names.pipeline();
+    is_awaited
+        .then(|| format!("{WHAT}; to promote a replica, run kubectl pipeline switchover {name}"))
+}
+
+/// Plans the bootstrap, but asks for a decision where the Dukes wait for one, or where a bootstrap would move the master to another pod.
+pub(crate) fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seeding {
+    let seeding = seeding::seed(now, memory, order);
+    if now.wanted.lifecycle.automatic_failover || *order != Order::None {
+        return seeding;
+    }
+    let last = now.seen.status.last_master.as_ref();
+    if let Seeding::Steps(steps) = &seeding {
+        let promoted = steps.iter().find_map(|step| {
+            let Action::Promote { node, .. } = &step.action else {
+                return None;
+            };
+            Some(&now.seen.data_at(node.ip())?.facts.name)
+        });
+        if let Some(pod) = promoted.filter(|pod| last.is_some_and(|last| last.pod != **pod)) {
+            return Seeding::Undecided(format!(
+                "{WHAT}. {pod} has the newest data; to promote it, annotate the Pipeline with {}={pod}",
+                label::ACCEPT_DATA_LOSS
+            ));
+        }
+    } else if let Some(request) = awaited_request(now) {
+        return Seeding::Undecided(request);
+    }
+    seeding
+}

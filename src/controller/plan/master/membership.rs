@@ -1,0 +1,356 @@
+//! Feeds the Dukes: who the Dukes are, and which data nodes are of record. Pure.
+//!
+//! Dukes themselves see to it that no two of them lead in one epoch, however their list changes: each version of it
+//! has to be in force before they take the next one. So the newest version is told to all that lack it, and only from
+//! one that is in force another is made. Nothing is remembered here between two looks.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+};
+
+use k8s_openapi::api::apps::v1::Deployment;
+
+use crate::{
+    controller::{
+        observe::DukePod,
+        plan::{
+            situation::{Situation, majority},
+            step::{Action, Step},
+        },
+    },
+    redis_client::duke::{DukeReport, Member, Roster, Version},
+};
+
+pub(crate) mod crowd;
+mod data_nodes;
+pub mod respread;
+
+/// The lists as they should be at every Duke.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Membership {
+    /// How many Dukes must agree that the master is down.
+    pub quorum: u32,
+    /// The Dukes.
+    pub members: Vec<Member>,
+    /// The data nodes.
+    pub nodes: BTreeSet<SocketAddr>,
+}
+
+impl Membership {
+    /// The lists for this moment, or nothing while too few Dukes are known to begin.
+    #[must_use]
+    pub fn of(now: &Situation<'_>) -> Option<Self> {
+        let members = members(now);
+        let count = u32::try_from(members.len()).unwrap_or(u32::MAX);
+        let is_begun = now.newest.is_some();
+        let enough = majority(now.wanted.dukes);
+        (!now.is_following() && (is_begun || members.len() >= enough)).then(|| Self {
+            quorum: now.wanted.quorum_of(count),
+            members,
+            nodes: data_nodes::of_record(now),
+        })
+    }
+
+    /// The steps that bring every answering Duke's lists up to date.
+    #[must_use]
+    pub fn steps(&self, now: &Situation<'_>) -> Vec<Step> {
+        let mut steps = self.roster_steps(now);
+        steps.extend(self.node_list_steps(now));
+        steps
+    }
+
+    /// The same of the list of Dukes. Those who leave are told, too: they may still vote by the list before.
+    fn roster_steps(&self, now: &Situation<'_>) -> Vec<Step> {
+        let Some(newest) = now.newest else {
+            return Vec::new();
+        };
+        let lists = Lists {
+            version: &newest.version,
+            former: former(now, newest),
+            newest: roster(now, &newest.version, &newest.members),
+            next: self.next(now, newest),
+        };
+        let step = |(pod, report): (&DukePod, &DukeReport)| {
+            let roster = lists.due(report);
+            let elects = report.memory && newest.electors.contains(&report.id);
+            if roster.is_held_by(report) || !(roster.names(report) || elects) {
+                return None;
+            }
+            let (name, number) = (&pod.facts.name, roster.number);
+            let why = format!("{name} lacks version {number} of the Duke membership list");
+            let told = Action::TellRoster {
+                duke: pod.address()?,
+                roster: roster.clone(),
+            };
+            Some(Step::new(told, why))
+        };
+        now.answering().filter_map(step).collect()
+    }
+
+    /// The list of Dukes after the newest one; the same, as long as that is not in force or is as wanted.
+    ///
+    /// Nor is there a next one while too few can be told to bring it into force. Whoever took it would vote with none of those
+    /// who are out of the operator's reach, and another operator might tell these another one.
+    fn next(&self, now: &Situation<'_>, newest: &DukeReport) -> Roster {
+        let next = self.next_members(now, newest);
+        let changes = newest.members.iter().any(|one| !next.contains(one))
+            || next.len() != newest.members.len();
+        let held = roster(now, &newest.version, &newest.members);
+        let reached = now.answering().filter(|(_, report)| held.names(report));
+        if !(changes && newest.in_force) || reached.count() < majority(newest.size()) {
+            return held;
+        }
+        let version = Version {
+            number: newest.version.number.saturating_add(1),
+            ..newest.version.clone()
+        };
+        roster(now, &version, &next)
+    }
+
+    /// Who is on it; the same, while too few of those who would stay are there to tell newcomers the group's past.
+    ///
+    /// Deleted Dukes that run on, for want of a kubelet, keep the group from being seeded, and may be the only ones
+    /// who remember it: they stay until those who come in their place have learnt from them.
+    fn next_members(&self, now: &Situation<'_>, newest: &DukeReport) -> Vec<Member> {
+        let (listed, mut wanted) = (&newest.members, self.members.clone());
+        if !wanted.iter().any(|one| is_among(listed, one)) {
+            wanted.extend(lingering(now));
+        }
+        let next = successors(&wanted, listed);
+        let stays = |(_, report): &(_, &DukeReport)| next.iter().any(|one| one.id == report.id);
+        let remembering = now.remembering().filter(stays).count();
+        if remembering < tellers(next.len()).max(1) {
+            return listed.clone();
+        }
+        next
+    }
+
+    /// The same of the list of data nodes.
+    #[must_use]
+    pub fn node_list_steps(&self, now: &Situation<'_>) -> Vec<Step> {
+        if self.nodes.is_empty() {
+            return Vec::new();
+        }
+        let known = |report: &DukeReport| -> BTreeSet<SocketAddr> {
+            report.nodes.iter().map(|node| node.address).collect()
+        };
+        let reports = || now.answering().map(|(_, report)| report);
+        let newest = reports().map(|report| report.nodes_version).max();
+        let newest = newest.unwrap_or(0);
+        let is_other =
+            |report: &DukeReport| report.nodes_version == newest && known(report) != self.nodes;
+        let version = newest.saturating_add(u64::from(reports().any(is_other)));
+        let staying = now
+            .answering()
+            .filter(|(pod, report)| now.is_in_office(pod, report));
+        let lacking = staying.filter(|(_, report)| known(report) != self.nodes);
+        let step = |(pod, _): (&DukePod, &DukeReport)| {
+            let (name, count) = (&pod.facts.name, self.nodes.len());
+            let why = format!("{name} lacks the current list of {count} data pods");
+            let action = Action::TellNodes {
+                duke: pod.address()?,
+                version,
+                nodes: self.nodes.iter().copied().collect(),
+            };
+            Some(Step::new(action, why))
+        };
+        lacking.filter_map(step).collect()
+    }
+}
+
+/// The lists of Dukes that follow one another.
+struct Lists<'a> {
+    /// Of the newest.
+    version: &'a Version,
+    /// The one before the newest, as long as that is not in force.
+    former: Option<Roster>,
+    newest: Roster,
+    next: Roster,
+}
+
+impl Lists<'_> {
+    /// The one that a Duke is to be told now. Whoever belongs to the newest list and lacks it cannot take the one after
+    /// it. Nor can it take the newest without the one before, if nobody on the newest can tell that it holds it.
+    fn due(&self, report: &DukeReport) -> &Roster {
+        let place = (report.version.generation, report.version.number);
+        let lacks = |list: &&Roster| list.names(report) && place < (list.generation, list.number);
+        let former = self.former.as_ref().filter(|_| report.memory);
+        former.filter(lacks).unwrap_or_else(|| {
+            let behind = self.newest.names(report) && report.version != *self.version;
+            if behind { &self.newest } else { &self.next }
+        })
+    }
+}
+
+fn former(now: &Situation<'_>, newest: &DukeReport) -> Option<Roster> {
+    let (version, members) = newest.former.as_ref()?;
+    Some(roster(now, version, members))
+}
+
+/// The list of this version, as it is told. A version stands for names: whoever has another address by now is listed with that, or
+/// a list that is not in force yet might never be.
+fn roster(now: &Situation<'_>, version: &Version, members: &[Member]) -> Roster {
+    let count = u32::try_from(members.len()).unwrap_or(u32::MAX);
+    let present = |member: &Member| Member {
+        address: answers_at(now, &member.id).unwrap_or(member.address),
+        ..member.clone()
+    };
+    Roster {
+        generation: version.generation,
+        number: version.number,
+        quorum: now.wanted.quorum_of(count),
+        members: members.iter().map(present).collect(),
+    }
+}
+
+/// Where the Duke of this name answers, if it does.
+fn answers_at(now: &Situation<'_>, id: &str) -> Option<SocketAddr> {
+    let (pod, _) = now.answering().find(|(_, report)| report.id == id)?;
+    pod.address()
+}
+
+/// Whether all Dukes are of the present template and number.
+#[must_use]
+pub fn dukes_are_updated(now: &Situation<'_>, deployment: Option<&Deployment>) -> bool {
+    deployment.is_some_and(|live| {
+        let Some(status) = &live.status else {
+            return false;
+        };
+        let count = i32::try_from(now.wanted.dukes).ok();
+        status.observed_generation >= live.metadata.generation
+            && status.updated_replicas.or(Some(0)) == count
+            && status.replicas.or(Some(0)) == count
+    })
+}
+
+/// Whether an update may replace all Dukes at once. Either they have no election state, or they are of the first release and
+/// cannot pass it on to later Dukes. The operator then bootstraps the new Dukes with the running master.
+pub(crate) fn may_replace_all(now: &Situation<'_>) -> bool {
+    if now.wanted.dukes == 0 {
+        // The API server refuses a strategy that may replace no pod.
+        return false;
+    }
+    now.is_fresh()
+        || now.is_following()
+        || now.cannot_be_seeded()
+        || now.answering().any(|(_, duke)| duke.is_legacy())
+}
+
+/// How many Dukes there should be for the moment: on the way down one less at a time, so that the
+/// ones that stay are always a majority of those on the list.
+#[must_use]
+pub fn dukes_now(now: &Situation<'_>) -> u32 {
+    let wanted = now.wanted.dukes;
+    let lingering = u32::try_from(lingering(now).len()).unwrap_or(u32::MAX);
+    let size = now
+        .newest
+        .map_or(0, DukeReport::size)
+        .saturating_sub(lingering);
+    if size <= wanted {
+        return wanted;
+    }
+    let mut present = now
+        .answering()
+        .filter(|(pod, _)| !pod.facts.is_overdue(now.seen.time));
+    let settled = present.all(|(_, report)| is_up_to_date(now, report)) && now.has_majority();
+    // The Deployment would give up any one, since it takes all of them for alive.
+    let is_lost =
+        |pod: &DukePod| pod.facts.ready && pod.facts.is_living() && pod.answer.given().is_none();
+    size.saturating_sub(u32::from(settled && !now.seen.dukes.iter().any(is_lost)))
+}
+
+/// Whether somebody who drains a node may take a Duke away now, as far as their readiness does not tell.
+///
+/// # Errors
+/// Why not: a sentence for the budget's annotation.
+pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
+    let is_lost = |pod: &DukePod| pod.facts.is_ready_in_vain() && pod.facts.is_living();
+    if now.seen.dukes.iter().any(is_lost) {
+        return Err(
+            "a ready Duke is unreachable from the other Dukes; if this persists, delete the pod \
+             labelled out-of-sync",
+        );
+    }
+    Ok(())
+}
+
+/// The Dukes on the newest list that should be gone by now, and remember the group.
+fn lingering(now: &Situation<'_>) -> Vec<Member> {
+    let all = now
+        .remembering()
+        .filter(|(pod, report)| now.lingers(pod, report));
+    let member = |(pod, report): (&DukePod, &DukeReport)| {
+        let (id, address) = (report.id.clone(), pod.address()?);
+        Some(Member { id, address })
+    };
+    all.filter_map(member).collect()
+}
+
+/// Whether a Duke holds the newest list, and knows that it is in force.
+fn is_up_to_date(now: &Situation<'_>, report: &DukeReport) -> bool {
+    let holds = |newest: &DukeReport| report.version == newest.version;
+    report.in_force && now.newest.is_some_and(holds)
+}
+
+/// Every Duke whose id is known: from itself, or from what others hold of its address. One that does not answer stays
+/// as long as its pod is there, and one whose pod is gone until another takes its place: that it cannot be seen does
+/// not prove that it is dead, and a majority of fewer is none the safer.
+fn members(now: &Situation<'_>) -> Vec<Member> {
+    let listed = now.newest.map_or(&[][..], |newest| &newest.members);
+    let told: BTreeMap<SocketAddr, &Member> = now
+        .answering()
+        .flat_map(|(_, report)| &report.members)
+        // Its former address may be another one's by now.
+        .filter(|member| answers_at(now, &member.id).is_none())
+        .map(|member| (member.address, member))
+        .collect();
+    let dukes = now.seen.dukes.iter();
+    let staying = dukes.filter(|pod| !pod.facts.terminating);
+    let mut members: Vec<Member> = staying
+        .filter_map(|pod| {
+            let address = pod.address()?;
+            let id = match pod.answer.given() {
+                Some(report) => report.id.clone(),
+                None => told.get(&address)?.id.clone(),
+            };
+            Some(Member { id, address })
+        })
+        .collect();
+    members.sort();
+    members.dedup_by(|one, other| one.id == other.id);
+    let wanted = usize::try_from(now.wanted.dukes).unwrap_or(usize::MAX);
+    for gone in listed {
+        if members.len() < wanted.min(listed.len()) && !is_among(&members, gone) {
+            members.push(gone.clone());
+        }
+    }
+    members.sort();
+    members
+}
+
+/// Whether a Duke is one of these. It may have another address since its node was started anew.
+fn is_among(members: &[Member], duke: &Member) -> bool {
+    members.iter().any(|one| one.id == duke.id)
+}
+
+/// Those who are wanted and may be on the list after this one. Newcomers learn the group's past from a majority: no more
+/// of them come at a time than those who stay can tell. If nobody stays, nothing changes until the group is seeded.
+fn successors(wanted: &[Member], listed: &[Member]) -> Vec<Member> {
+    let stays = |one: &Member| is_among(listed, one);
+    let (mut next, new): (Vec<_>, Vec<_>) = wanted.iter().cloned().partition(stays);
+    let staying = next.len();
+    if staying == 0 {
+        return listed.to_vec();
+    }
+    let may_come = |count: &usize| tellers(*count) <= staying;
+    let most = (staying..=wanted.len()).rfind(may_come).unwrap_or(staying);
+    next.extend(new.into_iter().take(most.saturating_sub(staying)));
+    next.sort();
+    next
+}
+
+/// How many Dukes have to remember the group to tell the others, on a list of so many.
+fn tellers(listed: usize) -> usize {
+    majority(u32::try_from(listed).unwrap_or(u32::MAX)).min(listed.saturating_sub(1))
+}

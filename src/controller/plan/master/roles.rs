@@ -1,0 +1,265 @@
+//! Writes down who is master, for those that ask Kubernetes: the role labels of the pods, by which
+//! Services select the master, the replicas and the Dukes, and who is in our EndpointSlices. Pure.
+//!
+//! A pod whose processes are gone is out of the slices before anything else happens, since its
+//! address may soon be someone else's. While no Duke can be asked, what is on record stays.
+
+use std::net::SocketAddr;
+
+use crate::{
+    api::{
+        label::{ROLE_DUKE, ROLE_MASTER, ROLE_OUT_OF_SYNC, ROLE_REPLICA},
+        mover::Task,
+    },
+    controller::{
+        observe::{Answer, DataPod, DukePod, PodFacts},
+        plan::{
+            situation::Situation,
+            step::{Action, Step},
+        },
+    },
+    redis_client::{
+        duke::KnownNode,
+        node::{NodeReport, Role},
+    },
+    render::Endpoint,
+};
+
+/// Where our slices of the Service `pipeline-<NAME>` lead.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Endpoints {
+    /// The master, until Kubernetes' own slices lead there.
+    pub master: Option<Endpoint>,
+    /// The Dukes.
+    pub dukes: Vec<Endpoint>,
+    /// The data pods, for their exporters.
+    pub exporters: Vec<Endpoint>,
+}
+
+/// The pod that takes writes, as far as anybody knows.
+#[must_use]
+pub fn master_pod<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
+    if now.agreed.is_some() || now.is_following() {
+        return now.master;
+    }
+    let last = now.seen.status.last_master.as_ref()?;
+    now.seen
+        .data
+        .iter()
+        .filter(|pod| pod.facts.name == last.pod)
+        .filter(|pod| {
+            pod.address()
+                .is_some_and(|known| known.to_string() == last.address)
+        })
+        .find(|pod| !pod.facts.is_over() && !says_otherwise(pod))
+}
+
+/// The pod that is master at this moment, for people and programs that read the status; nobody
+/// while it is gone, held for dead or being replaced.
+#[must_use]
+pub fn present_master<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
+    let pod = master_pod(now).filter(|pod| !pod.facts.is_over())?;
+    let holds = if now.has_majority() {
+        !now.is_failing_over() && !now.master_is_down() && !says_otherwise(pod)
+    } else {
+        // No majority of Dukes can be asked: only the server itself can say so.
+        pod.answer
+            .given()
+            .is_some_and(|report| report.role == Role::Master)
+    };
+    holds.then_some(pod)
+}
+
+/// Whether a pod's server answers that it is no master.
+fn says_otherwise(pod: &DataPod) -> bool {
+    pod.answer
+        .given()
+        .is_some_and(|report| report.role != Role::Master)
+}
+
+/// Whether the master's pod has to leave the Service since its server was started anew. One that has made way in a planned move
+/// stays until its successor is named: its agent is about to pass clients on, and proxies that find no pod refuse them for a second.
+fn is_restarted(now: &Situation<'_>, master: &DataPod) -> bool {
+    let has_made_way = now.is_moving_master() && master.facts.role.as_deref() == Some(ROLE_MASTER);
+    says_otherwise(master) && !has_made_way
+}
+
+/// Who is behind the Service `pipeline-<NAME>`.
+#[must_use]
+pub fn endpoints(now: &Situation<'_>) -> Endpoints {
+    // A server that was started anew at the master's address takes no writes and has no data yet.
+    let master = master_pod(now)
+        .filter(|pod| !is_restarted(now, pod) && is_passed_over(now, &pod.facts))
+        .and_then(|pod| endpoint(&pod.facts));
+    let dukes = now
+        .seen
+        .dukes
+        .iter()
+        .filter(|pod| !pod.facts.is_over() && role_of_duke(now, pod) == ROLE_DUKE)
+        .filter_map(|pod| endpoint(&pod.facts))
+        .collect();
+    let exporters = now
+        .seen
+        .data
+        .iter()
+        .filter(|pod| !pod.facts.is_over())
+        .filter_map(|pod| endpoint(&pod.facts))
+        .collect();
+    Endpoints {
+        master,
+        dukes,
+        exporters,
+    }
+}
+
+/// Whether a master is ready, and Kubernetes' own slices do not lead there yet.
+///
+/// They follow the labels, of which a new master changes two. Between them the Service would lead to nobody, and for a second
+/// after it, since Kubernetes changes the slices of a Service no more often: who connects then would be refused. That holds
+/// for a pod that is being deleted, too: of two that are deleted at once one may hand over to the other.
+fn is_passed_over(now: &Situation<'_>, master: &PodFacts) -> bool {
+    master.ready && !master.is_over() && !master.is_among(&now.seen.selected)
+}
+
+fn endpoint(facts: &PodFacts) -> Option<Endpoint> {
+    Some(Endpoint {
+        pod: facts.name.clone(),
+        uid: facts.uid.clone(),
+        node: facts.node.clone(),
+        address: facts.ip?,
+        second_address: facts.second_ip,
+        ready: facts.ready,
+        terminating: facts.terminating,
+    })
+}
+
+/// The steps that make every pod's label say its role.
+#[must_use]
+pub fn label(now: &Situation<'_>) -> Vec<Step> {
+    let dukes = now.seen.dukes.iter().filter(|pod| !pod.facts.is_over());
+    let dukes = dukes
+        .map(|pod| (&pod.facts, role_of_duke(now, pod)))
+        .filter(|(facts, role)| facts.role.as_deref() != Some(role))
+        .map(|(facts, role)| step(facts, Some(role), format!("{} is {role}", facts.name)));
+    label_data(now).into_iter().chain(dukes).collect()
+}
+
+/// A Duke on a dead node stays ready for most of a minute, in which each client that is led there waits in vain.
+fn role_of_duke(now: &Situation<'_>, pod: &DukePod) -> &'static str {
+    let is_it = |member: &SocketAddr| Some(member.ip()) == pod.facts.ip;
+    let reports = now.remembering().map(|(_, report)| report);
+    let missing = reports.filter(|report| report.lost_members.iter().any(is_it));
+    let was_out = pod.facts.role.as_deref() == Some(ROLE_OUT_OF_SYNC);
+    let is_out = match pod.answer {
+        Answer::Given(_) => false,
+        // It is let in again also if no other Duke is left to speak: it may be all that clients have.
+        Answer::Missing(_) if was_out => missing.count() > 0,
+        Answer::Missing(_) => pod.facts.ready && missing.count() >= now.majority(),
+        Answer::NotAsked => was_out,
+    };
+    if is_out { ROLE_OUT_OF_SYNC } else { ROLE_DUKE }
+}
+
+/// The old master's label comes first, so that the Service of the master never leads to two.
+fn label_data(now: &Situation<'_>) -> Vec<Step> {
+    if now.is_following() {
+        return label_followers(now);
+    }
+    let Some(master) = master_pod(now) else {
+        return Vec::new();
+    };
+    let name = &master.facts.name;
+    let mut steps: Vec<Step> = now
+        .seen
+        .data
+        .iter()
+        .filter(|pod| !pod.facts.is_over() && pod.facts.uid != master.facts.uid)
+        .filter_map(|pod| Some((pod, role_beside_master(now, pod)?)))
+        .filter(|(pod, role)| pod.facts.role.as_deref() != Some(role))
+        .map(|(pod, role)| {
+            let why = format!("{name} is master, and {} is {role}", pod.facts.name);
+            step(&pod.facts, Some(role), why)
+        })
+        .collect();
+    // Nothing that may fail stands between the two labels that clients wait for.
+    steps.sort_by_key(|step| !step.action.is_foundation());
+    let is_labelled = master.facts.role.as_deref() == Some(ROLE_MASTER);
+    if is_restarted(now, master) {
+        // A server that was started anew takes no writes and may have no data until it has its role
+        // back, or another one has it.
+        let why = format!("{name} was restarted and is not master yet");
+        steps.extend(is_labelled.then(|| step(&master.facts, None, why)));
+    } else if !is_labelled {
+        let why = format!("{name} is master");
+        steps.push(step(&master.facts, Some(ROLE_MASTER), why));
+    }
+    steps
+}
+
+/// A standby's pods serve reads once they have a copy. No Service selects a pod during a restore.
+fn label_followers(now: &Situation<'_>) -> Vec<Step> {
+    let is_standby = now.followed_task() == Some(Task::Link);
+    let relabel = |pod: &DataPod| {
+        let present = pod.facts.role.as_deref();
+        let has_copy = now.keeps_up(pod) || present == Some(ROLE_REPLICA);
+        let role = (is_standby && has_copy).then_some(ROLE_REPLICA);
+        let why = format!("{} follows a source outside the group", pod.facts.name);
+        (present != role && !pod.facts.is_over()).then(|| step(&pod.facts, role, why))
+    };
+    now.seen.data.iter().filter_map(relabel).collect()
+}
+
+/// The label of a pod that is not the master's; nothing if it stays as it is.
+fn role_beside_master(now: &Situation<'_>, pod: &DataPod) -> Option<&'static str> {
+    if now.keeps_up(pod) {
+        return Some(ROLE_REPLICA);
+    }
+    // The first label is given when the first copy is complete.
+    let role = pod.facts.role.as_deref()?;
+    if pod.facts.ready && !pod.facts.terminating && is_cut_off(now, pod) {
+        return Some(ROLE_OUT_OF_SYNC);
+    }
+    (role == ROLE_MASTER || is_back_unseen(now, pod)).then_some(ROLE_REPLICA)
+}
+
+/// Whether a pod that does not keep up has lost the group, while the master has not.
+///
+/// Its readiness tells late, or never. An agent takes up to twenty seconds, one behind a cut does not hear that its master was replaced,
+/// and the pods of a dead node stay ready for most of a minute.
+fn is_cut_off(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let has_master = !now.master_is_down() && !now.is_failing_over();
+    let is_down = |node: &KnownNode| !node.up;
+    let is_lost = has_master && now.most_find(pod, is_down);
+    match &pod.answer {
+        Answer::Given(own) => is_lost || (now.says_in_sync(pod) && another_hears_more(now, own)),
+        Answer::Missing(_) => is_lost,
+        // Right after a switch only the Duke that made it is heard.
+        Answer::NotAsked => {
+            pod.facts.role.as_deref() == Some(ROLE_MASTER) && now.how_many_find(pod, is_down) > 0
+        }
+    }
+}
+
+/// Whether another replica has heard the master well after this one: then that does not just stand still.
+fn another_hears_more(now: &Situation<'_>, own: &NodeReport) -> bool {
+    let others = now.others().filter(|other| now.keeps_up(other));
+    let mut reports = others.filter_map(|other| other.answer.given());
+    // Their seconds are whole ones.
+    reports.any(|other| own.unheard_seconds.saturating_sub(other.unheard_seconds) >= 2)
+}
+
+/// Whether a pod that the operator does not reach is a replica by its readiness and by the Dukes' word.
+fn is_back_unseen(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let follows = |node: &KnownNode| node.up && node.role == ROLE_REPLICA;
+    matches!(pod.answer, Answer::Missing(_)) && pod.facts.ready && now.most_find(pod, follows)
+}
+
+fn step(facts: &PodFacts, role: Option<&'static str>, why: String) -> Step {
+    let action = Action::LabelPod {
+        name: facts.name.clone(),
+        uid: facts.uid.clone(),
+        role,
+        deposes: facts.role.as_deref() == Some(ROLE_MASTER),
+    };
+    Step::new(action, why)
+}

@@ -1,0 +1,419 @@
+//! Gives a group a master that has none and cannot get one by itself. Pure.
+//!
+//! Four cases. Either no majority of Dukes remembers the group, and none may exist behind a cut
+//! cable: they are given memory. Or the Dukes remember, but every data node was started anew at a
+//! new address, so that none of them is the node they know: they are told which one it is now. Or they
+//! miss nodes that confirmed writes, and disks that have all of these are back. Or a human has chosen.
+//! In all other cases the Dukes decide and nothing here happens. What was begun is brought to its end.
+//!
+//! `choice` says who becomes master and what is waited for; `absence` who may still be master out of
+//! sight; `evidence` whose data is newer; `record` what the status keeps for all that.
+
+use std::net::SocketAddr;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
+use self::choice::Choice;
+use super::{
+    data_loss::{self, Order},
+    membership::Membership,
+};
+use crate::{
+    api::{
+        Failover, FailoverKind, LastMaster, PipelineStatus,
+        condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
+    },
+    controller::{
+        memory::Memory,
+        observe::{DataPod, Observation},
+        plan::{
+            situation::{self, Situation, positive},
+            step::{Action, Cause, Step},
+        },
+    },
+    redis_client::{
+        duke::{KnownNode, Seed},
+        node::{Expected, NodeReport, Role},
+    },
+};
+
+pub use choice::PATIENCE;
+
+mod absence;
+mod choice;
+mod confirmed;
+mod evidence;
+mod lineage;
+pub(crate) mod promotion;
+pub(crate) mod record;
+
+/// In the reason of a seeding: what follows is lost by it.
+pub const IS_LOST: &str = "; data is lost: ";
+
+/// What is to be done about a missing master.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Seeding {
+    /// Nothing: the Dukes decide.
+    NotNeeded,
+    /// Something has to happen first; a sentence for the status.
+    Waiting(String),
+    /// A human has to choose; a sentence with the choices.
+    Undecided(String),
+    /// These steps, in this order.
+    Steps(Vec<Step>),
+}
+
+/// Decides whether the group needs a master from us, and takes the steps.
+#[must_use]
+pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seeding {
+    let has_to_choose = remember(now, memory);
+    let ordered = match order {
+        Order::Seed(pod) => Some(*pod),
+        Order::None | Order::Waiting(_) | Order::Answered(_) => None,
+    };
+    let refusal = refusal(now);
+    memory.unfit_since = refusal.map(|_| memory.unfit_since.unwrap_or(now.seen.at));
+    if ordered.is_none() && !has_to_choose {
+        let has_lasted = Memory::lasted(memory.unfit_since, now.seen.at);
+        return match refusal.filter(|_| choice::is_time_to_ask(now, has_lasted)) {
+            Some(why) => Seeding::Undecided(with_order(choice::offer(now, why), order)),
+            None => Seeding::NotNeeded,
+        };
+    }
+    let answering = now
+        .answering()
+        .filter(|(pod, _)| !pod.facts.terminating)
+        .count();
+    // Of the Dukes there are to be: those of before may be gone.
+    let majority = situation::majority(now.wanted.dukes).min(now.majority());
+    if answering < majority {
+        return Seeding::Waiting(format!(
+            "{answering} of the required {majority} Dukes respond"
+        ));
+    }
+    let Some(membership) = Membership::of(now) else {
+        return Seeding::Waiting("too few Dukes have an IP address".to_owned());
+    };
+    // Where the evidence is enough a human need not choose, and is told so when the group has its master.
+    let choice = if has_to_choose {
+        promotion::choose(now).unwrap_or_else(|| choice::choose(now, memory))
+    } else {
+        Choice::Wait(String::new())
+    };
+    match (choice, ordered) {
+        (Choice::Take { pod, why, lost }, _) => {
+            let chosen = Chosen {
+                pod,
+                why: &why,
+                lost: lost.as_deref(),
+                by_order: false,
+            };
+            Seeding::Steps(steps(now, &membership, &chosen, memory))
+        }
+        (_, Some(pod)) => {
+            let chosen = Chosen {
+                pod,
+                why: "a user chose it and accepted the data loss",
+                lost: None,
+                by_order: true,
+            };
+            Seeding::Steps(steps(now, &membership, &chosen, memory))
+        }
+        (Choice::Wait(why), None) => Seeding::Waiting(with_order(why, order)),
+        (Choice::Undecided(why), None) => Seeding::Undecided(with_order(why, order)),
+    }
+}
+
+/// Updates the timers and departures in `memory`, and returns whether the operator has to choose a master.
+pub(super) fn remember(now: &Situation<'_>, memory: &mut Memory) -> bool {
+    let has_to_choose = has_to_choose(now);
+    memory.leaderless_since = has_to_choose.then(|| memory.leaderless_since.unwrap_or(now.seen.at));
+    absence::note(now, memory);
+    record::note_departure(now, memory);
+    has_to_choose
+}
+
+/// A sentence that says what an order waits for, too.
+fn with_order(why: String, order: &Order<'_>) -> String {
+    match order {
+        Order::Waiting(waits) => format!("{waits}; {why}"),
+        Order::None | Order::Seed(_) | Order::Answered(_) => why,
+    }
+}
+
+/// The nodes whose kubelets have to be asked before it can be decided: those from which data nodes of
+/// record have vanished, when a master is missing.
+#[must_use]
+pub fn nodes_to_ask(
+    wanted: &crate::controller::plan::Requirements,
+    seen: &Observation,
+) -> Vec<String> {
+    let now = Situation::of(wanted, seen);
+    if has_to_choose(&now) {
+        absence::silent_nodes(&now)
+    } else {
+        Vec::new()
+    }
+}
+
+/// Whether the group is without anybody who could make a master.
+#[must_use]
+pub fn is_needed(now: &Situation<'_>) -> bool {
+    if now.has_majority() {
+        return is_orphaned(now) || is_half_seeded(now);
+    }
+    !now.is_following() && !now.may_have_majority()
+}
+
+/// Whether the Dukes cannot make a master, or miss witnesses of which only disks can tell.
+fn has_to_choose(now: &Situation<'_>) -> bool {
+    is_needed(now) || (refusal(now).is_some() && choice::rests_on_disks(now))
+}
+
+/// Whether a seeding has made its master, and has reached no Duke: they would never take that one.
+pub(crate) fn is_half_seeded(now: &Situation<'_>) -> bool {
+    let status = &now.seen.status;
+    let last = status.last_master.as_ref();
+    let address = last.and_then(|last| last.address.parse::<SocketAddr>().ok());
+    let chosen = address.and_then(|at| now.seen.data_at(at.ip())?.answer.given());
+    let mut reports = now.answering();
+    reports.all(|(_, report)| report.generation < positive(status.seed_generation))
+        && chosen.is_some_and(|report| report.role == Role::Master)
+        && (!now.master_answers() || now.master_is_down())
+}
+
+/// Why a majority of Dukes that holds the master for lost makes nobody master, in their words: whoever
+/// is left may have less than a master that can come back.
+fn refusal<'s>(now: &Situation<'s>) -> Option<&'s str> {
+    let is_stuck = now.has_majority() && now.master_is_down() && !now.is_replacing_master();
+    now.remembering()
+        .map(|(_, report)| report.reason.as_str())
+        .find(|reason| is_stuck && !reason.is_empty())
+}
+
+/// Whether the Dukes know a master that no longer exists, and nobody who could take its place.
+///
+/// Where the master they know is at its old address they promote it again by themselves, as they
+/// do with any replica that still has a role.
+fn is_orphaned(now: &Situation<'_>) -> bool {
+    let is_refused = refusal(now).is_some();
+    let is_unfit = |report: &NodeReport| is_unfit_to_lead(report, is_refused);
+    let blank = |pod: &DataPod| pod.answer.given().is_none_or(is_unfit);
+    let answers = |node: &&KnownNode| {
+        let pod = now.seen.data_at(node.address.ip());
+        pod.is_some_and(|pod| pod.answer.given().is_some())
+    };
+    let anyone_lives = now.answering().any(|(_, report)| {
+        let mut unseen = report.nodes.iter().filter(|node| !answers(node));
+        report.memory && unseen.any(KnownNode::has_lineage)
+    });
+    !now.seen.data.is_empty()
+        && now.master.is_none()
+        && now
+            .seen
+            .data
+            .iter()
+            .filter(|pod| !pod.facts.is_over())
+            .all(blank)
+        && now.seen.data.iter().any(|pod| pod.answer.given().is_some())
+        && !anyone_lives
+}
+
+/// Whether a server has nothing that Dukes go by: it follows nobody, or somebody from whom it never got anything.
+///
+/// Where they say that nobody is fit (`is_refused`) it is enough that it has no place in a stream, as after a copy that was broken off, or
+/// has never been in touch, like one that has read its disk and was pointed at a master in its last seconds.
+fn is_unfit_to_lead(report: &NodeReport, is_refused: bool) -> bool {
+    let is_served = match (report.was_in_touch, report.has_place()) {
+        (true, true) => true,
+        (false, false) => false,
+        (true, false) | (false, true) => !is_refused,
+    };
+    let may_lead = report.role == Role::Master || is_served || evidence::is_syncing(report);
+    report.is_blank() || !may_lead
+}
+
+/// Who was chosen, and how.
+struct Chosen<'a> {
+    pod: &'a DataPod,
+    why: &'a str,
+    /// What the group loses by it.
+    lost: Option<&'a str>,
+    by_order: bool,
+}
+
+impl Chosen<'_> {
+    /// The order to become master, unless it is one. It holds only for what was chosen.
+    fn promotion(&self, now: &Situation<'_>, node: SocketAddr) -> Option<Action> {
+        let report = self.pod.answer.given()?;
+        if report.role == Role::Master {
+            return None;
+        }
+        let expected = Expected {
+            run_id: report.run_id.clone(),
+            history: report.history.id.clone(),
+            offset: report.offset,
+            may_be_linked: self.by_order || absence::has_dead_link(now, report),
+        };
+        Some(Action::Promote { node, expected })
+    }
+}
+
+/// Record, promote, tell, seed: in this order, so that a crash anywhere leaves something that the
+/// next pass can go on from.
+fn steps(
+    now: &Situation<'_>,
+    membership: &Membership,
+    chosen: &Chosen<'_>,
+    memory: &mut Memory,
+) -> Vec<Step> {
+    let (Some(node), Some(resource_version)) =
+        (chosen.pod.address(), now.seen.resource_version.clone())
+    else {
+        return Vec::new();
+    };
+    let (name, why) = (&chosen.pod.facts.name, chosen.why);
+    let mut steps = Vec::new();
+    let begun = begun(now, chosen.pod, node);
+    // A generation is that of one list of Dukes: two could elect apart.
+    let begun = begun.filter(|seed| memory.is_seeding(seed.generation, &membership.members));
+    let seed = begun.unwrap_or_else(|| {
+        let generation = now.generation().saturating_add(1);
+        let epoch = now.epoch().saturating_add(1);
+        let seed = Seed {
+            generation,
+            master: node,
+            epoch,
+        };
+        let status = Box::new(recorded(now, chosen, &seed));
+        let action = Action::RecordSeed {
+            status,
+            resource_version,
+        };
+        let lost = chosen.lost.map(|lost| format!("{IS_LOST}{lost}"));
+        let lost = lost.unwrap_or_default();
+        let cause = chosen.lost.map_or(Cause::Routine, |_| Cause::DataLoss);
+        let occasion = if now.is_fresh() {
+            "the group is new"
+        } else if now.stage().is_some() {
+            "the group has stopped following its source"
+        } else {
+            "the Dukes cannot elect a master"
+        };
+        let why = format!("{occasion}, so the operator selected {name}: {why}{lost}");
+        steps.push(Step::new(action, why).caused_by(cause));
+        seed
+    });
+    if let Some(promotion) = chosen.promotion(now, node) {
+        steps.push(Step::new(
+            promotion,
+            format!("the operator selected {name}: {why}"),
+        ));
+    }
+    memory.seeding = Some((seed.generation, membership.members.clone()));
+    let mut told = membership.clone();
+    told.nodes.insert(node);
+    steps.extend(told.node_list_steps(now));
+    for (pod, _) in now.answering().filter(|(pod, _)| !pod.facts.terminating) {
+        if let Some(duke) = pod.address() {
+            let why = format!("bootstrapping {} with {name} as master", pod.facts.name);
+            let action = Action::SeedDuke {
+                duke,
+                seed,
+                quorum: membership.quorum,
+                members: membership.members.clone(),
+            };
+            steps.push(Step::new(action, why));
+        }
+    }
+    steps.extend(promotion::label_master(now, chosen.pod));
+    steps
+}
+
+/// A seeding of this very node that was recorded and then interrupted before anyone else's.
+fn begun(now: &Situation<'_>, chosen: &DataPod, node: SocketAddr) -> Option<Seed> {
+    let status = &now.seen.status;
+    let generation = positive(status.seed_generation);
+    let epoch = positive(status.epoch);
+    let same = status
+        .last_master
+        .as_ref()
+        .is_some_and(|last| last.pod == chosen.facts.name && last.address == node.to_string());
+    let superseded = now.answering().any(|(_, report)| {
+        let known = (report.generation, report.current_epoch);
+        report.generation > generation
+            || (report.memory && known == (generation, epoch) && report.master != Some(node))
+            || report.current_epoch > epoch
+    });
+    let is_begun = is_marked(now) && same && generation > 0 && epoch > 0 && !superseded;
+    is_begun.then_some(Seed {
+        generation,
+        master: node,
+        epoch,
+    })
+}
+
+/// Whether the status says that a seeding has begun and is not over.
+fn is_marked(now: &Situation<'_>) -> bool {
+    now.seen.status.conditions.iter().any(|known| {
+        known.type_ == ConditionType::MasterAvailable.as_str()
+            && known.reason == Reason::Seeding.as_str()
+    })
+}
+
+/// The status that begins a seeding. Who was chosen is of record from now on: it may be master the
+/// moment after.
+fn recorded(now: &Situation<'_>, chosen: &Chosen<'_>, seed: &Seed) -> PipelineStatus {
+    let name = &chosen.pod.facts.name;
+    let mut status = now.seen.status.clone();
+    status.seed_generation = i64::try_from(seed.generation).ok();
+    status.epoch = i64::try_from(seed.epoch).ok();
+    let master = LastMaster {
+        pod: name.clone(),
+        address: seed.master.to_string(),
+    };
+    if status.last_master.as_ref() != Some(&master) {
+        let former = status.last_master.take();
+        status.add_failover(Failover {
+            epoch: i64::try_from(seed.epoch).unwrap_or(i64::MAX),
+            from: former.map_or_else(String::new, |former| former.pod),
+            to: name.clone(),
+            kind: FailoverKind::Seeding,
+            cause: chosen.why.to_owned(),
+            time: Time(now.seen.time),
+            evidence: None,
+            timings: None,
+            discarded_bytes: None,
+        });
+    }
+    status.last_master = Some(master);
+    if let Some(node) = record::node(now, chosen.pod, true) {
+        status.data_nodes.retain(|known| known.pod != node.pod);
+        status.data_nodes.push(node);
+        status
+            .data_nodes
+            .sort_by(|one, other| one.pod.cmp(&other.pod));
+    }
+    let is_empty = chosen
+        .pod
+        .answer
+        .given()
+        .is_some_and(|report| report.keys == 0);
+    if is_empty && status.had_data.is_some() {
+        status.had_data = Some(false);
+    }
+    let mut verdicts = vec![Verdict {
+        kind: ConditionType::MasterAvailable,
+        truth: ConditionStatus::False,
+        reason: Reason::Seeding,
+        message: format!("the operator is promoting {name}"),
+    }];
+    verdicts.extend(chosen.lost.map(|what| data_loss::lost(what, name)));
+    condition::merge(
+        &mut status.conditions,
+        &verdicts,
+        now.seen.spec_generation,
+        now.seen.time,
+    );
+    status
+}

@@ -1,0 +1,396 @@
+//! Which data node becomes master of a group without one. Pure.
+//!
+//! The rows are tried in this order; the first that applies decides.
+//!
+//! | what is seen | what is done |
+//! |---|---|
+//! | a replica is in touch with a master that cannot be asked ([`absence::has_dead_link`] says when it errs) | wait: that master lives |
+//! | a data node of record may live out of sight ([`super::absence`]) | wait |
+//! | somebody is master already | it stays, unless another has newer data |
+//! | but the status knows of a later one ([`Candidate::is_deposed`]) | it stays only after the waits below, and if it has the most |
+//! | or writes are confirmed, and too few follow it for that | the same |
+//! | too few pods are left to be sure of confirmed writes ([`super::confirmed`]), but a log of all of them | its pod |
+//! | a replica was in sync until the master was lost, nobody has more | it; others of its kind that do not answer are given [`PATIENCE`] |
+//! | a pod that may hold data is loading it, or can still come | wait |
+//! | too few pods are left to be sure of confirmed writes | wait |
+//! | one node has more than each of the others ([`super::evidence`]) | it |
+//! | nobody has anything | the last master's pod, or the first |
+//! | nodes cannot be compared | a human chooses |
+//!
+//! What was waited for longer than [`PATIENCE`] is put before a human, too, with the choices: the
+//! group goes on by itself as soon as what it waits for is there.
+
+use std::{cmp::Reverse, net::IpAddr, time::Duration};
+
+use super::{
+    absence, confirmed,
+    evidence::{self, Candidate, Provenance, is_last_master},
+};
+use crate::{
+    controller::{
+        memory::Memory,
+        observe::{Answer, DataPod, MainContainer},
+        plan::situation::Situation,
+    },
+    redis_client::{Error, node::Role},
+};
+
+mod serving;
+
+/// How long something that may come by itself is waited for before a human is asked, or before a
+/// replica that was in sync is taken although another one does not answer.
+pub const PATIENCE: Duration = Duration::from_secs(12);
+
+/// How long pods may take to start before a user is asked to choose without them. Attaching a volume
+/// or pulling an image can take minutes.
+const START_LIMIT: Duration = Duration::from_mins(5);
+
+/// Who becomes master.
+#[derive(Debug)]
+pub(super) enum Choice<'a> {
+    /// This one.
+    Take {
+        pod: &'a DataPod,
+        why: String,
+        /// What is lost by it, if the group may have had more.
+        lost: Option<String>,
+    },
+    /// Nobody yet; a sentence.
+    Wait(String),
+    /// Nobody, before a human has chosen; a sentence with the choices.
+    Undecided(String),
+}
+
+/// A pod that may hold data and cannot be compared yet.
+struct Pending {
+    why: String,
+    /// It is on its way, and says so.
+    is_loading: bool,
+}
+
+/// Chooses.
+pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
+    let candidates = candidates(now);
+    let wait = |why: String| wait(now, memory, &candidates, why);
+    if let Some(why) = living_master(now).or_else(|| absence::doubt(now, memory)) {
+        return wait(why);
+    }
+    if candidates
+        .iter()
+        .any(|candidate| candidate.report.role == Role::Master)
+    {
+        return serving::choose(now, memory, &candidates);
+    }
+    let best = best(now, &candidates);
+    let doubt = confirmed::doubt(now, &candidates, best.unwrap_or_default());
+    if doubt.is_some()
+        && let Some(log) = confirmed::complete_log(now, &candidates)
+    {
+        // Nothing is lost with whoever the status has for the last master: it may not have heard of this one.
+        return Choice::Take {
+            pod: log.pod,
+            why: "its AOF contains all confirmed writes".to_owned(),
+            lost: None,
+        };
+    }
+    if let Ok(Some(best)) = best
+        && best.provenance == Provenance::InTouch
+        && doubt.is_none()
+        // Who missed the master's end has missed its last writes, too.
+        && !absence::has_dead_link(now, best.report)
+    {
+        let has_lasted = Memory::lasted(memory.leaderless_since, now.seen.at);
+        return match silent_equal(now).filter(|_| has_lasted < PATIENCE) {
+            Some(name) => Choice::Wait(format!("{name} may have newer data and does not respond")),
+            None => take(now, best),
+        };
+    }
+    if let Some(waiting) = wait_for_more(now, memory, &candidates, doubt) {
+        return waiting;
+    }
+    match best {
+        Ok(Some(best)) => take(now, best),
+        Ok(None) => Choice::Wait("no data pod responds yet".to_owned()),
+        Err(why) => Choice::Undecided(with_choices(why, &candidates)),
+    }
+}
+
+/// Whether too few servers have run on to be sure of confirmed writes, and disks make up for it: those of pods that were stopped in
+/// good order, or the last master's with a log of all of them.
+pub(super) fn rests_on_disks(now: &Situation<'_>) -> bool {
+    let candidates = candidates(now);
+    let best = best(now, &candidates).unwrap_or_default();
+    if confirmed::doubt(now, &candidates, best).is_some() {
+        return confirmed::complete_log(now, &candidates).is_some();
+    }
+    best.is_some_and(Candidate::has_data) && !confirmed::are_enough_in_touch(now, &candidates)
+}
+
+/// Why nobody is chosen, with the choices that a human has.
+pub(super) fn offer(now: &Situation<'_>, why: &str) -> String {
+    with_choices(why, &candidates(now))
+}
+
+fn candidates<'a>(now: &Situation<'a>) -> Vec<Candidate<'a>> {
+    let pods = now.seen.data.iter().filter(|pod| !pod.facts.is_over());
+    pods.filter_map(|pod| Candidate::of(now, pod)).collect()
+}
+
+/// Whether to offer `accept-data-loss` after waiting for so long. It is not offered while a data pod
+/// is starting or stopping normally: the group is likely to recover without a loss.
+pub(super) fn is_time_to_ask(now: &Situation<'_>, waited: Duration) -> bool {
+    let pods = || now.seen.data.iter().filter(|pod| !pod.facts.is_over());
+    let is_stopping =
+        |pod: &DataPod| pod.facts.gone_by.is_some() && !pod.facts.is_overdue(now.seen.time);
+    let mut claimed = now.seen.claims.range(..now.holders_end());
+    let lacks_pod = claimed.any(|(ordinal, _)| pods().all(|pod| pod.ordinal != *ordinal));
+    let patience = if lacks_pod || pods().any(is_starting) {
+        START_LIMIT
+    } else {
+        PATIENCE
+    };
+    waited >= patience && !pods().any(is_stopping)
+}
+
+fn is_starting(pod: &DataPod) -> bool {
+    if let Some(report) = pod.answer.given() {
+        return report.loading;
+    }
+    let facts = &pod.facts;
+    // A pod gets its role label once its server is in sync.
+    let is_new = facts.main == MainContainer::NeverRan || (!facts.ready && facts.role.is_none());
+    is_new && !facts.terminating && (facts.trouble.is_none() || facts.claim_awaited_since.is_some())
+}
+
+/// Keeps waiting, and also offers the choices to a user once that takes too long.
+fn wait<'a>(
+    now: &Situation<'_>,
+    memory: &Memory,
+    candidates: &[Candidate<'_>],
+    why: String,
+) -> Choice<'a> {
+    let has_lasted = Memory::lasted(memory.leaderless_since, now.seen.at);
+    if !is_time_to_ask(now, has_lasted) || candidates.is_empty() {
+        return Choice::Wait(why);
+    }
+    Choice::Undecided(with_choices(&why, candidates))
+}
+
+/// Waits for pods that may hold data and can still come, and then while there is a `doubt` about confirmed writes.
+fn wait_for_more<'a>(
+    now: &Situation<'_>,
+    memory: &Memory,
+    candidates: &[Candidate<'_>],
+    doubt: Option<String>,
+) -> Option<Choice<'a>> {
+    let pending = pending(now);
+    if let Some(loading) = pending.iter().find(|pending| pending.is_loading) {
+        return Some(Choice::Wait(loading.why.clone()));
+    }
+    let why = pending
+        .first()
+        .map(|pending| pending.why.clone())
+        .or(doubt)?;
+    Some(wait(now, memory, candidates, why))
+}
+
+fn with_choices(why: &str, candidates: &[Candidate<'_>]) -> String {
+    let choices: Vec<String> = candidates.iter().map(Candidate::describe).collect();
+    format!(
+        "{why}. To promote one pod and permanently lose the writes that it lacks, annotate \
+         the Pipeline with kubernetes.lol/accept-data-loss=<pod>: {}",
+        choices.join("; ")
+    )
+}
+
+/// A master that lives, because a replica is in touch with it or copies from it, and that does not
+/// answer us.
+fn living_master(now: &Situation<'_>) -> Option<String> {
+    now.seen.data.iter().find_map(|pod| {
+        let report = pod.answer.given()?;
+        let Role::Replica {
+            host,
+            port,
+            link_up,
+            syncing,
+        } = &report.role
+        else {
+            return None;
+        };
+        let answers = |ip: IpAddr| {
+            let followed = now.seen.data_at(ip);
+            followed.is_some_and(|followed| followed.answer.given().is_some())
+        };
+        let is_known = host.parse().is_ok_and(answers);
+        let is_linked = *link_up && !absence::has_dead_link(now, report);
+        ((is_linked || *syncing) && !report.is_blank() && !is_known).then(|| {
+            let name = &pod.facts.name;
+            format!(
+                "{name} is replicating from a master at {host}:{port} that the operator cannot reach"
+            )
+        })
+    })
+}
+
+/// The one that has at least as much as each of the others; nobody if nobody answers.
+fn best<'c, 'a>(
+    now: &Situation<'_>,
+    candidates: &'c [Candidate<'a>],
+) -> Result<Option<&'c Candidate<'a>>, &'static str> {
+    let has_most =
+        |one: &&Candidate<'a>| candidates.iter().all(|other| one.covers(other, candidates));
+    let best = candidates.iter().filter(has_most).max_by_key(|candidate| {
+        let is_last = is_last_master(now, candidate.pod);
+        (
+            !absence::has_dead_link(now, candidate.report),
+            is_last,
+            candidate.report.keys,
+            Reverse(candidate.pod.ordinal),
+        )
+    });
+    if best.is_none() && !candidates.is_empty() {
+        return Err("the servers' data cannot be compared because their replication IDs differ");
+    }
+    Ok(best)
+}
+
+/// A pod that was in sync as well, lives, and does not answer: it may have received more.
+fn silent_equal<'s>(now: &Situation<'s>) -> Option<&'s str> {
+    let was_in_sync = |pod: &&DataPod| {
+        let recorded = &now.seen.status.data_nodes;
+        recorded
+            .iter()
+            .any(|node| node.uid == pod.facts.uid && node.in_sync)
+    };
+    now.seen
+        .data
+        .iter()
+        .filter(|pod| {
+            pod.facts.is_living()
+                && pod.facts.main == MainContainer::Running
+                && pod.answer.given().is_none()
+        })
+        .find(was_in_sync)
+        .map(|pod| pod.facts.name.as_str())
+}
+
+/// Pods that may hold data, cannot be compared yet, and can still come.
+fn pending(now: &Situation<'_>) -> Vec<Pending> {
+    let mut pending: Vec<Pending> = now
+        .seen
+        .data
+        .iter()
+        .filter(|pod| !pod.facts.is_over() && pod.ordinal < now.holders_end())
+        .filter_map(|pod| pending_pod(now, pod))
+        .collect();
+    // One that has ended is replaced, however long it is still listed.
+    let pods = || now.seen.data.iter().filter(|pod| !pod.facts.is_over());
+    let exists = |ordinal: u16| pods().any(|pod| pod.ordinal == ordinal);
+    let unborn = now
+        .seen
+        .claims
+        .keys()
+        .filter(|ordinal| **ordinal < now.holders_end() && !exists(**ordinal))
+        .filter(|ordinal| claim_may_hold_data(now, **ordinal));
+    pending.extend(unborn.map(|ordinal| Pending {
+        why: format!(
+            "{} does not exist yet, and its volume may hold data",
+            now.wanted.names.pod(*ordinal)
+        ),
+        is_loading: false,
+    }));
+    pending
+}
+
+fn pending_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Pending> {
+    let name = &pod.facts.name;
+    if let Some(report) = pod.answer.given() {
+        let is_stopping = pod.facts.terminating && !pod.facts.is_overdue(now.seen.time);
+        let why = if report.loading {
+            format!("{name} is still loading its data")
+        } else if evidence::is_syncing(report) {
+            format!("{name} is performing a full sync")
+        } else if is_stopping && claim_may_hold_data(now, pod.ordinal) {
+            format!("{name} is being deleted, and its replacement will reuse its volume")
+        } else if matches!(pod.lineage, Answer::Missing(Error::Unreachable { .. })) {
+            format!("the agent of {name} has not reported its replication history yet")
+        } else {
+            return None;
+        };
+        let is_loading = report.loading;
+        return Some(Pending { why, is_loading });
+    }
+    let is_of_record = |uid: &str| {
+        let recorded = &now.seen.status.data_nodes;
+        recorded.iter().any(|node| node.uid == uid)
+    };
+    let is_claimed = pod.facts.claim.is_some();
+    let may_hold_data = if is_claimed {
+        claim_may_hold_data(now, pod.ordinal)
+    } else {
+        let ran = pod.facts.main != MainContainer::NeverRan;
+        is_of_record(&pod.facts.uid) || (ran && is_unrecorded(now))
+    };
+    let returns = is_claimed || !pod.facts.terminating;
+    (may_hold_data && returns).then(|| {
+        let trouble = pod.facts.trouble.as_deref();
+        let trouble = trouble.unwrap_or("no cause is reported");
+        Pending {
+            why: format!("{name} may hold data and does not respond yet: {trouble}"),
+            is_loading: false,
+        }
+    })
+}
+
+/// Whether a pod's volume may hold data of the group: it is of record, or older than the Pipeline, or
+/// was put there by somebody.
+fn claim_may_hold_data(now: &Situation<'_>, ordinal: u16) -> bool {
+    let Some(claim) = now.seen.claims.get(&ordinal) else {
+        return false;
+    };
+    let recorded = &now.seen.status.data_nodes;
+    let is_of_record = recorded
+        .iter()
+        .any(|node| node.claim.as_ref() == Some(&claim.uid));
+    claim.inherited || is_of_record || is_unrecorded(now)
+}
+
+/// A group with a past of which nobody wrote down who has its data.
+fn is_unrecorded(now: &Situation<'_>) -> bool {
+    now.seen.status.data_nodes.is_empty() && !now.is_fresh()
+}
+
+fn take<'a>(now: &Situation<'a>, best: &Candidate<'a>) -> Choice<'a> {
+    let (keys, name) = (best.report.keys, &best.pod.facts.name);
+    let had_data = now.seen.status.had_data == Some(true);
+    let former = now.seen.status.last_master.as_ref();
+    let former = former.map_or("the last master", |last| last.pod.as_str());
+    let is_last = evidence::is_last_masters_storage(now, best.pod);
+    let last_has_data = now.seen.data.iter().any(|pod| {
+        evidence::is_last_masters_storage(now, pod)
+            && Candidate::of(now, pod).is_some_and(|one| one.has_data())
+    });
+    let (why, lost) = match best.provenance {
+        Provenance::Empty => (
+            "all data pods are empty".to_owned(),
+            Some("every server is empty, and no volume that may hold data remains".to_owned()),
+        ),
+        Provenance::InTouch => ("it is the most up-to-date replica of the lost master".to_owned(), None),
+        Provenance::LastMaster => ("it was the last master".to_owned(), None),
+        Provenance::Master => ("it is already master".to_owned(), None),
+        Provenance::Kept => (
+            format!("it has the newest remaining data ({keys} keys)"),
+            (!is_last && !last_has_data).then(|| {
+                format!(
+                    "{former} and its data are gone; {name} recovered {keys} keys from its own disk and \
+                     lacks later writes"
+                )
+            }),
+        ),
+    };
+    Choice::Take {
+        pod: best.pod,
+        why,
+        lost: lost.filter(|_| had_data),
+    }
+}

@@ -1,0 +1,240 @@
+//! What the status keeps for the day on which nobody remembers the group: its data nodes, the names
+//! of its histories, and whether it had data. Pure.
+//!
+//! Written only while the Dukes agree on a master and its server says that it is one, so that the
+//! last record is of the last moment at which all was known. Nothing in it changes while nothing
+//! happens: no offsets, no times.
+
+use crate::{
+    api::{DataNode, Durability, PipelineStatus},
+    controller::{
+        memory::{Departure, Memory},
+        observe::DataPod,
+        plan::{
+            master::data_loss::began_empty, pods::disruption::those_who_stay_hold,
+            situation::Situation,
+        },
+    },
+    redis_client::{history::History, node::NodeReport},
+};
+
+/// How many histories are kept: older data than that is of no known age.
+const HISTORIES: usize = 8;
+
+/// Keeps in mind how far those who stay have to get before those who have left count no more.
+pub(super) fn note_departure(now: &Situation<'_>, memory: &mut Memory) {
+    let recorded = now.seen.status.data_nodes.iter();
+    let gone = recorded.filter(|node| now.wanted.durability.is_confirmed() && has_left(now, node));
+    let pods: Vec<String> = gone.map(|node| node.uid.clone()).collect();
+    let master = now.master.and_then(|pod| pod.answer.given());
+    let Some(master) = master.filter(|_| !pods.is_empty() && now.master_answers()) else {
+        memory.departure = None;
+        return;
+    };
+    let (history, offset) = (master.history.id.clone(), master.offset);
+    let known = memory.departure.take();
+    let known = known.filter(|known| known.pods == pods && known.history == history);
+    memory.departure = Some(known.unwrap_or(Departure {
+        pods,
+        history,
+        offset,
+    }));
+}
+
+fn has_left(now: &Situation<'_>, node: &DataNode) -> bool {
+    let ordinal = now.wanted.names.ordinal(&node.pod);
+    let is_there = now.seen.data.iter().any(|pod| pod.facts.uid == node.uid);
+    !is_there && ordinal.is_none_or(|ordinal| ordinal >= now.holders_end())
+}
+
+/// Whether one who stays has yet to get what those who have left may have confirmed: a link that is up may lag by seconds.
+fn is_anybody_behind(now: &Situation<'_>, departure: &Departure) -> bool {
+    let has_it =
+        |it: &NodeReport| it.history.id == departure.history && it.offset >= departure.offset;
+    let mut staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
+    staying.any(|pod| !pod.answer.given().is_some_and(has_it))
+}
+
+/// Brings the record up to date.
+pub(in crate::controller::plan) fn keep(
+    status: &mut PipelineStatus,
+    now: &Situation<'_>,
+    memory: &Memory,
+) {
+    let Some(master) = now
+        .master
+        .filter(|_| now.has_majority() && now.master_answers())
+    else {
+        return;
+    };
+    note_durability(status, now, master);
+    // Who does not answer was seen last some other time, and is of record as it was then.
+    for pod in now
+        .seen
+        .data
+        .iter()
+        .filter(|pod| pod.answer.given().is_some())
+    {
+        let is_master = pod.facts.uid == master.facts.uid;
+        let in_sync = is_master || now.says_in_sync(pod);
+        note_node(status, now, pod, in_sync);
+        note_caught_up(status, now, pod);
+    }
+    if let Some(report) = master.answer.given() {
+        note_silent(status, now, report);
+    }
+    // Who has left counts until all who stay have what it had: clients may have been told that it has their writes.
+    let departure = memory.departure.as_ref();
+    let is_missed =
+        those_who_stay_hold(now).is_err() || departure.is_some_and(|it| is_anybody_behind(now, it));
+    status
+        .data_nodes
+        .retain(|node| !has_left(now, node) || is_missed);
+    if let Some(report) = master.answer.given() {
+        note_history(&mut status.histories, &report.history);
+        if report.keys > 0 || began_empty(now).is_some() {
+            status.had_data = Some(report.keys > 0);
+        }
+    }
+}
+
+/// Who does not answer, and does not follow the master either, lacks what that writes from now on.
+fn note_silent(status: &mut PipelineStatus, now: &Situation<'_>, master: &NodeReport) {
+    let silent = now
+        .seen
+        .data
+        .iter()
+        .filter(|pod| pod.answer.given().is_none());
+    for pod in silent {
+        let ip = pod.facts.ip.map(|ip| ip.to_string());
+        let mut followers = master.followers.iter();
+        let follows = followers.any(|one| one.online && Some(&one.ip) == ip.as_ref());
+        let node = status
+            .data_nodes
+            .iter_mut()
+            .find(|node| node.uid == pod.facts.uid);
+        if let Some(node) = node {
+            node.in_sync &= follows;
+        }
+    }
+}
+
+/// A pod is of record once it has been in sync, and until another of its name has.
+fn note_node(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod, in_sync: bool) {
+    let known = status
+        .data_nodes
+        .iter_mut()
+        .find(|node| node.pod == pod.facts.name);
+    match known {
+        Some(known) if known.uid == pod.facts.uid || in_sync => {
+            // Where a server listens is known only while it is there; then it does not change.
+            if let Some(node) = node(now, pod, in_sync) {
+                *known = node;
+            } else {
+                known.in_sync = in_sync;
+            }
+        }
+        None if in_sync => {
+            status.data_nodes.extend(node(now, pod, in_sync));
+            status
+                .data_nodes
+                .sort_by(|one, other| one.pod.cmp(&other.pod));
+        }
+        Some(_) | None => {}
+    }
+}
+
+/// What the master's log is worth, whatever the spec says when it is needed.
+fn note_durability(status: &mut PipelineStatus, now: &Situation<'_>, master: &DataPod) {
+    let durability = now.durability();
+    let said = master
+        .answer
+        .given()
+        .and_then(|it| it.config.get("appendfsync"));
+    let last = said.cloned().or_else(|| status.append_fsync.take());
+    status.append_fsync = last.filter(|_| durability == Durability::AckedDurable);
+    status.durability = Some(durability);
+}
+
+/// A link is up a moment before the replica has caught up. The Dukes see when it has.
+fn note_caught_up(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod) {
+    let mut recorded = status.data_nodes.iter_mut();
+    let Some(node) = recorded.find(|node| node.uid == pod.facts.uid && is_awaited(now, node))
+    else {
+        return;
+    };
+    let mut known = now.agreeing_reports().flat_map(|duke| &duke.nodes);
+    if known.any(|known| known.caught_up == node.run_id) {
+        node.caught_up.clone_from(&node.run_id);
+    }
+}
+
+/// Whether the record has yet to say that a node's process has caught up, which it is about to.
+pub(in crate::controller::plan) fn is_awaited(now: &Situation<'_>, node: &DataNode) -> bool {
+    let is_other = node.run_id.is_some() && node.caught_up != node.run_id;
+    now.wanted.durability.is_confirmed() && node.in_sync && is_other
+}
+
+/// A pod as the record holds it; nothing for one that has no address or node yet.
+pub(super) fn node(now: &Situation<'_>, pod: &DataPod, in_sync: bool) -> Option<DataNode> {
+    let claim = now
+        .seen
+        .claims
+        .get(&pod.ordinal)
+        .filter(|claim| pod.facts.claim.as_ref() == Some(&claim.name));
+    let mut recorded = now.seen.status.data_nodes.iter();
+    let before = recorded.find(|node| node.pod == pod.facts.name);
+    Some(DataNode {
+        pod: pod.facts.name.clone(),
+        uid: pod.facts.uid.clone(),
+        node: pod.facts.node.clone()?,
+        address: pod.address()?.to_string(),
+        claim: claim.map(|claim| claim.uid.clone()),
+        run_id: pod.answer.given().map(|report| report.run_id.clone()),
+        caught_up: before.and_then(|node| node.caught_up.clone()),
+        in_sync,
+    })
+}
+
+/// The newest history comes first. One that was missed in between is put where it belongs.
+fn note_history(histories: &mut Vec<String>, present: &History) {
+    if present.id.is_empty() || histories.first() == Some(&present.id) {
+        return;
+    }
+    histories.retain(|known| *known != present.id);
+    let is_missed = !present.before.is_empty() && !histories.contains(&present.before);
+    if is_missed {
+        histories.insert(0, present.before.clone());
+    }
+    histories.insert(0, present.id.clone());
+    histories.truncate(HISTORIES);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn after(known: &[&str], id: &str, before: &str) -> Vec<String> {
+        let mut histories: Vec<String> = known.iter().map(|one| (*one).to_owned()).collect();
+        let present = History {
+            id: id.to_owned(),
+            before: before.to_owned(),
+            left: 0,
+        };
+        note_history(&mut histories, &present);
+        histories
+    }
+
+    #[test]
+    fn the_newest_history_comes_first_and_a_missed_one_behind_it() {
+        assert_eq!(after(&[], "a", ""), ["a"]);
+        assert_eq!(after(&["a"], "a", ""), ["a"]);
+        assert_eq!(after(&["a"], "b", "a"), ["b", "a"]);
+        assert_eq!(after(&["a"], "c", "b"), ["c", "b", "a"]);
+        assert_eq!(after(&["b", "a"], "x", ""), ["x", "b", "a"]);
+        assert_eq!(after(&["b", "a"], "a", ""), ["a", "b"]);
+        let many: Vec<String> = (0..HISTORIES).map(|n| n.to_string()).collect();
+        let many: Vec<&str> = many.iter().map(String::as_str).collect();
+        assert_eq!(after(&many, "z", "").len(), HISTORIES);
+    }
+}

@@ -1,0 +1,190 @@
+//! What a human orders by the annotation `kubernetes.lol/switchover-to: <pod>`, and the answer. Pure.
+//!
+//! | the named pod | what is done |
+//! |---|---|
+//! | is no data pod of the group, or is to be scaled away | refused |
+//! | is master | answered: it is so |
+//! | has all data, and the master answers | a Duke is asked to move the master there |
+//! | lacks something | it is waited for, half a minute in all; then the order is refused |
+//!
+//! From when a Duke was asked nobody is replaced until there is an answer. When the pod is master the order is off the
+//! Pipeline: it says who is to be master now, not for good.
+
+use std::time::Duration;
+
+use super::manual_failover;
+use crate::{
+    api::label,
+    controller::{
+        memory::{Memory, SwitchoverOrder},
+        plan::{
+            answer::OrderAnswer,
+            pods::{
+                disruption::may_take_over,
+                roll::{
+                    Roll,
+                    hand_over::{FAILOVER_PAUSE, hand_over, request},
+                },
+            },
+            situation::Situation,
+            step::{Action, Step},
+        },
+    },
+};
+
+/// How long an order is tried to be followed.
+pub const PATIENCE: Duration = Duration::from_secs(30);
+
+/// What a rolling update reports while a request holds it.
+pub(crate) const AWAITED: &str = "waiting for the requested switchover";
+
+/// What comes of an order.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Switchover {
+    /// There is none.
+    None,
+    /// It is answered and taken off the Pipeline.
+    Answered(OrderAnswer),
+    /// A Duke is asked to move the master.
+    Step(Step),
+    /// It will be followed when something has happened; a sentence.
+    Waiting(String),
+}
+
+impl Switchover {
+    /// The pod that is ordered to be master, until the order is answered.
+    #[must_use]
+    pub fn target(&self, now: &Situation<'_>) -> Option<String> {
+        match self {
+            Self::None | Self::Answered(_) => None,
+            Self::Step(_) | Self::Waiting(_) => {
+                Some(now.seen.switchover.as_ref()?.trim().to_owned())
+            }
+        }
+    }
+
+    /// What is done meanwhile about pods that have to go. From when a Duke is asked until the order is answered nobody is
+    /// replaced; a master whose pod is being deleted makes way to whoever is best.
+    #[must_use]
+    pub fn before(&self, roll: Roll, memory: &Memory) -> Roll {
+        if self.holds(&roll, memory) {
+            return Roll::Waiting(AWAITED.to_owned());
+        }
+        roll
+    }
+
+    /// Whether the rolling update's next step has to wait for the request.
+    pub(crate) fn holds(&self, roll: &Roll, memory: &Memory) -> bool {
+        let Roll::Step(Step { action, .. }) = roll else {
+            return false;
+        };
+        let has_asked = memory.switchover.as_ref().is_some_and(|known| known.asked);
+        let removes = matches!(action, Action::DeletePod { .. } | Action::Maintain(_));
+        matches!(self, Self::Step(_)) || (has_asked && removes)
+    }
+
+    /// The step to take, what the request waits for, and its answer. At most one of them exists.
+    pub(crate) fn parts(&self) -> (Option<Step>, Option<String>, Option<OrderAnswer>) {
+        match self.clone() {
+            Self::None => (None, None, None),
+            Self::Step(step) => (Some(step), None, None),
+            Self::Waiting(why) => (None, Some(why), None),
+            Self::Answered(answer) => (None, None, Some(answer)),
+        }
+    }
+}
+
+/// Reads the order of this moment.
+#[must_use]
+pub fn read(now: &Situation<'_>, memory: &mut Memory) -> Switchover {
+    let Some(order) = now.seen.switchover.as_deref() else {
+        memory.switchover = None;
+        return Switchover::None;
+    };
+    let known = memory.switchover.take();
+    let known = known.filter(|known| known.order == order);
+    let mut known = known.unwrap_or_else(|| SwitchoverOrder::new(order, now.seen.at));
+    let decided = decide(now, memory, &mut known);
+    let why = match &decided {
+        Switchover::None | Switchover::Answered(_) => None,
+        Switchover::Step(_) => Some("the Dukes did not complete the switchover in time"),
+        Switchover::Waiting(why) => {
+            Some(why.as_str()).filter(|_| !is_followed(now, memory, &known))
+        }
+    };
+    let is_late = Memory::lasted(Some(known.since), now.seen.at) >= PATIENCE;
+    if let Some(why) = why.filter(|_| is_late) {
+        let why = known.refusal.as_deref().unwrap_or(why);
+        return Switchover::Answered(refusal(order, why));
+    }
+    if !matches!(decided, Switchover::Answered(_)) {
+        memory.switchover = Some(known);
+    }
+    decided
+}
+
+/// Whether the Dukes are at it: who is told then that nothing came of it may be told wrongly.
+fn is_followed(now: &Situation<'_>, memory: &Memory, known: &SwitchoverOrder) -> bool {
+    let asked = Memory::lasted(memory.failover_asked, now.seen.at);
+    let has_begun = known.asked && known.refusal.is_none() && asked < FAILOVER_PAUSE;
+    has_begun || now.is_failing_over()
+}
+
+fn decide(now: &Situation<'_>, memory: &Memory, known: &mut SwitchoverOrder) -> Switchover {
+    let name = known.order.trim();
+    let ordinal = now.wanted.names.ordinal(name);
+    if ordinal.is_none_or(|ordinal| ordinal >= now.wanted.data) {
+        let example = now.wanted.names.pod(0);
+        let why = format!("it is not a data pod of this Pipeline; use a name such as {example}");
+        return Switchover::Answered(refusal(&known.order, &why));
+    }
+    let why = format!("requested by {}", label::SWITCHOVER_TO);
+    if manual_failover::awaited_request(now).is_some() {
+        // The Dukes promote the replica with the newest data. If that is another pod, a switchover follows.
+        let failed = ("the failed master", now.agreed.map(|it| it.address));
+        return request(now, failed, None, memory, &why)
+            .map_or_else(Switchover::Waiting, Switchover::Step);
+    }
+    let pod = now.seen.data.iter().find(|pod| pod.facts.name == name);
+    let (Some(pod), Some(master)) = (pod, now.master) else {
+        return Switchover::Waiting(match now.master {
+            Some(_) => format!("{name} does not exist"),
+            None => "the group has no master".to_owned(),
+        });
+    };
+    if let Err(why) = may_take_over(now, pod) {
+        known.refusal = None;
+        return Switchover::Waiting(why);
+    }
+    if pod.facts.uid == master.facts.uid {
+        let note = format!("{name} is master, as requested");
+        return Switchover::Answered(answer(&known.order, true, note));
+    }
+    if master.facts.terminating {
+        let why = format!(
+            "{} is being deleted and must step down first",
+            master.facts.name
+        );
+        return Switchover::Waiting(why);
+    }
+    match hand_over(now, master, pod.address(), memory, &why) {
+        Ok(step) => Switchover::Step(step),
+        Err(why) => Switchover::Waiting(why),
+    }
+}
+
+/// The answer to an order that is not followed, whatever it says.
+#[must_use]
+pub fn refusal(order: &str, why: &str) -> OrderAnswer {
+    let note = format!("the switchover to {:?} was refused: {why}", order.trim());
+    answer(order, false, note)
+}
+
+fn answer(order: &str, granted: bool, note: String) -> OrderAnswer {
+    OrderAnswer {
+        annotation: label::SWITCHOVER_TO,
+        order: order.to_owned(),
+        granted,
+        note,
+    }
+}

@@ -1,0 +1,150 @@
+//! The mode of a group, and what the operator may change in each mode.
+//!
+//! [`super::selection`] decides the mode before anything is planned. Each concern then asks [`Mode::allows`].
+
+use super::step::{Action, maintenance::Task};
+use crate::{
+    api::names::Names,
+    kubernetes::kind::{Kind, ObjectId},
+};
+
+/// What a group is doing.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) enum Activity {
+    /// It has a master, or needs one.
+    #[default]
+    Serving,
+    /// It is a standby or is being restored, and has no master by design.
+    Following,
+    /// Its pods are stopping or stopped.
+    Hibernating,
+    /// It serves, but its spec is invalid or its Pipeline is being deleted.
+    Halted,
+    /// The same for a group that follows.
+    HaltedFollowing,
+}
+
+/// The activity, and whether `spec.paused` is set.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Mode {
+    pub(crate) activity: Activity,
+    pub(crate) is_paused: bool,
+}
+
+/// Why a group is only served as it is.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Halt<'a> {
+    /// Its spec cannot be followed, for these reasons.
+    BadSpec(&'a str),
+    /// Its Pipeline was deleted, and another controller's finalizer keeps it. The text is a sentence.
+    Deletion(&'a str),
+}
+
+impl Halt<'_> {
+    /// The reasons, or the sentence.
+    #[must_use]
+    pub fn message(&self) -> &str {
+        match self {
+            Self::BadSpec(message) | Self::Deletion(message) => message,
+        }
+    }
+
+    /// Why an order is not followed, a clause. It would be followed when that is over, which may be days later.
+    pub(super) fn refusal(&self) -> String {
+        match self {
+            Self::BadSpec(errors) => format!("correct the spec first: {errors}"),
+            Self::Deletion(message) => (*message).to_owned(),
+        }
+    }
+}
+
+/// A class of changes that a mode allows or forbids as a whole.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Change {
+    /// Write role labels, EndpointSlices and owned objects, or recreate a missing workload.
+    Objects,
+    /// Update the StatefulSet or the Dukes' Deployment.
+    Workloads,
+    /// Expand a PVC.
+    Volumes,
+    /// Delete a data pod or a Duke.
+    PodRemoval,
+    /// Replace or resize a pod or its PVC while the group runs.
+    RollingUpdate,
+    /// Set directives, users and passwords on servers and Dukes.
+    Settings,
+    /// Change how servers use TLS, which a certificate renewal needs.
+    Tls,
+    /// Send the Dukes membership lists and external addresses.
+    Membership,
+    /// Bootstrap the group, request a switchover, or point servers at a mover.
+    Master,
+}
+
+impl Mode {
+    pub(crate) fn allows(self, change: Change) -> bool {
+        let (applies_spec, runs) = match self.activity {
+            Activity::Serving | Activity::Following => (true, true),
+            Activity::Hibernating => (true, false),
+            Activity::Halted | Activity::HaltedFollowing => (false, true),
+        };
+        match change {
+            Change::Objects => true,
+            Change::Workloads | Change::Volumes | Change::PodRemoval => {
+                applies_spec && !self.is_paused
+            }
+            Change::RollingUpdate => applies_spec && runs && !self.is_paused,
+            Change::Settings | Change::Master => applies_spec && runs,
+            Change::Tls | Change::Membership => runs,
+        }
+    }
+}
+
+impl Change {
+    /// The class of an action. Debug builds check every planned step against the mode.
+    pub(crate) fn of(action: &Action, names: &Names) -> Self {
+        match action {
+            Action::Apply(object) if workloads(names).contains(&object.id()) => Self::Workloads,
+            Action::Adopt { .. }
+            | Action::Apply(_)
+            | Action::Create(_)
+            | Action::DeleteObject { .. }
+            | Action::LabelPod { .. }
+            | Action::RefreshSlice { .. }
+            | Action::RenewFiles { .. } => Self::Objects,
+            Action::DeletePod { .. } => Self::PodRemoval,
+            Action::Maintain(maintenance) => match maintenance.task {
+                Task::ExpandClaim(_) => Self::Volumes,
+                Task::MarkPod(_)
+                | Task::ResizePod(_)
+                | Task::FinishResize(_)
+                | Task::DeleteClaim(_)
+                | Task::Orphan(_) => Self::RollingUpdate,
+            },
+            Action::DeleteUser { .. }
+            | Action::SetClientAccess { .. }
+            | Action::SetDuke { .. }
+            | Action::SetNode { .. }
+            | Action::SetUser { .. }
+            | Action::TellPasswords { .. } => Self::Settings,
+            Action::SetTls { .. } => Self::Tls,
+            Action::TellExternal { .. } | Action::TellNodes { .. } | Action::TellRoster { .. } => {
+                Self::Membership
+            }
+            Action::FailOver { .. }
+            | Action::Promote { .. }
+            | Action::RecordSeed { .. }
+            | Action::Replicate { .. }
+            | Action::SeedDuke { .. } => Self::Master,
+        }
+    }
+}
+
+/// The data pods' StatefulSet and the Dukes' Deployment.
+pub(crate) fn workloads(names: &Names) -> [ObjectId; 2] {
+    [
+        (Kind::StatefulSet, names.data()),
+        (Kind::Deployment, names.duke()),
+    ]
+    .map(|(kind, name)| ObjectId { kind, name })
+}

@@ -1,0 +1,171 @@
+//! External access: when Services may be created, which addresses Dukes return, and the condition `Exposed`. Pure.
+
+use std::{collections::BTreeMap, net::SocketAddr};
+
+use duke_core::ExternalAddress;
+
+use crate::{
+    api::{
+        ExternalEndpoint,
+        access::ClientAccess,
+        condition::{ConditionStatus, ConditionType, Reason, Verdict},
+        external::Target,
+    },
+    certificate::{self, Fault, Purpose},
+    controller::plan::{
+        config::settings::encryption,
+        mode::Change,
+        situation::Situation,
+        step::{Action, Step},
+    },
+    kubernetes::kind::{Kind, ObjectId},
+    render::service::external::endpoint,
+};
+
+/// Why `Exposed` is false.
+type Shortcoming = (Reason, String);
+
+/// The addresses of the live external Services.
+pub(crate) fn endpoints(now: &Situation<'_>) -> Vec<ExternalEndpoint> {
+    let objects = now.seen.live.values();
+    objects.filter_map(|it| endpoint(it.downcast()?)).collect()
+}
+
+/// The external Services that must not be created yet, because a server accepts clients without a password.
+pub(crate) fn withheld(now: &Situation<'_>) -> Vec<ObjectId> {
+    if is_passwordless(now) {
+        missing_services(now)
+    } else {
+        Vec::new()
+    }
+}
+
+fn is_passwordless(now: &Situation<'_>) -> bool {
+    let wanted = now.wanted.clients.as_ref();
+    let mut servers = now.seen.data.iter().filter_map(|pod| pod.answer.given());
+    wanted.is_some_and(|it| it.access == ClientAccess::Open)
+        || servers.any(|server| {
+            let logins = server.logins.as_ref();
+            logins.is_none_or(|it| it.clients == ClientAccess::Open)
+        })
+}
+
+fn missing_services(now: &Situation<'_>) -> Vec<ObjectId> {
+    let ids = now.wanted.external.iter().map(|name| ObjectId {
+        kind: Kind::Service,
+        name: name.clone(),
+    });
+    ids.filter(|id| !now.seen.live.contains_key(id)).collect()
+}
+
+/// Updates the Dukes that have an external port. These steps precede the membership list, which makes a new Duke ready.
+pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
+    let addresses = addresses(now);
+    let outdated = now.answering().filter(|(_, report)| {
+        let known = report.external.as_ref();
+        now.may(Change::Membership) && known.is_some_and(|known| *known != addresses)
+    });
+    let steps = outdated.filter_map(|(pod, _)| {
+        let action = Action::TellExternal {
+            duke: pod.address()?,
+            addresses: addresses.clone(),
+        };
+        let why = format!("{} has outdated external addresses", pod.facts.name);
+        Some(Step::new(action, why))
+    });
+    steps.collect()
+}
+
+fn addresses(now: &Situation<'_>) -> BTreeMap<SocketAddr, ExternalAddress> {
+    let entry = |endpoint: ExternalEndpoint| {
+        let name = endpoint.pod?;
+        let mut pods = now.seen.data.iter();
+        let pod = pods.find(|pod| pod.facts.name == name && !pod.facts.is_over())?;
+        let address = ExternalAddress {
+            host: endpoint.host,
+            port: endpoint.port,
+            tls_port: endpoint.tls_port,
+        };
+        Some((pod.address()?, address))
+    };
+    endpoints(now).into_iter().filter_map(entry).collect()
+}
+
+/// The condition `Exposed`, if the spec asks for external access.
+pub(crate) fn verdict(now: &Situation<'_>) -> Option<Verdict> {
+    if now.wanted.external.is_empty() {
+        return None;
+    }
+    let endpoints = endpoints(now);
+    let shortcoming = of_services(now, &endpoints)
+        .or_else(|| of_certificate(now, &endpoints))
+        .or_else(|| of_dukes(now));
+    let truth = shortcoming.is_none().into();
+    let exposed = || "all external Services have an address".to_owned();
+    let (reason, message) = shortcoming.unwrap_or_else(|| (Reason::AsWanted, exposed()));
+    Some(Verdict {
+        kind: ConditionType::Exposed,
+        truth,
+        reason,
+        message,
+    })
+}
+
+fn of_services(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
+    if let Some(id) = missing_services(now).first() {
+        let message = if is_passwordless(now) {
+            format!("{id} is created once all servers require a password; see CredentialsApplied")
+        } else {
+            format!("{id} does not exist yet; see ObjectsApplied")
+        };
+        return Some((Reason::NotYet, message));
+    }
+    let mut wanted = now.wanted.external.iter();
+    let name = wanted.find(|name| endpoints.iter().all(|it| it.service != **name))?;
+    let message = format!(
+        "Service/{name} has no load balancer address; check its events with kubectl describe \
+         service {name}, or use type NodePort if the cluster has no load balancer controller"
+    );
+    Some((Reason::AddressPending, message))
+}
+
+fn of_certificate(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
+    let wish = now
+        .wanted
+        .encryption
+        .as_ref()
+        .filter(|it| it.is_asked_for)?;
+    let mut hosts: Vec<String> = endpoints.iter().map(|it| it.host.clone()).collect();
+    hosts.dedup();
+    let lacks = |certificate, authorities, host: &String| {
+        let purpose = Purpose {
+            names: std::slice::from_ref(host),
+            is_shown: false,
+            at: now.seen.time,
+        };
+        let checked = certificate::check(certificate, authorities, &purpose);
+        matches!(checked, Err(Fault::OtherName(_)))
+    };
+    if let Ok(offer) = &wish.offer {
+        hosts.retain(|host| lacks(&offer.certificate, &offer.authorities, host));
+        if !hosts.is_empty() {
+            let message = format!(
+                "the certificate is not valid for {}; add these subject alternative names, or wait \
+                 for cert-manager if it issues the certificate",
+                hosts.join(", ")
+            );
+            return Some((Reason::CertificateUnusable, message));
+        }
+    }
+    let is_pending = encryption::verdict(now)?.truth != ConditionStatus::True;
+    let message = "waiting for TLS; see TLSReady";
+    is_pending.then(|| (Reason::NotYet, message.to_owned()))
+}
+
+fn of_dukes(now: &Situation<'_>) -> Option<Shortcoming> {
+    let service = Target::Sentinel.service(&now.wanted.names);
+    let is_pending = now.wanted.external.contains(&service)
+        && now.answering().any(|(_, report)| report.external.is_none());
+    let message = "the Dukes open their external port in a rolling update; see Updated";
+    is_pending.then(|| (Reason::RestartPending, message.to_owned()))
+}

@@ -1,0 +1,148 @@
+//! Turns the rendered objects into the writes that are safe and allowed now. Pure.
+
+use std::sync::Arc;
+
+use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
+use kube::ResourceExt as _;
+
+use super::{Changes, Troubles, changes, external, foreign_mount, surplus, template, troubles};
+use crate::{
+    api::label,
+    controller::{
+        memory::Memory,
+        plan::{
+            config::{
+                credentials::{client, secret::may_write},
+                sizing::Sizing,
+            },
+            mode::{Change, workloads},
+            pods::storage,
+            situation::Situation,
+            step::Step,
+        },
+    },
+    kubernetes::kind::{Kind, Object, ObjectId},
+};
+
+/// The decisions about owned objects.
+#[derive(Debug)]
+pub(crate) struct Writes {
+    pub(crate) changes: Changes,
+    /// The deletions of objects that are no longer rendered.
+    pub(crate) surplus: Vec<Step>,
+    pub(crate) troubles: Troubles,
+    /// The kinds of workloads for which this operator version has a newer pod template.
+    pub(crate) behind: Vec<Kind>,
+    /// The kinds of workloads whose update the mode forbids.
+    pub(crate) deferred: Vec<Kind>,
+    /// The desired StatefulSet, while the live one has another claim template.
+    pub(crate) successor: Option<StatefulSet>,
+}
+
+impl Writes {
+    pub(crate) fn plan(
+        now: &Situation<'_>,
+        mut rendered: Vec<Object>,
+        sizing: &Sizing,
+        memory: &mut Memory,
+    ) -> Self {
+        let successor = substitute_interim(now, &mut rendered);
+        let behind = template::keep(&mut rendered, now.seen);
+        let mut changes = changes(rendered, now.seen, memory);
+        let troubles = troubles(&changes, memory);
+        for id in unsafe_to_write(now, sizing, memory) {
+            changes.hold_back(&id);
+        }
+        let mut deferred = Vec::new();
+        for id in workloads(&now.wanted.names) {
+            if !may_write_workload(now, &id) && changes.differs(&id.to_string()) {
+                changes.hold_back(&id);
+                deferred.push(id.kind);
+            }
+        }
+        Self {
+            surplus: surplus(&changes.wanted, now.wanted, now.seen),
+            changes,
+            troubles,
+            behind,
+            deferred,
+            successor,
+        }
+    }
+
+    fn written(&self) -> impl Iterator<Item = &Object> {
+        let steps = self.changes.others.iter();
+        steps.filter_map(|step| step.action.object())
+    }
+
+    /// The StatefulSet, if this plan writes it.
+    pub(crate) fn stateful_set(&self) -> Option<&StatefulSet> {
+        self.written().find_map(Object::downcast)
+    }
+
+    /// The Dukes' Deployment, unless this plan gives it another pod template: its status would describe the old pods.
+    pub(crate) fn unchanged_deployment<'a>(&self, now: &Situation<'a>) -> Option<&'a Deployment> {
+        let made_for = |one: &Deployment| one.annotations().get(label::MADE_FOR).cloned();
+        now.deployment().filter(|live| {
+            let before = made_for(live);
+            let mut written = self
+                .written()
+                .filter_map(Object::as_deployment)
+                .filter(|it| it.metadata.name == live.metadata.name);
+            before.is_none() || written.all(|wanted| made_for(wanted) == before)
+        })
+    }
+
+    /// Whether the binding Secret exists once the writes are done.
+    pub(crate) fn has_binding(&self, now: &Situation<'_>, memory: &Memory) -> bool {
+        let binding = secret(now.wanted.names.binding_secret());
+        let is_created = self.changes.differs(&binding.to_string()) && !memory.is_foreign(&binding);
+        now.wanted.binding && (now.seen.live.contains_key(&binding) || is_created)
+    }
+}
+
+/// Replaces the rendered StatefulSet by one with the live claim template if the two differ, and returns the rendered one.
+fn substitute_interim(now: &Situation<'_>, rendered: &mut [Object]) -> Option<StatefulSet> {
+    rendered.iter_mut().find_map(|object| {
+        let Object::StatefulSet(set) = object else {
+            return None;
+        };
+        let interim = storage::template::interim(now, set)?;
+        Some(std::mem::replace(Arc::make_mut(set), interim))
+    })
+}
+
+/// Running pods get their workload back in any mode, because a storage change may just have deleted it.
+fn may_write_workload(now: &Situation<'_>, id: &ObjectId) -> bool {
+    let is_missing = !now.seen.live.contains_key(id) && !now.seen.data.is_empty();
+    now.may(Change::Workloads) || is_missing
+}
+
+/// The objects that would give pods foreign files, too little memory, or passwords that running servers do not accept.
+fn unsafe_to_write(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Vec<ObjectId> {
+    let names = &now.wanted.names;
+    let is_unsafe = |id: &ObjectId| {
+        let is_blocked = id.kind == Kind::StatefulSet && sizing.blocker.is_some();
+        // The operator could not log in to the pods that an earlier Pipeline of this name has left.
+        let is_locked = !now.wanted.passwords.is_known && now.seen.lost.contains_key(id);
+        (is_blocked && now.seen.live.contains_key(id))
+            || foreign_mount(names, id.kind, memory).is_some()
+            || is_locked
+    };
+    let mut held: Vec<ObjectId> = workloads(names).into_iter().filter(is_unsafe).collect();
+    if client::shortcoming(now).is_some() || client::is_master_silent(now) {
+        held.push(secret(names.binding_secret()));
+    }
+    if !may_write(now) {
+        held.extend([names.users_secret(), names.auth_secret()].map(secret));
+    }
+    held.extend(external::withheld(now));
+    held
+}
+
+fn secret(name: String) -> ObjectId {
+    ObjectId {
+        kind: Kind::Secret,
+        name,
+    }
+}

@@ -1,0 +1,8 @@
+//! The data pods and their volumes: which may be removed, and how they are replaced, resized, scaled and stopped.
+
+pub mod disruption;
+pub(super) mod hibernation;
+pub(super) mod resize;
+pub mod roll;
+pub mod scale;
+pub(super) mod storage;

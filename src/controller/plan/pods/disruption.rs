@@ -1,0 +1,430 @@
+//! Whether a data pod may be taken away now: the one gate for everything that does so. Pure.
+//!
+//! A roll, the replacement of a stuck pod, scaling in and the disruption budget all ask here. A
+//! pod may go when the data is safe without it: everybody who stays is there, known to the Dukes,
+//! past its first copy and in sync; the master answers, and a majority of the Dukes names it; no
+//! failover runs; and nobody else is down or leaving, so that one pod is away at a time. All of it
+//! is what pods and Dukes answer now, nothing is remembered.
+//!
+//! A pod whose server never ran has nothing to lose. A pod whose server ran once may hold data, in
+//! memory or in its directory, whatever has become of it since.
+
+use pipeline_mover_api::link::{Cause, Status};
+
+use crate::{
+    api::{directive, follow::under_way, mover::Task},
+    controller::{
+        observe::{DataPod, Hindrance, MainContainer},
+        plan::{
+            config::config_file,
+            situation::{Situation, current_revision},
+            step::Removal,
+        },
+    },
+    redis_client::node::{LastSave, NodeReport, WriteLog},
+};
+
+pub(crate) mod shutdown;
+
+/// Why the only pod of a group is not evicted when nothing of its data stays.
+const ONLY_COPY: &str = "this pod has the only copy of the data and would lose it on eviction; set \
+     spec.pipeline.replicas to 2 to allow eviction, or delete the pod to discard the data";
+/// How many seconds the only server of a group has to save its data: nobody knows how long it takes, and it stops when it is done.
+const TIME_TO_SAVE: u32 = 3_600;
+/// Why the only pod of a group is not evicted when it would be killed before its data is on its volume.
+const SAVES_SLOWLY: &str = "the only pod would be killed before it has saved its data; free space on its volume \
+     if it is full, raise spec.pipeline.terminationGracePeriodSeconds, or set \
+     spec.pipeline.replicas to 2";
+/// Why no pod of a group is evicted for the moment.
+const INCOMPLETE: &str = "the group cannot tolerate losing a pod now; see the Pipeline's status";
+
+/// Whether a data pod may be replaced now; if it has a volume of its own, its successor gets it.
+///
+/// # Errors
+/// Why it has to stay, as a sentence for the status.
+pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+    if has_nothing(now, pod) {
+        return Ok(());
+    }
+    nobody_else_leaves(now, Some(pod))?;
+    if can_be_copied_again(now, pod) {
+        return Ok(());
+    }
+    if rests_on_its_volume(pod) && !is_volume_leaving(now, pod) {
+        return Ok(());
+    }
+    let gets_none = is_newcomer(now, pod) || (is_empty(pod) && now.why_unreadable(pod).is_some());
+    let has_no_copy = !pod.facts.ready && gets_none && !now.says_in_sync(pod);
+    let is_no_copy = is_down(pod) || has_no_copy;
+    if is_no_copy && !is_master(now, pod) && now.wanted.data > 1 {
+        // Once it is back it takes over what the master has, as its successor does.
+        return the_dukes_hold(now);
+    }
+    if now.wanted.data == 1 && now.seen.data.len() == 1 {
+        return the_only_one_may_go(now, pod);
+    }
+    if is_master(now, pod) {
+        return Err(format!("{} is master", pod.facts.name));
+    }
+    each_who_stays(now, Some(pod), keeps_a_copy)
+}
+
+/// How a pod is replaced that [`may_lose`] lets go.
+///
+/// Somebody who drains a node may take another pod at the same moment: the budget lets one of us wait. That is not
+/// asked where nobody else can take one: while the budget is closed, and while this pod is not ready, which uses it up.
+#[must_use]
+pub fn removal(now: &Situation<'_>, pod: &DataPod) -> Removal {
+    if !is_alone(now) && pod.facts.ready && may_be_evicted(now).is_ok() {
+        return Removal::Eviction;
+    }
+    Removal::Deletion {
+        resource_version: pod.facts.resource_version.clone(),
+        grace_period: (is_alone(now) && has_keys(pod)).then_some(TIME_TO_SAVE),
+    }
+}
+
+/// Whether the pod of an ordinal may leave for good now, and its volume with it.
+///
+/// # Errors
+/// Why it has to stay, as a sentence for the status.
+pub fn may_leave(now: &Situation<'_>, ordinal: u16) -> Result<(), String> {
+    let pod = now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
+    // Its volume may have data even if its server never ran.
+    if pod.is_some_and(|pod| has_nothing(now, pod) && pod.facts.claim.is_none()) {
+        return Ok(());
+    }
+    nobody_else_leaves(now, pod)?;
+    if let Some(master) = pod.filter(|pod| is_master(now, pod)) {
+        return Err(format!("{} is master", master.facts.name));
+    }
+    each_who_stays(now, pod, keeps_a_copy)
+}
+
+/// Whether the master may be moved away from its pod, so that the pod can go afterwards.
+///
+/// # Errors
+/// Why it has to stay where it is, as a sentence for the status.
+pub fn may_hand_over(now: &Situation<'_>, master: &DataPod) -> Result<(), String> {
+    nobody_else_leaves(now, Some(master))?;
+    each_who_stays(now, Some(master), holds)
+}
+
+/// Whether the master may be moved to a pod, whatever becomes of the others.
+///
+/// # Errors
+/// Why not, as a sentence for people.
+pub fn may_take_over(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+    the_dukes_hold(now)?;
+    holds(now, pod)
+}
+
+/// Whether somebody else than us, who drains a node, may take one data pod away now.
+///
+/// The kubelet's readiness, which says "in sync", is what the disruption controller counts. This
+/// adds what no pod knows of itself. A pod that is not ready closes nothing: the rest may be fine
+/// without it, and it is the one that has to be evictable.
+///
+/// # Errors
+/// Why nobody may: a sentence for the budget's annotation, the same for as long as it is closed.
+pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
+    let keeps_data = |pod: &DataPod| now.wanted.persists && !is_volume_leaving(now, pod);
+    let is_only_one = is_alone(now);
+    if is_only_one && !now.seen.data.iter().all(keeps_data) {
+        return Err(ONLY_COPY);
+    }
+    if is_only_one && now.seen.data.iter().any(is_killed_before_it_has_saved) {
+        return Err(SAVES_SLOWLY);
+    }
+    let is_unsynced = |pod: &DataPod| {
+        let counts = pod.facts.ready && !pod.facts.terminating;
+        counts && !is_master(now, pod) && !now.keeps_up(pod)
+    };
+    let is_unprepared = |pod: &DataPod| !saves(pod) || log_in_the_making(now, pod).is_some();
+    // The roll counts on its server while it takes other pods.
+    let is_relied_on = |pod: &DataPod| waits_for_its_sidecar(now, pod);
+    if the_dukes_hold(now).is_err()
+        || now.seen.data.iter().any(is_unsynced)
+        || now.seen.data.iter().any(is_relied_on)
+        || (is_only_one && now.seen.data.iter().any(is_unprepared))
+    {
+        return Err(INCOMPLETE);
+    }
+    Ok(())
+}
+
+/// Whether everybody who stays when fewer are wanted has all data, the master among them or not.
+///
+/// # Errors
+/// Why not, as a sentence for the status.
+pub fn those_who_stay_hold(now: &Situation<'_>) -> Result<(), String> {
+    each_who_stays(now, None, keeps_a_copy)
+}
+
+/// Whether a pod holds only part of a restore, or belongs to a standby and has no copy yet.
+fn can_be_copied_again(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let followed = under_way(&now.seen.status).filter(|_| now.is_following());
+    followed.is_some_and(|(task, progress)| {
+        let never_synced = progress.lag_seconds.is_none() && pod.facts.role.is_none();
+        task == Task::Restore || (!now.says_in_sync(pod) && (never_synced || is_empty(pod)))
+    })
+}
+
+/// Whether the source of a restore or a standby still has the data.
+fn the_source_holds(now: &Situation<'_>) -> Result<(), String> {
+    let has_data = |link: Status| {
+        // New pods, with another image or more memory, are the remedy for these.
+        let local = [Cause::IncompatibleSource, Cause::SyncFailed];
+        link.master.is_some() && link.problem.is_none_or(|it| local.contains(&it.cause))
+    };
+    match now.followed_task() {
+        Some(Task::Restore) => Ok(()),
+        Some(task) if now.mover_status(task).is_some_and(has_data) => Ok(()),
+        Some(_) | None => Err("the source of the data is not available".to_owned()),
+    }
+}
+
+/// Whether a pod's server is down, so that all it has is on a volume that stays.
+fn rests_on_its_volume(pod: &DataPod) -> bool {
+    is_down(pod) && pod.facts.claim.is_some()
+}
+
+/// Whether nobody else has a pod's data. There may be one pod still where more are wanted.
+fn is_alone(now: &Situation<'_>) -> bool {
+    now.wanted.data == 1 || now.live_data() == Some(1)
+}
+
+/// Whether a pod's server saves its data when it is stopped, for all that it says: it may not have what the spec asks for.
+fn saves(pod: &DataPod) -> bool {
+    let saves = |report: &NodeReport| {
+        report.last_save == LastSave::Logged || directive::takes_last_snapshot(&report.config)
+    };
+    pod.answer.given().is_none_or(saves)
+}
+
+fn is_empty(pod: &DataPod) -> bool {
+    let report = pod.answer.given();
+    report.is_some_and(|report| report.keys == 0 && !report.loading)
+}
+
+fn has_keys(pod: &DataPod) -> bool {
+    pod.answer.given().is_some_and(|report| report.keys > 0)
+}
+
+/// Whether a pod that is evicted might be killed before its data is on its volume. Its agent leaves the server a third of the
+/// time.
+fn is_killed_before_it_has_saved(pod: &DataPod) -> bool {
+    match pod.answer.given().map(|report| report.last_save) {
+        None | Some(LastSave::Logged | LastSave::Snapshot(None)) => false,
+        Some(LastSave::Snapshot(Some(last))) => last * 3 > pod.facts.grace_period,
+        Some(LastSave::Fails) => true,
+    }
+}
+
+/// Whether a pod's volume goes with it.
+fn is_volume_leaving(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let claim = now.seen.claims.get(&pod.ordinal);
+    pod.facts.claim.is_some() && claim.is_some_and(|claim| claim.leaving)
+}
+
+/// Whether a pod was never in sync: all that were are of record.
+fn is_newcomer(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let recorded = &now.seen.status.data_nodes;
+    let is_recorded = recorded.iter().any(|node| node.uid == pod.facts.uid);
+    pod.facts.role.is_none() && !recorded.is_empty() && !is_recorded
+}
+
+/// Whether a pod's server ran and does not any more.
+fn is_down(pod: &DataPod) -> bool {
+    let is_silent = !pod.facts.ready && pod.answer.given().is_none();
+    is_silent && pod.facts.main == MainContainer::Stopped
+}
+
+/// Whether only a sidecar keeps a pod from being ready, and the roll is yet to replace it. One of the wanted revision stops the
+/// roll instead: the next pods would be out of their Services, too.
+fn waits_for_its_sidecar(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let live = now.seen.stateful_set(&now.wanted.names);
+    let is_old = live
+        .and_then(current_revision)
+        .is_some_and(|revision| pod.facts.revision != revision);
+    is_old && pod.facts.hindrance == Some(Hindrance::Sidecar) && pod.facts.is_living()
+}
+
+/// Whether there is nothing in a pod that could be lost with it.
+///
+/// Before a group's first master there is no data: servers start as replicas of nothing, and take
+/// no writes. Later nobody has any who was never in sync: such a pod is not of record, as all are that
+/// were, and only the operator makes pods known to the Dukes.
+fn has_nothing(now: &Situation<'_>, pod: &DataPod) -> bool {
+    if pod.facts.role.is_some() || is_master(now, pod) {
+        return false;
+    }
+    if pod.facts.main == MainContainer::NeverRan {
+        return !pod.facts.ready;
+    }
+    if is_down(pod) && pod.facts.claim.is_none() && is_newcomer(now, pod) {
+        return true;
+    }
+    now.is_fresh()
+        && pod
+            .answer
+            .given()
+            .is_none_or(|report| report.is_blank() && report.keys == 0 && !report.loading)
+}
+
+/// The only pod of a group goes with all that it does not keep on its volume.
+fn the_only_one_may_go(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+    if !is_empty(pod) && is_volume_leaving(now, pod) {
+        return Err(format!(
+            "the volume of {} is marked for deletion and has the only copy of the data; set \
+             spec.pipeline.replicas to 2 during the change",
+            pod.facts.name
+        ));
+    }
+    the_dukes_hold(now)?;
+    if is_empty(pod) {
+        return Ok(());
+    }
+    if let Some(unfinished) = log_in_the_making(now, pod) {
+        return Err(unfinished);
+    }
+    let last_save = pod.answer.given().map(|report| report.last_save);
+    if now.wanted.persists && last_save == Some(LastSave::Fails) {
+        return Err(format!(
+            "{} cannot save its data and would lose unsaved writes; free space on its volume, or \
+             set spec.pipeline.replicas to 2 during the change",
+            pod.facts.name
+        ));
+    }
+    if now.wanted.persists {
+        let name = &pod.facts.name;
+        return saves(pod).then_some(()).ok_or_else(|| {
+            format!("{name} has the only copy of the data and has not applied the persistence settings yet")
+        });
+    }
+    Err(format!(
+        "{} has the only copy of the data and would lose it on restart; set \
+         spec.pipeline.replicas to 2 during the change, or delete the pod to discard the data",
+        pod.facts.name
+    ))
+}
+
+/// Why a server's log of all writes may not be whole. One that is written anew may be the first: also a server whose file asks
+/// for a log starts without one where there is only a snapshot.
+fn log_in_the_making(now: &Situation<'_>, pod: &DataPod) -> Option<String> {
+    let is_written = |report: &&NodeReport| report.log == WriteLog::BeingWritten;
+    let name = &pod.facts.name;
+    config_file::unfinished_log(now, pod).or_else(|| {
+        let written = pod.answer.given().filter(is_written);
+        written.map(|_| format!("{name} is rewriting its AOF"))
+    })
+}
+
+fn is_master(now: &Situation<'_>, pod: &DataPod) -> bool {
+    now.master
+        .is_some_and(|master| master.facts.uid == pod.facts.uid)
+}
+
+/// Whether no pod but this one is on its way out. One on a dead node may be for hours, and is not waited for.
+fn nobody_else_leaves(now: &Situation<'_>, pod: Option<&DataPod>) -> Result<(), String> {
+    let uid = pod.map(|pod| pod.facts.uid.as_str());
+    let kept = now.live_data().unwrap_or(u16::MAX);
+    let others = now.seen.data.iter().filter(|other| {
+        let is_leaving = other.facts.terminating || other.ordinal >= kept;
+        let is_past = other.facts.is_over() || other.facts.is_overdue(now.seen.time);
+        is_leaving && !is_past && Some(other.facts.uid.as_str()) != uid
+    });
+    match others.into_iter().next() {
+        Some(other) => Err(format!("{} is being deleted", other.facts.name)),
+        None => Ok(()),
+    }
+}
+
+/// Whether a majority of the Dukes has a master that answers, and no other plans.
+fn the_dukes_hold(now: &Situation<'_>) -> Result<(), String> {
+    if now.is_following() {
+        return the_source_holds(now);
+    }
+    if !now.has_majority() {
+        return Err("too few Dukes have election state".to_owned());
+    }
+    if now.is_failing_over() || now.master_is_down() {
+        return Err("the Dukes are performing a failover".to_owned());
+    }
+    if now.agreeing() < now.majority() {
+        return Err("too few Dukes agree on the master".to_owned());
+    }
+    if !now.master_answers() {
+        return Err("the master does not respond".to_owned());
+    }
+    Ok(())
+}
+
+/// Whether the Dukes hold, and everybody but `pod` who is to stay is there and passes a check.
+fn each_who_stays(
+    now: &Situation<'_>,
+    pod: Option<&DataPod>,
+    check: fn(&Situation<'_>, &DataPod) -> Result<(), String>,
+) -> Result<(), String> {
+    the_dukes_hold(now)?;
+    let gone = pod.map(|pod| pod.ordinal);
+    for ordinal in (0..now.wanted.data).filter(|ordinal| Some(*ordinal) != gone) {
+        let stays = now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
+        let Some(pod) = stays else {
+            return Err(format!("{} does not exist", now.wanted.names.pod(ordinal)));
+        };
+        check(now, pod)?;
+    }
+    Ok(())
+}
+
+/// Whether one pod has all the data, and is ready unless the roll is yet to mend its sidecar.
+fn keeps_a_copy(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+    if waits_for_its_sidecar(now, pod) {
+        has_all_data(now, pod)
+    } else {
+        holds(now, pod)
+    }
+}
+
+/// Whether one pod is ready, and has all the data.
+fn holds(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+    let name = &pod.facts.name;
+    if pod.facts.terminating {
+        return Err(format!("{name} is being deleted"));
+    }
+    if !pod.facts.ready {
+        let unreadable = now.why_unreadable(pod);
+        let trouble = pod.facts.trouble.as_deref().or(unreadable.as_deref());
+        let trouble = trouble.unwrap_or("it is starting");
+        return Err(format!("{name} is not ready: {trouble}"));
+    }
+    has_all_data(now, pod)
+}
+
+/// Whether a pod's server has all the data, and could be promoted.
+fn has_all_data(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+    let name = &pod.facts.name;
+    if !now.is_following() && !is_admitted(now, pod) {
+        return Err(format!("too few Dukes monitor {name} yet"));
+    }
+    if !is_master(now, pod) && !now.keeps_up(pod) {
+        return Err(is_not_in_sync(pod));
+    }
+    Ok(())
+}
+
+fn is_not_in_sync(pod: &DataPod) -> String {
+    format!("{} is not in sync with the master", pod.facts.name)
+}
+
+/// Whether a majority of the Dukes knows a pod as a data node, and could promote it.
+fn is_admitted(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let Some(address) = pod.address() else {
+        return false;
+    };
+    let knowing = now
+        .remembering()
+        .filter(|(_, report)| report.nodes.iter().any(|node| node.address == address));
+    knowing.count() >= now.majority()
+}

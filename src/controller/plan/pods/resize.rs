@@ -1,0 +1,141 @@
+//! Resizes the CPU and memory of running data pods, one at a time and the master last. Pure.
+//!
+//! When a new pod template differs only in those values, the up-to-date pods are marked with the template's *shape*: a hash of
+//! everything else. A pod whose mark matches the StatefulSet is resized, then labelled with the new revision. Any other mark
+//! leaves the pod to the rolling update. All state is in the pods, so any operator can continue.
+//!
+//! [`crate::controller::plan::config::sizing`] derives `maxmemory` from the lowest limit of the spec and all pods. It therefore falls before the first
+//! limit does, and rises after the last one.
+
+use std::cmp::Reverse;
+
+use jiff::SignedDuration;
+use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::PodTemplateSpec};
+use kube::ResourceExt as _;
+
+use crate::{
+    api::{ResizePolicy, directive::is_same, label},
+    controller::{
+        memory::Memory,
+        observe::{DataPod, MainContainer, ResizeFacts},
+        plan::{
+            situation::{Situation, current_revision},
+            step::{Step, maintenance::Task},
+        },
+    },
+    kubernetes::resources::{RESIZABLE, Resources},
+    render::hash,
+};
+
+/// The mark of a pod that could not be resized.
+const FAILED: &str = "failed";
+/// How often the API server may refuse a resize before the pod is replaced instead.
+const ATTEMPTS: u32 = 3;
+/// How long a kubelet may take before the pod is replaced instead.
+const PATIENCE: SignedDuration = SignedDuration::from_mins(1);
+
+/// The template as the operator rendered it, without the API server's defaults.
+fn rendered(set: &StatefulSet) -> Option<&String> {
+    set.annotations().get(label::TEMPLATE)
+}
+
+fn shape(set: &StatefulSet) -> Option<String> {
+    let mut template: PodTemplateSpec = serde_json::from_str(rendered(set)?).ok()?;
+    let containers = template.spec.as_mut()?.containers.iter_mut();
+    for resources in containers.filter_map(|it| it.resources.as_mut()) {
+        let values = resources.limits.iter_mut().chain(&mut resources.requests);
+        for (name, value) in values.flatten() {
+            if RESIZABLE.contains(&name.as_str()) {
+                value.0.clear();
+            }
+        }
+    }
+    Some(hash::digest(&serde_json::to_vec(&template).ok()?))
+}
+
+fn is_resizable(now: &Situation<'_>, pod: &DataPod) -> bool {
+    now.wanted.lifecycle.resize_policy == ResizePolicy::InPlace
+        && pod.facts.is_living()
+        && pod.facts.main == MainContainer::Running
+}
+
+/// Whether a resize will bring the pod up to date, so that it need not be replaced.
+pub(crate) fn covers(now: &Situation<'_>, pod: &DataPod) -> bool {
+    pod.facts.resize.as_ref().is_some_and(|resize| {
+        let live = now.seen.stateful_set(&now.wanted.names);
+        is_resizable(now, pod) && live.and_then(shape).as_ref() == Some(&resize.mark)
+    })
+}
+
+/// The marks to set before the StatefulSet is updated to `wanted`.
+pub(crate) fn marks(now: &Situation<'_>, wanted: &StatefulSet) -> Vec<Step> {
+    let live = now.seen.stateful_set(&now.wanted.names);
+    let Some(live) = live.filter(|live| rendered(live) != rendered(wanted)) else {
+        return Vec::new();
+    };
+    let Some(mark) = shape(wanted).filter(|mark| shape(live).as_ref() == Some(mark)) else {
+        return Vec::new();
+    };
+    let pods = now.seen.data.iter();
+    pods.filter(|pod| is_resizable(now, pod) && pod.facts.resize.is_none())
+        .filter(|pod| current_revision(live) == Some(pod.facts.revision.as_str()))
+        .map(|pod| step(pod, Task::MarkPod(mark.clone()), "can be resized in place"))
+        .collect()
+}
+
+/// The next step, or what it waits for. `None` if no pod is being resized.
+pub(crate) fn next(now: &Situation<'_>, memory: &Memory) -> Option<Result<Step, String>> {
+    let is_master = |pod: &DataPod| now.master.is_some_and(|it| it.ordinal == pod.ordinal);
+    let pods = now.seen.data.iter().filter(|pod| covers(now, pod));
+    let pod = pods.min_by_key(|pod| (is_master(pod), Reverse(pod.ordinal)))?;
+    let (name, resize) = (&pod.facts.name, pod.facts.resize.as_ref()?);
+    let live = now.seen.stateful_set(&now.wanted.names)?;
+    let revision = current_revision(live)?;
+    let target = Resources::requested(live.spec.template.spec.as_ref()?);
+    Some(if !resize.requested.includes(&target) {
+        request(now, pod, target, memory)
+    } else if resize.actual.includes(&target) {
+        let finish = Task::FinishResize(revision.to_owned());
+        Ok(step(pod, finish, "was resized in place"))
+    } else if is_stuck(now, resize) {
+        Ok(give_up(pod))
+    } else {
+        Err(format!("waiting for the kubelet to resize {name}"))
+    })
+}
+
+fn request(
+    now: &Situation<'_>,
+    pod: &DataPod,
+    target: Resources,
+    memory: &Memory,
+) -> Result<Step, String> {
+    if let Some(wanted) = now.wanted.live.get("maxmemory") {
+        let present = pod.answer.given().and_then(|it| it.config.get("maxmemory"));
+        if !present.is_some_and(|present| is_same("maxmemory", wanted, present)) {
+            let name = &pod.facts.name;
+            return Err(format!("{name} must apply maxmemory before it is resized"));
+        }
+    }
+    let resize = step(pod, Task::ResizePod(target), "is being resized in place");
+    let is_refused = resize.action.request().is_some_and(|(target, content)| {
+        let refusal = memory.refusals.get(&target);
+        refusal.is_some_and(|it| it.content == content && it.failures >= ATTEMPTS)
+    });
+    Ok(if is_refused { give_up(pod) } else { resize })
+}
+
+fn is_stuck(now: &Situation<'_>, resize: &ResizeFacts) -> bool {
+    let is_late = |since| now.seen.time.duration_since(since) >= PATIENCE;
+    resize.is_infeasible || resize.pending_since.is_some_and(is_late)
+}
+
+fn give_up(pod: &DataPod) -> Step {
+    let why = "cannot be resized in place and will be replaced";
+    step(pod, Task::MarkPod(FAILED.to_owned()), why)
+}
+
+fn step(pod: &DataPod, task: Task, why: &str) -> Step {
+    let name = &pod.facts.name;
+    task.step(name, &pod.facts.uid, format!("{name} {why}"))
+}

@@ -1,0 +1,365 @@
+//! Replaces data pods of an old revision, one at a time, and moves the master away from a pod that
+//! has to go. Pure.
+//!
+//! Replicas first, then the master is handed over, then the old master's pod; every pod passes the
+//! gate of [`super::disruption`]. Pods that are down come first: where the gate lets one of them go,
+//! a bad change is taken back by that, also in a group that never had a master.
+
+use std::{cmp::Reverse, collections::BTreeSet};
+
+use jiff::SignedDuration;
+use k8s_openapi::api::apps::v1::StatefulSet;
+
+use super::{
+    disruption::{may_hand_over, may_leave, may_lose, removal},
+    resize, scale, storage,
+};
+use crate::{
+    api::MasterUpdateStrategy,
+    controller::{
+        memory::Memory,
+        observe::{DataPod, MainContainer},
+        plan::{
+            mode::Change,
+            situation::{Situation, current_revision},
+            step::{Action, Step, maintenance::Task},
+        },
+    },
+};
+
+pub mod hand_over;
+
+/// How long a master may be out of its Service before it is moved for that. A kubelet starts a sidecar again sooner, the first time.
+const UNREADY: SignedDuration = SignedDuration::from_secs(5);
+/// How long its heir has to have been ready: a sidecar that ends again and again runs now and then.
+const STEADY: SignedDuration = SignedDuration::from_secs(30);
+
+/// What a paused group reports about the changes that it holds back.
+pub(crate) const PAUSED: &str = "changes to the pods are waiting; remove spec.paused to apply them";
+
+/// What a rolling update reports until Kubernetes has seen the new template.
+pub(crate) const UPDATING: &str = "the StatefulSet is being updated";
+
+/// What is to be done about pods that have to go.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Roll {
+    /// All pods are of the wanted revision and number.
+    Done,
+    /// One request, and what it is part of.
+    Step(Step),
+    /// Something has to happen first; a sentence for the status.
+    Waiting(String),
+}
+
+impl Roll {
+    /// The step to take, and what the update waits for. At most one of them exists.
+    pub(crate) fn parts(&self) -> (Option<Step>, Option<String>) {
+        match self.clone() {
+            Self::Done => (None, None),
+            Self::Step(step) => (Some(step), None),
+            Self::Waiting(why) => (None, Some(why)),
+        }
+    }
+
+    /// The pod that is about to be replaced.
+    #[must_use]
+    pub fn next<'a>(&self, now: &Situation<'a>) -> Option<&'a DataPod> {
+        let Self::Step(step) = self else {
+            return None;
+        };
+        if let Action::Maintain(claim) = &step.action {
+            let mut pods = now.seen.data.iter();
+            return pods.find(|pod| pod.facts.claim.as_ref() == Some(&claim.name));
+        }
+        let Action::DeletePod { uid, .. } = &step.action else {
+            return None;
+        };
+        now.seen.data.iter().find(|pod| pod.facts.uid == *uid)
+    }
+}
+
+/// Decides on the next pod to replace, if any. Those in `restarts`, by uid, have to start anew
+/// although they are of the wanted revision.
+#[must_use]
+pub fn roll(
+    now: &Situation<'_>,
+    stateful_set: Option<&StatefulSet>,
+    restarts: &BTreeSet<String>,
+    memory: &Memory,
+) -> Roll {
+    select(now, stateful_set, restarts, memory).unwrap_or_else(|Supervised(why)| Roll::Waiting(why))
+}
+
+/// A supervised update has reached the master. The text tells the user how to continue.
+#[derive(Debug)]
+pub(crate) struct Supervised(pub(crate) String);
+
+/// Like [`roll`], but distinguishes an update that waits for a user.
+pub(crate) fn select(
+    now: &Situation<'_>,
+    stateful_set: Option<&StatefulSet>,
+    restarts: &BTreeSet<String>,
+    memory: &Memory,
+) -> Result<Roll, Supervised> {
+    let leaving = match leave(now, memory) {
+        Some(Roll::Waiting(why)) => Some(why),
+        Some(leave) => return Ok(leave),
+        None => None,
+    };
+    let Some(revision) = stateful_set.and_then(current_revision) else {
+        return Ok(Roll::Waiting(UPDATING.to_owned()));
+    };
+    let unclaimed = storage::first_without_claim(now);
+    let mut stale: Vec<&DataPod> = stale(now, revision, restarts)
+        .filter(|pod| unclaimed.is_none_or(|first| pod.ordinal <= first.ordinal))
+        // What a pod waits for that is to leave may be one of these.
+        .filter(|pod| leaving.is_none() || !pod.facts.ready)
+        .collect();
+    if !now.may(Change::RollingUpdate) && !stale.is_empty() {
+        return Ok(Roll::Waiting(PAUSED.to_owned()));
+    }
+    let master = now.master.map(|master| master.facts.uid.as_str());
+    let is_master = |pod: &DataPod| Some(pod.facts.uid.as_str()) == master;
+    // One that is to leave comes last: if it does not start, it holds up nobody who stays.
+    stale.sort_by_key(|pod| {
+        let is_extra = pod.ordinal >= now.wanted.data;
+        (
+            is_extra,
+            is_master(pod),
+            pod.facts.ready,
+            Reverse(pod.ordinal),
+        )
+    });
+    let mut refusal = None;
+    for pod in &stale {
+        match may_replace(now, pod, (revision, restarts)) {
+            Ok(()) => {
+                let request = supervision(now).filter(|_| is_master(pod) && now.master_answers());
+                return request.map_or_else(|| Ok(replace(now, pod, revision)), Err);
+            }
+            Err(why) => refusal = refusal.or(Some((*pod, why))),
+        }
+    }
+    if let Some(why) = leaving {
+        return Ok(Roll::Waiting(why));
+    }
+    let Some((pod, why)) = refusal else {
+        return Ok(unfinished(now));
+    };
+    match (stale.as_slice(), now.master) {
+        ([last], Some(master)) if is_master(last) && now.wanted.data > 1 => {
+            let why = match unclaimed {
+                Some(_) => "the master's pod is the next to get a PVC",
+                None => "only the master's pod runs an outdated revision",
+            };
+            match supervision(now).filter(|_| may_hand_over(now, master).is_ok()) {
+                Some(request) => Err(request),
+                None => Ok(hand_over_if_allowed(now, master, memory, why)),
+            }
+        }
+        _ => Ok(Roll::Waiting(format!(
+            "{} cannot be replaced yet: {why}",
+            pod.facts.name
+        ))),
+    }
+}
+
+/// What a user has to do once a supervised update has reached the master.
+fn supervision(now: &Situation<'_>) -> Option<Supervised> {
+    let is_supervised = now.wanted.lifecycle.master_update == MasterUpdateStrategy::Supervised;
+    let master = &now.master.filter(|_| is_supervised)?.facts.name;
+    let command = if now.wanted.data > 1 {
+        format!("pipeline switchover {}", now.wanted.names.pipeline())
+    } else {
+        format!("delete pod {master}")
+    };
+    Some(Supervised(format!(
+        "the supervised update has reached the master {master}; to continue, run kubectl {command}"
+    )))
+}
+
+/// The names of the pods that have yet to be replaced.
+#[must_use]
+pub fn pending(now: &Situation<'_>, restarts: &BTreeSet<String>) -> Vec<String> {
+    let stateful_set = now.seen.stateful_set(&now.wanted.names);
+    let Some(revision) = stateful_set.and_then(current_revision) else {
+        return now.seen.status.pending_restart.clone();
+    };
+    let names = stale(now, revision, restarts).map(|pod| pod.facts.name.clone());
+    names.collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// The pods that are needed, and are of another revision, among the `restarts`, or held up by their volume.
+fn stale<'a>(
+    now: &Situation<'a>,
+    revision: &str,
+    restarts: &BTreeSet<String>,
+) -> impl Iterator<Item = &'a DataPod> {
+    let pods = now.seen.data.iter();
+    let is_stale = move |pod: &&DataPod| {
+        let is_outdated = pod.facts.revision != revision || pod.facts.resize.is_some();
+        (is_outdated && !resize::covers(now, pod))
+            || restarts.contains(&pod.facts.uid)
+            || storage::why_replace(now, pod).is_some()
+    };
+    pods.filter(is_stale)
+        .filter(|pod| !pod.facts.terminating)
+        .filter(|pod| pod.ordinal < now.wanted.data || is_waited_for(now, pod))
+}
+
+/// Whether a pod that is to leave has to run first: there is no master, and its volume may have the newest data.
+fn is_waited_for(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let is_down = pod.facts.main != MainContainer::Running && pod.facts.claim.is_some();
+    is_down && pod.ordinal < now.holders_end() && !now.master_answers()
+}
+
+/// Whether a pod may be replaced by one of the wanted revision.
+///
+/// A pod that is down without anybody who has its data shows first whether the revision can start
+/// at all, before the next one is tried.
+fn may_replace(
+    now: &Situation<'_>,
+    pod: &DataPod,
+    (revision, restarts): (&str, &BTreeSet<String>),
+) -> Result<(), String> {
+    may_lose(now, pod)?;
+    if storage::outdated_claim(now, pod).is_some_and(|claim| !claim.volume.is_blank) {
+        if now.wanted.data == 1 {
+            return Err(storage::ONLY_VOLUME.to_owned());
+        }
+        may_leave(now, pod.ordinal)?;
+    }
+    let is_on_trial = |other: &&DataPod| {
+        // Whoever has to go itself shows nothing.
+        let is_extra = other.ordinal >= now.wanted.data && pod.ordinal < now.wanted.data;
+        let has_to_go = is_extra || other.facts.terminating || restarts.contains(&other.facts.uid);
+        // Nor does one that no node has room for.
+        let is_starting = other.answer.given().is_none() && other.facts.node.is_some();
+        other.facts.revision == revision && is_starting && !has_to_go
+    };
+    match now.seen.data.iter().find(is_on_trial) {
+        Some(other) if pod.facts.main != MainContainer::NeverRan => Err(format!(
+            "waiting for {} to start with the new revision",
+            other.facts.name
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Moves the master away from a pod that is being deleted or scaled away, or that its Service passes over.
+fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
+    let master = now.master?;
+    if !now.has_majority() || !now.master_answers() {
+        return None;
+    }
+    if !master.facts.terminating {
+        if is_better_off_elsewhere(now, master) {
+            let why = "the master's pod is not ready, so the Service does not route to it";
+            return Some(hand_over_calmly(now, master, memory, why));
+        }
+        let why = "scaling down removes the master's pod";
+        let is_extra = master.ordinal >= now.wanted.data;
+        return is_extra.then(|| hand_over_if_allowed(now, master, memory, why));
+    }
+    // This pod goes in any case: any replica that has everything will do.
+    let why = "the master's pod is being deleted";
+    if heir(now).is_none() {
+        return Some(Roll::Waiting(format!(
+            "{why}, but no remaining replica is in sync"
+        )));
+    }
+    Some(hand_over(now, master, memory, why))
+}
+
+/// Whether a master has lost its readiness through no fault of its server, so that the Dukes see no reason to replace it, while a
+/// replica keeps its own.
+fn is_better_off_elsewhere(now: &Situation<'_>, master: &DataPod) -> bool {
+    let is_steady =
+        |heir: &DataPod| heir.facts.ready && heir.facts.has_been_so_for(STEADY, now.seen.time);
+    now.wanted.lifecycle.automatic_failover
+        && master.facts.hindrance.is_some()
+        && master.facts.has_been_so_for(UNREADY, now.seen.time)
+        && heir(now).is_some_and(is_steady)
+}
+
+fn hand_over_if_allowed(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
+    match may_hand_over(now, master) {
+        Ok(()) => hand_over_calmly(now, master, memory, why),
+        Err(refusal) => Roll::Waiting(format!("{why}, but {refusal}")),
+    }
+}
+
+/// With growing pauses between attempts.
+fn hand_over_calmly(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
+    match hand_over::pause(now, master, memory) {
+        Some(pause) => Roll::Waiting(pause),
+        None => hand_over(now, master, memory, why),
+    }
+}
+
+/// A replica that stays and has all data; the one that has been ready longest, if any is.
+fn heir<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
+    let staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
+    staying
+        .filter(|pod| now.says_in_sync(pod))
+        .min_by_key(|pod| {
+            (
+                !now.keeps_up(pod),
+                !pod.facts.ready,
+                pod.facts.claim.is_none(),
+                pod.facts.readiness_since,
+            )
+        })
+}
+
+fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
+    // The Dukes do not know which of those on their lists are to leave, or out of their Services.
+    let may_pick_leaver =
+        now.wanted.durability.is_confirmed() && scale::of_record(now) > now.wanted.data;
+    let may_pick_hindered = now
+        .seen
+        .data
+        .iter()
+        .any(|pod| pod.facts.hindrance.is_some());
+    // A pod that has its PVC already saves a further switchover.
+    let adds_claims = storage::first_without_claim(now).is_some();
+    let heir = heir(now).filter(|_| may_pick_leaver || may_pick_hindered || adds_claims);
+    match hand_over::hand_over(now, master, heir.and_then(DataPod::address), memory, why) {
+        Ok(step) => Roll::Step(step),
+        Err(why) => Roll::Waiting(why),
+    }
+}
+
+/// Deletes a pod, but an outdated PVC first. Kubernetes keeps that until the pod is gone.
+fn replace(now: &Situation<'_>, pod: &DataPod, revision: &str) -> Roll {
+    if let Some(claim) = storage::outdated_claim(now, pod).filter(|claim| !claim.leaving) {
+        let why = format!("replacing {}, which does not match the spec", claim.name);
+        let task = Task::DeleteClaim(claim.volume.resource_version.clone());
+        return Roll::Step(task.step(&claim.name, &claim.uid, why));
+    }
+    let why = match storage::why_replace(now, pod) {
+        Some(why) => why,
+        None if pod.facts.resize.is_some() => "it cannot be resized in place",
+        None if pod.facts.revision == revision => "it must restart to load the new configuration",
+        None => "it runs an outdated revision",
+    };
+    let action = Action::delete_pod(&pod.facts, removal(now, pod));
+    Roll::Step(Step::new(action, format!("{}: {why}", pod.facts.name)))
+}
+
+/// Pods that should not be there, or are on their way out.
+fn unfinished(now: &Situation<'_>) -> Roll {
+    let extra = now
+        .seen
+        .data
+        .iter()
+        .find(|pod| pod.ordinal >= now.wanted.data);
+    let Some(pod) = extra else {
+        return Roll::Done;
+    };
+    let name = &pod.facts.name;
+    Roll::Waiting(match scale::waits(now) {
+        Some(why) => format!("scaling down cannot remove {name} yet: {why}"),
+        None => format!("scaling down is removing {name}"),
+    })
+}

@@ -1,0 +1,152 @@
+//! Changes the StatefulSet's claim template. It is immutable, so the StatefulSet is deleted without its pods and created
+//! again. Pure.
+//!
+//! Until then the operator applies an interim StatefulSet: the desired one with the present storage. It retains its PVCs, so
+//! that the deletion cannot take them along.
+
+use k8s_openapi::api::{
+    apps::v1::StatefulSet,
+    core::v1::{PersistentVolumeClaim, Volume},
+};
+use kube::ResourceExt as _;
+use serde_json::json;
+
+use crate::{
+    api::{condition::Reason, label, names::DATA_VOLUME},
+    controller::plan::{
+        pods::disruption::those_who_stay_hold,
+        situation::{Situation, current_revision},
+        step::{Step, maintenance::Task},
+    },
+    kubernetes::drift,
+    render::stateful_set::retention,
+};
+
+pub(super) fn claim(set: &StatefulSet) -> Option<&PersistentVolumeClaim> {
+    set.spec.volume_claim_templates.as_ref()?.first()
+}
+
+pub(super) fn class(set: &StatefulSet) -> Option<&String> {
+    claim(set)?.spec.as_ref()?.storage_class_name.as_ref()
+}
+
+fn differs(one: &PersistentVolumeClaim, other: &PersistentVolumeClaim) -> bool {
+    let [one, other] = [one, other].map(|claim| {
+        let mut spec = claim.spec.clone().unwrap_or_default();
+        spec.volume_mode.take_if(|mode| *mode == "Filesystem");
+        json!({ "labels": claim.labels(), "annotations": claim.annotations(), "spec": spec })
+    });
+    drift::difference(&one, &other).is_some() || drift::difference(&other, &one).is_some()
+}
+
+/// The StatefulSet to apply instead of `wanted`, if the spec has changed the claim template.
+pub(in crate::controller::plan) fn interim(
+    now: &Situation<'_>,
+    wanted: &StatefulSet,
+) -> Option<StatefulSet> {
+    let (live, next) = (now.seen.stateful_set(&now.wanted.names)?, claim(wanted)?);
+    // A difference without a change of the spec comes from admission, which would cause it again.
+    let made_for = live.annotations().get(label::MADE_FOR)?;
+    let is_changed = wanted.annotations().get(label::MADE_FOR) != Some(made_for)
+        || live.annotations().contains_key(label::OUTDATED_CLAIMS);
+    let is_replaceable =
+        |it: &PersistentVolumeClaim| it.metadata.name == next.metadata.name && differs(it, next);
+    if !is_changed || !claim(live).is_none_or(is_replaceable) {
+        return None;
+    }
+    let mut interim = wanted.clone();
+    let annotations = interim.annotations_mut();
+    annotations.insert(label::OUTDATED_CLAIMS.to_owned(), "true".to_owned());
+    interim.spec.volume_claim_templates = claim(live).map(|claim| vec![claim.clone()]);
+    interim.spec.persistent_volume_claim_retention_policy = Some(retention(true));
+    if claim(live).is_none() {
+        // The pods keep their template, unless the spec may contain the fix for a broken one.
+        if now
+            .seen
+            .data
+            .iter()
+            .all(|pod| pod.facts.ready || pod.facts.trouble.is_none())
+        {
+            let annotations = interim.annotations_mut();
+            annotations.insert(label::MADE_FOR.to_owned(), made_for.clone());
+        }
+        let name = next.name_any();
+        let present = live.spec.template.spec.as_ref()?.volumes.as_ref()?;
+        let is_data = |volume: &&Volume| volume.name == DATA_VOLUME || volume.name == name;
+        let directory = present.iter().find(is_data)?.clone();
+        let volumes = interim.spec.template.spec.as_mut()?.volumes.as_mut()?;
+        volumes.push(Volume { name, ..directory });
+    }
+    Some(interim)
+}
+
+/// The class in the live claim template. The status keeps it while the StatefulSet does not exist.
+pub(in crate::controller::plan) fn last_class(now: &Situation<'_>) -> Option<String> {
+    let Some(live) = now.seen.stateful_set(&now.wanted.names) else {
+        return now.seen.status.template_storage_class.clone();
+    };
+    claim(live).map(|_| class(live).cloned().unwrap_or_default())
+}
+
+/// The class that PVCs are moved to. The status records it until all have it, because
+/// the recreated StatefulSet shows no trace of the change.
+pub(in crate::controller::plan) fn target_class(
+    now: &Situation<'_>,
+    is_interim: bool,
+) -> Option<String> {
+    let wanted = now.wanted.lifecycle.volume_class.as_ref();
+    let live = now.seen.stateful_set(&now.wanted.names);
+    let is_changed = if live.is_none_or(|live| class(live) == wanted) {
+        // The spec may have changed between the StatefulSet's deletion and its creation.
+        let before = now.seen.status.template_storage_class.as_ref();
+        before.is_some() && before != wanted
+    } else {
+        is_interim && live.and_then(claim).is_some()
+    };
+    let is_recorded = now.seen.status.target_storage_class.as_ref() == wanted;
+    let mut claims = now.seen.claims.values();
+    let is_unfinished = claims.any(|it| it.leaving || it.volume.class.as_ref() != wanted);
+    wanted
+        .filter(|_| is_changed || (is_recorded && is_unfinished))
+        .cloned()
+}
+
+/// Deletes the interim StatefulSet, once it is applied.
+///
+/// # Errors
+/// What has to happen first.
+pub(in crate::controller::plan) fn recreate(
+    now: &Situation<'_>,
+    successor: &StatefulSet,
+) -> Result<Step, (Reason, String)> {
+    let why = "recreating the StatefulSet with the new claim template; its pods keep running";
+    let live = now.seen.stateful_set(&now.wanted.names).filter(|live| {
+        live.metadata.deletion_timestamp.is_none()
+            && current_revision(live).is_some()
+            && target_class(now, true) == now.seen.status.target_storage_class
+    });
+    let live = live.ok_or_else(|| (Reason::RollingUpdate, why.to_owned()))?;
+    if now.live_data() != Some(now.wanted.data) {
+        let why = "the storage changes after scaling has finished";
+        return Err((Reason::Scaling, why.to_owned()));
+    }
+    if claim(live).is_none() && !now.is_fresh() {
+        may_add_claims(now)?;
+    }
+    let (name, uid) = (live.name_any(), live.uid().unwrap_or_default());
+    Ok(Task::Orphan(Box::new(successor.clone())).step(&name, &uid, why.to_owned()))
+}
+
+/// Kubernetes cannot replace every pod while some lack their PVC, so the group must be complete first.
+fn may_add_claims(now: &Situation<'_>) -> Result<(), (Reason, String)> {
+    if now.wanted.data == 1 {
+        return Err((Reason::Blocked, super::ONLY_VOLUME.to_owned()));
+    }
+    let waits = |why| {
+        (
+            Reason::RollingUpdate,
+            format!("PVCs cannot be added yet: {why}"),
+        )
+    };
+    those_who_stay_hold(now).map_err(waits)
+}

@@ -1,0 +1,90 @@
+//! The first stage of a plan: decides the mode, and the requirements that apply in it. Pure.
+
+use super::{
+    Requirements,
+    config::{sizing::Sizing, tls::Wish},
+    master::follow,
+    mode::Activity,
+    pods::hibernation::Hibernation,
+    situation::Situation,
+};
+use crate::controller::{memory::Memory, observe::Observation};
+
+/// What the later stages build on.
+#[derive(Debug)]
+pub(super) struct Selection {
+    /// The spec with the mode, the pod counts and the derived directives that apply now.
+    pub(super) wanted: Requirements,
+    pub(super) sizing: Sizing,
+    pub(super) hibernation: Hibernation,
+    /// Whether a pause holds back a change of the number of pods.
+    pub(super) holds_scaling: bool,
+}
+
+impl Selection {
+    pub(super) fn of(spec: &Requirements, seen: &Observation, memory: &mut Memory) -> Self {
+        let mut wanted = spec.clone();
+        if spec.lifecycle.volume_size.is_some() {
+            wanted.persists &= seen.data.iter().all(|pod| pod.facts.claim.is_some());
+        }
+        if spec.lifecycle.paused {
+            keep_size(&mut wanted, &Situation::of(spec, seen));
+        }
+        let holds_scaling = (wanted.data, wanted.dukes) != (spec.data, spec.dukes);
+        let sizing = Sizing::of(&Situation::of(&wanted, seen), memory);
+        let mut wanted = sizing.applied_to(wanted);
+
+        let now = Situation::of(&wanted, seen);
+        // Hibernation would write the StatefulSet, with a template that cannot hold the data.
+        let hibernation = match sizing.blocker {
+            Some(_) => Hibernation::Awake,
+            None => Hibernation::of(&now),
+        };
+        let activity = if hibernation.has_begun() {
+            Activity::Hibernating
+        } else if now.is_following() {
+            Activity::Following
+        } else {
+            Activity::Serving
+        };
+        if !follow::needs_dukes(&now) {
+            wanted.dukes = 0;
+        }
+        wanted.activity = activity;
+        Self {
+            wanted,
+            sizing,
+            hibernation,
+            holds_scaling,
+        }
+    }
+}
+
+/// A paused group keeps its number of pods and its memory limit.
+fn keep_size(wanted: &mut Requirements, now: &Situation<'_>) {
+    let data = now.live_data().filter(|count| *count > 0);
+    wanted.data = data.unwrap_or(wanted.data);
+    let dukes = now.deployment();
+    let dukes = dukes.and_then(|live| u32::try_from(live.spec.replicas?).ok());
+    wanted.dukes = dukes.filter(|count| *count > 0).unwrap_or(wanted.dukes);
+    if let Some(sizing) = &mut wanted.sizing {
+        let pods = now.seen.data.iter();
+        sizing.limit = pods.filter_map(|pod| pod.facts.memory_limit).min();
+    }
+}
+
+/// The requirements of a group whose spec the operator does not apply.
+pub(super) fn halted(spec: &Requirements, seen: &Observation) -> Requirements {
+    let reports = seen.dukes.iter().filter_map(|pod| pod.answer.given());
+    let activity = if Situation::of(spec, seen).is_following() {
+        Activity::HaltedFollowing
+    } else {
+        Activity::Halted
+    };
+    Requirements {
+        activity,
+        quorum: reports.map(|report| report.quorum).max(),
+        encryption: spec.encryption.as_ref().and_then(Wish::kept),
+        ..spec.clone()
+    }
+}
