@@ -86,7 +86,7 @@ fn a_master_that_made_way_returns_if_its_successor_dies_before_anybody_has_follo
 fn a_replica_that_has_the_masters_address_after_a_power_cut_is_not_taken_for_it() {
     let mut world = World::seeded("comeback-swapped");
     ask(&world.nodes[0], &["SET", "old", "x"]);
-    world.nodes.iter().for_each(Node::keep_log);
+    world.nodes.iter().for_each(keep_log);
     wait_for("the replica to have a key", || info(&world.nodes[1], "db0"));
     for duke in &mut world.dukes {
         wait_for("the master's process to be on disk", || {
@@ -322,7 +322,7 @@ fn goes_on(name: &str, disk: Disk, while_it_is_down: impl FnOnce(&mut [Duke])) {
     let master = world.nodes[0].address();
     ask(&world.nodes[0], &["SET", "old", "x"]);
     if matches!(disk, Disk::Log) {
-        world.nodes[0].keep_log();
+        keep_log(&world.nodes[0]);
     }
 
     // The master lets its replicas in no more; when it is started anew it does.
@@ -371,26 +371,24 @@ fn info(node: &Node, field: &str) -> Result<String> {
     Ok(value.context(format!("no {field}"))?.1.trim().to_owned())
 }
 
-impl Node {
-    /// Has it keep a log of every write from now on, also when it is started anew.
-    fn keep_log(&self) {
-        let conf = File::options().append(true).open(self.conf());
-        writeln!(conf.unwrap(), "appendonly yes\nappendfsync always").unwrap();
-        ask(
-            self,
-            &[
-                "CONFIG",
-                "SET",
-                "appendfsync",
-                "always",
-                "appendonly",
-                "yes",
-            ],
-        );
-        wait_for("its log", || {
-            let busy = info(self, "aof_rewrite_in_progress")?;
-            ensure!(busy == "0" && info(self, "aof_rewrite_scheduled")? == "0");
-            Ok(())
-        });
-    }
+/// Has it keep a log of every write from now on, also when it is started anew.
+fn keep_log(node: &Node) {
+    let conf = File::options().append(true).open(node.conf());
+    writeln!(conf.unwrap(), "appendonly yes\nappendfsync always").unwrap();
+    ask(
+        node,
+        &[
+            "CONFIG",
+            "SET",
+            "appendfsync",
+            "always",
+            "appendonly",
+            "yes",
+        ],
+    );
+    wait_for("its log", || {
+        let busy = info(node, "aof_rewrite_in_progress")?;
+        ensure!(busy == "0" && info(node, "aof_rewrite_scheduled")? == "0");
+        Ok(())
+    });
 }
