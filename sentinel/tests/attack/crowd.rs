@@ -5,10 +5,10 @@ use std::net::TcpStream;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::Instant;
 
+use duke_testkit::address::free_port;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, SockRef, Socket, Type};
 
-use crate::port::free_port;
 use crate::unharmed;
 use crate::victim::{PATIENCE, Victim, wait_for};
 
@@ -45,11 +45,7 @@ fn does_its_duty(name: &str, crowd: usize, said: &str) {
         "sentinel monitor lake 127.0.0.1 {port} 2\nsentinel down-after-milliseconds lake 2000\n"
     );
     let duke = Victim::duke(name, &watch);
-    let was_found_down = || {
-        std::fs::read_to_string(duke.folder().join("log"))
-            .unwrap()
-            .contains("+sdown")
-    };
+    let was_found_down = || duke.log().contains("+sdown");
     let streams = (0..crowd).map(|_| duke.send(said.as_bytes())).collect();
     std::thread::scope(|scope| {
         let (_goes_on, over) = channel();
@@ -60,7 +56,7 @@ fn does_its_duty(name: &str, crowd: usize, said: &str) {
             duke.answers() && begin.elapsed().as_secs() >= 4
         });
         assert!(!was_found_down());
-        master.kill();
+        master.0.process.kill();
         wait_for("the master to be found down", was_found_down);
     });
     unharmed(&duke);
@@ -88,11 +84,11 @@ fn what_many_send_in_the_same_moment_costs_little_together() {
         let duke = Victim::duke("moment", "");
         let mut held: Vec<_> = (0..2500).map(|_| duke.wire()).collect();
         assert!(duke.answers());
-        duke.signal("STOP");
+        duke.process.signal("STOP");
         for wire in &mut held {
             wire.send(said.as_bytes()).unwrap();
         }
-        duke.signal("CONT");
+        duke.process.signal("CONT");
         wait_for("everything to be read", || duke.has_read_all());
         unharmed(&duke);
     }

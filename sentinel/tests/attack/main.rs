@@ -8,17 +8,10 @@
 
 mod crowd;
 mod places;
-#[path = "../group/port.rs"]
-mod port;
-#[path = "../group/program.rs"]
-mod program;
 mod proofs;
 mod resources;
 mod servers;
 mod victim;
-#[path = "../group/wire.rs"]
-#[expect(dead_code, reason = "shared with the tests of closed groups")]
-mod wire;
 
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::TcpStream;
@@ -26,10 +19,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use duke_resp::Frame;
+use duke_testkit::address::free_port;
+use duke_testkit::wire::{Wire, text};
 
-use crate::port::free_port;
 use crate::victim::{PATIENCE, Victim, take_all, wait_for};
-use crate::wire::text;
 
 /// The most memory Duke may ever hold in these tests, in KiB.
 pub(crate) const PEAK_KIB_MAX: u64 = 64 * 1024;
@@ -45,7 +38,7 @@ fn rest(stream: &mut TcpStream) -> String {
 
 pub(crate) fn unharmed(duke: &Victim) {
     assert!(duke.answers());
-    let peak = duke.peak_kib();
+    let peak = duke.process.status_kib("VmHWM").unwrap();
     assert!(peak < PEAK_KIB_MAX, "held {peak} KiB");
 }
 
@@ -166,7 +159,7 @@ fn a_subscriber_that_never_reads_is_dropped() {
     let duke = Victim::duke("subscriber", "sentinel monitor lake 127.0.0.1 1 1\n");
     let deaf = duke.send(b"PSUBSCRIBE *\r\n");
     let mut wire = duke.wire();
-    let clients = |wire: &mut wire::Wire| {
+    let clients = |wire: &mut Wire| {
         let list = text(&wire.ask(&["CLIENT", "LIST"]).unwrap());
         list.lines().count()
     };
@@ -193,7 +186,7 @@ fn a_subscriber_dropped_in_the_middle_of_a_batch_harms_nobody_else() {
     let mut deaf = duke.send(format!("PSUBSCRIBE {}\r\n", patterns.join(" ")).as_bytes());
     deaf.read_exact(&mut [0]).unwrap();
     let mut wire = duke.wire();
-    let clients = |wire: &mut wire::Wire| {
+    let clients = |wire: &mut Wire| {
         let list = text(&wire.ask(&["CLIENT", "LIST"]).unwrap());
         list.lines().count()
     };
@@ -279,7 +272,7 @@ fn a_failover_goes_on_while_strangers_make_noise() {
                 }
             });
         }
-        master.kill();
+        master.0.process.kill();
         wait_for("the failover", || master_port() == Some(second));
         over.store(true, Ordering::Relaxed);
     });

@@ -1,39 +1,20 @@
 //! Strangers that take every place there is: the operator, other Dukes and agents get in all the same.
 
 use std::collections::VecDeque;
-use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use duke_proof::User;
+use duke_testkit::managed::{OPERATOR_PASSWORD, connect_as_agent};
+use duke_testkit::wire::Wire;
 use socket2::{Domain, Socket, Type};
 
 use crate::victim::{PATIENCE, Victim, wait_for};
-use crate::wire::Wire;
 
 /// Places for anybody.
 const PLACES: usize = 20;
 /// Connections a stranger keeps at a time: more than there are places of any kind.
 const HELD: usize = 200;
-const PASSWORD: &str = "secret";
-
-/// A Duke of a closed group, which knows all its users.
-fn duke(name: &str) -> Victim {
-    let folder = std::env::temp_dir().join(format!("duke-attack-{name}-{}", std::process::id()));
-    let users = folder.join("users");
-    fs::create_dir_all(&users).unwrap();
-    for user in ["duke", "operator", "peer", "agent"] {
-        fs::write(users.join(user), PASSWORD).unwrap();
-    }
-    let home = folder.display();
-    Victim::duke(
-        name,
-        &format!(
-            "maxclients {PLACES}\nduke group mymaster\nduke state {home}/duke.state\nduke users {home}/users\n"
-        ),
-    )
-}
 
 /// Connects from an address that is not the group's; none if that was refused.
 fn intrude(address: SocketAddr) -> Option<TcpStream> {
@@ -46,10 +27,10 @@ fn intrude(address: SocketAddr) -> Option<TcpStream> {
 
 #[test]
 fn strangers_cannot_use_up_the_places_of_the_group() {
-    let duke = duke("places");
+    let duke = Victim::managed_duke("places", &format!("maxclients {PLACES}"));
     let address = duke.address();
     let mut held = VecDeque::new();
-    let mut early = Wire::login(address, PATIENCE, "operator", PASSWORD).unwrap();
+    let mut early = Wire::login(address, PATIENCE, "operator", OPERATOR_PASSWORD).unwrap();
     wait_for("strangers to have all places", || {
         let mut stranger = intrude(address).unwrap();
         let mut said = Vec::new();
@@ -79,11 +60,10 @@ fn strangers_cannot_use_up_the_places_of_the_group() {
         });
         let mut friends = Vec::new();
         for round in 0..30 {
-            let agent = (User::Agent, "10.0.0.1:6379");
             let friend = if round % 2 == 0 {
-                Wire::login(address, PATIENCE, "operator", PASSWORD)
+                Wire::login(address, PATIENCE, "operator", OPERATOR_PASSWORD)
             } else {
-                Wire::prove(address, PATIENCE, agent, PASSWORD)
+                connect_as_agent(address)
             };
             let mut friend = friend.unwrap();
             friend.ask(&["PING"]).unwrap();

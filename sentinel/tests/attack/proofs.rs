@@ -1,38 +1,19 @@
 //! Strangers at a Duke of a closed group who would like to pass for another Duke.
 
-use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use duke_proof::{Exchange, Nonce, Party, Side, User};
 use duke_resp::Frame;
+use duke_testkit::managed::PEER_PASSWORD as PASSWORD;
+use duke_testkit::wire::Wire;
 
 use crate::unharmed;
 use crate::victim::{PATIENCE, Victim};
-use crate::wire::Wire;
-
-const PASSWORD: &str = "peer-secret";
-
-/// A Duke of a closed group that nobody has told anything yet.
-fn member(name: &str) -> Victim {
-    let folder = std::env::temp_dir().join(format!("duke-attack-{name}-{}", std::process::id()));
-    let users = folder.join("users");
-    fs::create_dir_all(&users).unwrap();
-    for user in ["duke", "operator", "agent"] {
-        fs::write(users.join(user), format!("{user}-secret")).unwrap();
-    }
-    fs::write(users.join("peer"), PASSWORD).unwrap();
-    let (users, state) = (users.display(), folder.join("duke.state"));
-    let state = state.display();
-    Victim::duke(
-        name,
-        &format!("duke group mymaster\nduke state {state}\nduke users {users}\n"),
-    )
-}
 
 #[test]
 fn challenges_and_guesses_without_end_let_nobody_in_and_keep_nobody_waiting() {
-    let duke = member("guesses");
+    let duke = Victim::managed_duke("guesses", "");
     let (nonce, proof) = (Nonce(7), "0".repeat(64));
     let one = format!(
         "DUKE CHALLENGE duke {} {nonce}\r\nDUKE PROVE {proof} {proof}\r\nDUKE PROVE {proof}\r\n",
@@ -72,7 +53,7 @@ fn begun(duke: &Victim, name: &str) -> (Wire, Exchange) {
 
 #[test]
 fn a_proof_that_was_overheard_opens_no_other_connection() {
-    let duke = member("overheard");
+    let duke = Victim::managed_duke("overheard", "");
     let (mut wire, exchange) = begun(&duke, "a");
     let overheard = exchange.proof(Side::Initiator, PASSWORD);
     let (mut other, later) = begun(&duke, "a");

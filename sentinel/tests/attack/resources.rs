@@ -4,10 +4,11 @@ use std::fs;
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 
-use crate::port::free_port;
+use duke_testkit::address::free_port;
+use duke_testkit::wire::{self, Wire};
+
 use crate::unharmed;
 use crate::victim::{Victim, take_all, wait_for};
-use crate::wire::{Wire, text};
 
 #[test]
 fn the_limit_of_files_is_raised_to_what_maxclients_needs() {
@@ -46,7 +47,6 @@ fn a_duke_without_files_finds_nobody_down() {
         "sentinel monitor lake 127.0.0.1 {port} 1\nsentinel down-after-milliseconds lake 1000\n"
     );
     let duke = Victim::duke("shortage", &lines);
-    let log = || fs::read_to_string(duke.folder().join("log")).unwrap();
     let mut asker = duke.wire();
     wait_for("the server to be found", || {
         field(&mut asker, "flags") == "master"
@@ -59,21 +59,19 @@ fn a_duke_without_files_finds_nobody_down() {
         let unheard = field(&mut asker, "last-ok-ping-reply");
         unheard.parse::<u64>().unwrap() > 2_000
     });
-    assert!(log().contains("out of file descriptors"));
+    assert!(duke.log().contains("out of file descriptors"));
     duke.limit_files("1024:4096");
     wait_for("the server to be found again", || {
         field(&mut asker, "flags") == "master"
     });
-    assert!(!log().contains("+sdown"), "{}", log());
+    assert!(!duke.log().contains("+sdown"), "{}", duke.log());
     unharmed(&duke);
 }
 
 /// What Duke says of the master by this name.
 fn field(asker: &mut Wire, name: &str) -> String {
     let reply = asker.ask(&["SENTINEL", "MASTER", "lake"]).unwrap();
-    let fields: Vec<String> = reply.as_array().unwrap().iter().map(text).collect();
-    let at = fields.iter().position(|field| field == name).unwrap();
-    fields[at + 1].clone()
+    wire::field(&reply, name).unwrap()
 }
 
 fn unharmed_again(duke: &Victim) {
@@ -88,8 +86,11 @@ fn clients_are_let_go_before_the_last_script_ends() {
         "end",
         &format!("sentinel monitor lake 127.0.0.1 {port} 1\nsentinel deny-scripts-reconfig no\n"),
     );
-    let (begun, go_on) = (duke.folder().join("begun"), duke.folder().join("go-on"));
-    let script = duke.folder().join("script.sh");
+    let (begun, go_on) = (
+        duke.process.folder.join("begun"),
+        duke.process.folder.join("go-on"),
+    );
+    let script = duke.process.folder.join("script.sh");
     let lines = format!(
         "#!/bin/sh\ntouch {}\nfor _ in $(seq 6000); do [ -e {} ] && exit; sleep 0.01; done\n",
         begun.display(),
@@ -108,13 +109,13 @@ fn clients_are_let_go_before_the_last_script_ends() {
     });
     let mut idle = duke.wire();
     idle.ask(&["PING"]).unwrap();
-    duke.signal("TERM");
+    duke.process.signal("TERM");
     assert!(idle.closed().unwrap());
     wait_for("new clients to be refused", || {
         TcpStream::connect(duke.address()).is_err()
     });
     fs::write(&go_on, "").unwrap();
-    wait_for("the end", || duke.is_over());
-    let log = fs::read_to_string(duke.folder().join("log")).unwrap();
+    duke.0.process.wait();
+    let log = duke.log();
     assert!(!log.contains("left scripts running"), "{log}");
 }

@@ -8,9 +8,6 @@
     reason = "a test fails by panicking, and tells what it measured"
 )]
 
-#[path = "../secure/authority.rs"]
-mod authority;
-mod blocked;
 mod comeback;
 mod death;
 mod encryption;
@@ -20,18 +17,16 @@ mod impostor;
 mod metrics;
 mod options;
 mod prober;
-mod process;
-mod program;
 mod rotation;
 mod stall;
 mod state;
-mod wire;
 mod world;
 
 use std::time::Duration;
 
 use anyhow::ensure;
 use duke_resp::Frame;
+use duke_testkit::{authority, blocked, program, wire};
 
 use crate::blocked::Blocked;
 use crate::prober::Prober;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use duke_resp::Frame;
+use duke_testkit::wire::{Wire, text};
 
-use crate::wire::{Wire, text};
 use crate::world::{Kind, World, ask, wait_for};
 
 /// What both programs must answer exactly alike.

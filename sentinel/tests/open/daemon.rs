@@ -5,26 +5,23 @@ use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::port::free_port;
-use crate::process::Process;
-use crate::wire::text;
-use crate::world::{ask, wait_for};
+use duke_testkit::address::free_port;
+use duke_testkit::wire::text;
+use duke_testkit::{Folder, Process};
 
-const DUKE: &str = env!("CARGO_BIN_EXE_duke");
+use crate::DUKE;
+use crate::world::{ask, wait_for};
 
 /// A folder for one Duke that has nothing to watch; gone with it.
 struct Place {
-    folder: PathBuf,
+    folder: Folder,
     port: u16,
 }
 
 impl Place {
     fn new(name: &str) -> Self {
-        let folder =
-            std::env::temp_dir().join(format!("duke-daemon-{name}-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
         Self {
-            folder,
+            folder: Folder::new(name),
             port: free_port(),
         }
     }
@@ -40,9 +37,11 @@ impl Place {
         let conf = self.path("sentinel.conf");
         let head = format!("port {port}\nbind 127.0.0.1\ndir {dir}\n");
         fs::write(&conf, head + lines).unwrap();
-        let words = variables.iter().map(String::as_str);
-        let words: Vec<&str> = words.chain([DUKE, conf.to_str().unwrap()]).collect();
-        Process::start("env", &words, &self.path("output"))
+        let mut command = Command::new("env");
+        Process::spawn(
+            command.args(variables).arg(DUKE).arg(conf),
+            Folder::kept(&self.folder),
+        )
     }
 }
 
@@ -52,10 +51,6 @@ impl Drop for Place {
             // A test that failed leaves nobody running.
             let end = format!("kill {}", daemon.trim());
             drop(Command::new("sh").args(["-c", &end]).status());
-        }
-        if !std::thread::panicking() {
-            // What cannot be removed is only a little rubbish.
-            drop(fs::remove_dir_all(&self.folder));
         }
     }
 }

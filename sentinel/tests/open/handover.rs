@@ -6,7 +6,8 @@ use std::sync::{
 };
 use std::thread::{JoinHandle, spawn};
 
-use crate::blocked::Blocked;
+use duke_testkit::blocked::Blocked;
+
 use crate::world::{Kind, World, ask, wait_for};
 
 use Kind::Duke;

@@ -6,34 +6,25 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod answers;
-#[path = "../group/blocked.rs"]
-mod blocked;
 mod clients;
 mod daemon;
 mod handover;
 mod lead;
 mod peers;
-#[path = "../group/port.rs"]
-mod port;
-#[path = "../group/process.rs"]
-mod process;
-#[path = "../group/program.rs"]
-mod program;
 mod story;
 mod users;
-#[path = "../group/wire.rs"]
-#[expect(
-    dead_code,
-    reason = "shared with the closed group's tests, which need more"
-)]
-mod wire;
 mod world;
 
 use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
+
+use duke_testkit::Process;
 
 use crate::world::{Kind, World, wait_for};
 
 use Kind::Duke;
+
+const DUKE: &str = env!("CARGO_BIN_EXE_duke");
 
 #[test]
 fn dukes_alone_replace_a_killed_master() {
@@ -110,12 +101,12 @@ fn who_can_write_its_file_in_place_only_replaces_a_master_all_the_same() {
     let old = world.settled();
     for duke in &mut world.sentinels {
         // No second file can be made beside it, as beside one that is mounted alone.
-        let second = duke.conf.with_extension("conf.tmp").join("x");
+        let second = duke.conf().with_extension("conf.tmp").join("x");
         wait_for("a moment at which the Duke does not write", || {
             std::fs::create_dir_all(&second).is_ok()
         });
         let owner_only = std::fs::Permissions::from_mode(0o600);
-        std::fs::set_permissions(&duke.conf, owner_only).unwrap();
+        std::fs::set_permissions(duke.conf(), owner_only).unwrap();
     }
     world.server(old).process.kill();
     let new = world.next_master(old);
@@ -126,7 +117,7 @@ fn who_can_write_its_file_in_place_only_replaces_a_master_all_the_same() {
         wait_for("the restarted Duke to answer", || {
             duke.master_port() == Some(new)
         });
-        let mode = std::fs::metadata(&duke.conf).unwrap().permissions().mode();
+        let mode = std::fs::metadata(duke.conf()).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
     }
 }
@@ -136,11 +127,11 @@ fn a_script_under_way_is_not_left_behind() {
     let mut world = World::new("script", &[Duke]);
     world.settled();
     let (begun, go_on, done) = (
-        world.folder().join("begun"),
-        world.folder().join("go-on"),
-        world.folder().join("done"),
+        world.folder.join("begun"),
+        world.folder.join("go-on"),
+        world.folder.join("done"),
     );
-    let script = world.folder().join("script.sh");
+    let script = world.folder.join("script.sh");
     let text = format!(
         "#!/bin/sh\ntouch {}\nuntil [ -e {} ]; do sleep 0.01; done\ntouch {}\n",
         begun.display(),
@@ -175,33 +166,26 @@ fn the_name_of_a_host_may_be_bound() {
 
 #[test]
 fn a_name_to_bind_that_leads_nowhere_is_told() {
-    let world = World::new("unbound", &[Duke]);
-    let (conf, log) = (world.folder().join("b.conf"), world.folder().join("b.log"));
     // No resolver is asked for a name with an empty label.
-    std::fs::write(&conf, "bind no..where\n").unwrap();
-    let words = [conf.to_str().unwrap()];
-    let mut duke = process::Process::start(env!("CARGO_BIN_EXE_duke"), &words, &log);
+    let mut duke = Process::start(
+        Command::new(DUKE).arg("conf"),
+        &[("conf", b"bind no..where\n")],
+    );
     assert_eq!(duke.wait().code(), Some(1));
-    let said = std::fs::read_to_string(&log).unwrap();
+    let said = duke.log();
     assert!(said.contains("cannot bind 'no..where'"), "{said}");
 }
 
 #[test]
 fn a_taken_port_ends_the_start_before_anything_is_written() {
     let world = World::new("taken", &[Duke]);
-    let conf = world.folder().join("second.conf");
     let first = &world.sentinels[0];
     wait_for("the first to hold its port", || {
         first.ask(&["PING"]).is_ok()
     });
     let port = first.port;
     let text = format!("port {port}\nbind 127.0.0.1\nsentinel monitor lake 127.0.0.1 1 1\n");
-    std::fs::write(&conf, &text).unwrap();
-    let mut second = process::Process::start(
-        env!("CARGO_BIN_EXE_duke"),
-        &[conf.to_str().unwrap()],
-        &world.folder().join("second.log"),
-    );
+    let mut second = Process::start(Command::new(DUKE).arg("conf"), &[("conf", text.as_bytes())]);
     assert_eq!(second.wait().code(), Some(1));
-    assert_eq!(std::fs::read_to_string(&conf).unwrap(), text);
+    assert_eq!(second.folder.read("conf"), text);
 }

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use crate::port::free_port;
+use duke_testkit::address::free_port;
+
 use crate::world::{Kind::Duke, Sentinel, World, wait_for};
 
 const ID: &str = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
@@ -35,7 +36,7 @@ fn peers_without_an_address_do_not_prevent_a_failover() {
         quorum_reports(duke, &["OK 3"]);
         wait_for("the removal to be logged and saved", || {
             duke.logged("removed a Sentinel") == 3
-                && !fs::read_to_string(&duke.conf).unwrap().contains(ID)
+                && !fs::read_to_string(duke.conf()).unwrap().contains(ID)
         });
     }
 }

@@ -57,7 +57,7 @@ fn told_by(kind: Kind, name: &str) -> Vec<(String, String)> {
             .as_array()
             .unwrap_or_default()
             .iter()
-            .map(crate::wire::text)
+            .map(duke_testkit::wire::text)
             .collect();
         let [_, _, channel, payload] = words.try_into().unwrap();
         // The old master is a replica when it is found down again: another part of the story.

@@ -8,7 +8,7 @@ use crate::world::{Kind, World, wait_for};
 fn world(name: &str, users: &str) -> World {
     let mut world = World::new(name, &[Kind::Duke]);
     world.settled();
-    let file = world.folder().join("users.acl");
+    let file = world.folder.join("users.acl");
     fs::write(&file, users).unwrap();
     let line = format!("aclfile {}\n", file.display());
     world.sentinels[0].restart_without("user ", &line);
@@ -23,7 +23,7 @@ const OPEN: &str = "user default on nopass ~* &* +@all\n";
 #[test]
 fn users_are_loaded_and_saved_whole_or_not_at_all() {
     let world = world("users", OPEN);
-    let file = world.folder().join("users.acl");
+    let file = world.folder.join("users.acl");
     let duke = &world.sentinels[0];
     fs::write(&file, format!("{OPEN}user ops on >pw +ping\n")).unwrap();
     assert_eq!(duke.text(&["ACL", "LOAD"]).unwrap(), "OK");
@@ -74,7 +74,11 @@ fn refusals_are_told_of() {
         .unwrap()
         .iter()
         .map(|entry| {
-            let fields = entry.as_array().unwrap().iter().map(crate::wire::text);
+            let fields = entry
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(duke_testkit::wire::text);
             fields.collect::<Vec<_>>()
         })
         .map(|fields| [1, 3, 7, 9].map(|at| fields[at].clone()).to_vec())

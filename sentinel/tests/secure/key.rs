@@ -4,9 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::authority::{Authority, Identity};
-use crate::place::{Folder, ask, directives, start, texts};
-use crate::port::free_port;
+use duke_testkit::authority::{Authority, Identity};
+use duke_testkit::{Folder, address::free_port, server::CONFIG, wire::texts};
+
+use crate::place::{ask, start};
 use crate::{DUKE, lonely, pong};
 
 /// It has what a configuration file needs quotes for.
@@ -36,7 +37,7 @@ fn with_crlf(path: &Path) {
 #[test]
 fn encrypted_keys_are_opened_and_their_phrases_kept() {
     let folder = Folder::new("phrase");
-    let own = Authority::new(&folder.0.join("own"));
+    let own = Authority::new(&folder.join("own"));
     let client = own.client(Some(&own.identity("client")));
     let [server, caller] = ["server", "caller"].map(|name| own.identity(name));
     let pkcs8 = ["pkcs8", "-topk8"].as_slice();
@@ -52,20 +53,20 @@ fn encrypted_keys_are_opened_and_their_phrases_kept() {
         let lines = format!(
             "{}tls-key-file-pass \"hunter \\\\ 2\"\ntls-replication yes\n\
              tls-client-cert-file {}\ntls-client-key-file {}\ntls-client-key-file-pass 'hunter \\ 2'\n",
-            directives(&own, &Identity { certificate, key }),
+            own.directives(&Identity { certificate, key }),
             caller.certificate.display(),
             encrypted(&caller.key, name, pkcs8).display(),
         );
-        let (_duke, port) = lonely(&folder, name, &lines);
+        let (duke, port) = lonely(&folder, name, &lines);
         assert!(pong(port, &client), "{name}");
         ask(port, &client, &["SENTINEL", "FLUSHCONFIG"]).unwrap();
-        let kept = fs::read_to_string(folder.0.join(format!("{name}.conf"))).unwrap();
+        let kept = duke.folder.read(CONFIG);
         assert!(kept.contains(&lines), "{name}: {kept}");
         for question in [&["INFO"][..], &["SENTINEL", "CONFIG", "GET", "*"]] {
             let answer = texts(&ask(port, &client, question).unwrap()).concat();
             assert!(!answer.contains("hunter"), "{name}: {answer}");
         }
-        let said = fs::read_to_string(folder.0.join(format!("{name}.log"))).unwrap();
+        let said = duke.log();
         assert!(!said.contains("hunter"), "{name}: {said}");
     }
 }
@@ -73,7 +74,7 @@ fn encrypted_keys_are_opened_and_their_phrases_kept() {
 #[test]
 fn a_key_that_cannot_be_opened_ends_the_start_and_tells_no_phrase() {
     let folder = Folder::new("locked");
-    let own = Authority::new(&folder.0.join("own"));
+    let own = Authority::new(&folder.join("own"));
     let Identity { certificate, key } = own.identity("server");
     let locked = encrypted(&key, "locked", &["pkcs8", "-topk8"]);
     let oldest = encrypted(&key, "oldest", &["ec", "-aes256"]);
@@ -107,11 +108,11 @@ fn a_key_that_cannot_be_opened_ends_the_start_and_tells_no_phrase() {
         let conf = format!(
             "port 0\ntls-port {}\n{}tls-key-file-pass \"{phrase}\"\n",
             free_port(),
-            directives(&own, &Identity { certificate, key })
+            own.directives(&Identity { certificate, key })
         );
-        let mut duke = start(DUKE, &folder.0, name, &conf);
+        let mut duke = start(DUKE, &folder, name, &conf);
         assert_eq!(duke.wait().code(), Some(1), "{name}");
-        let said = fs::read_to_string(folder.0.join(format!("{name}.log"))).unwrap();
+        let said = duke.log();
         assert!(said.contains(expected), "{name}: {said}");
         assert!(!said.contains("hunter"), "{name}: {said}");
     }
@@ -120,20 +121,17 @@ fn a_key_that_cannot_be_opened_ends_the_start_and_tells_no_phrase() {
 #[test]
 fn the_command_that_is_named_converts_an_old_key() {
     let folder = Folder::new("converted");
-    let own = Authority::new(&folder.0.join("own"));
+    let own = Authority::new(&folder.join("own"));
     let client = own.client(Some(&own.identity("client")));
     let Identity { certificate, key } = own.identity("server");
     let old = Identity {
         certificate: certificate.clone(),
         key: encrypted(&key, "old", &["ec", "-aes256"]),
     };
-    let conf = format!(
-        "port 0\ntls-port {}\n{}",
-        free_port(),
-        directives(&own, &old)
-    );
-    assert_eq!(start(DUKE, &folder.0, "old", &conf).wait().code(), Some(1));
-    let said = fs::read_to_string(folder.0.join("old.log")).unwrap();
+    let conf = format!("port 0\ntls-port {}\n{}", free_port(), own.directives(&old));
+    let mut duke = start(DUKE, &folder, "old", &conf);
+    assert_eq!(duke.wait().code(), Some(1));
+    let said = duke.log();
     let command = said.split('"').find(|part| part.starts_with("openssl"));
     // Whoever types it is asked for the phrases.
     let phrases = "-passin \"pass:$PHRASE\" -passout \"pass:$PHRASE\"";
@@ -147,10 +145,7 @@ fn the_command_that_is_named_converts_an_old_key() {
         certificate,
         key: key.with_extension("old.new"),
     };
-    let lines = format!(
-        "{}tls-key-file-pass 'hunter \\ 2'\n",
-        directives(&own, &new)
-    );
+    let lines = format!("{}tls-key-file-pass 'hunter \\ 2'\n", own.directives(&new));
     let (_duke, port) = lonely(&folder, "new", &lines);
     assert!(pong(port, &client));
 }

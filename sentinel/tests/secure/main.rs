@@ -5,30 +5,23 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod authority;
 mod key;
 mod place;
-#[path = "../group/port.rs"]
-mod port;
-#[path = "../group/process.rs"]
-mod process;
-#[path = "../group/program.rs"]
-mod program;
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::sync::Arc;
 
+use duke_testkit::address::{free_port, local};
+use duke_testkit::authority::{Authority, Identity};
+use duke_testkit::poll::{PATIENCE, until as wait_for};
+use duke_testkit::server::{CONFIG, DATA_SERVER};
+use duke_testkit::wire::{field, texts};
+use duke_testkit::{Folder, Process};
 use rustls::{ClientConfig, ProtocolVersion};
 use socket2::{Domain, Socket, Type};
 
-use crate::authority::{Authority, Identity};
-use crate::place::{
-    Folder, PATIENCE, address, ask, connect, converse, directives, exchange, field, start, texts,
-    wait_for,
-};
-use crate::port::free_port;
-use crate::process::Process;
+use crate::place::{ask, connect, start};
 
 const DUKE: &str = env!("CARGO_BIN_EXE_duke");
 
@@ -36,9 +29,9 @@ const DUKE: &str = env!("CARGO_BIN_EXE_duke");
 fn lonely(folder: &Folder, name: &str, lines: &str) -> (Process, u16) {
     let port = free_port();
     let conf = format!("port 0\ntls-port {port}\nbind 127.0.0.1\n{lines}");
-    let process = start(DUKE, &folder.0, name, &conf);
+    let process = start(DUKE, folder, name, &conf);
     wait_for("the TLS port to be open", || {
-        TcpStream::connect(address(port)).is_ok()
+        TcpStream::connect(local(port)).is_ok()
     });
     (process, port)
 }
@@ -50,12 +43,12 @@ fn pong(port: u16, client: &Arc<ClientConfig>) -> bool {
 #[test]
 fn clients_are_asked_for_certificates_as_configured() {
     let folder = Folder::new("clients");
-    let own = Authority::new(&folder.0.join("own"));
-    let foreign = Authority::new(&folder.0.join("foreign"));
+    let own = Authority::new(&folder.join("own"));
+    let foreign = Authority::new(&folder.join("foreign"));
     let ours = own.client(Some(&own.identity("client")));
     let theirs = own.client(Some(&foreign.identity("client")));
     let nobody = own.client(None);
-    let server = directives(&own, &own.identity("server"));
+    let server = own.directives(&own.identity("server"));
     let by_folder = server.replace(
         &format!("tls-ca-cert-file {}", own.certificate().display()),
         &format!("tls-ca-cert-dir {}", own.folder.join("trusted").display()),
@@ -84,15 +77,16 @@ fn clients_are_asked_for_certificates_as_configured() {
 #[test]
 fn a_certificate_logs_in_whom_it_names() {
     let folder = Folder::new("named");
-    let own = Authority::new(&folder.0.join("own"));
-    let server = directives(&own, &own.identity("server"));
+    let own = Authority::new(&folder.join("own"));
+    let server = own.directives(&own.identity("server"));
     let lines = format!(
         "{server}tls-auth-clients optional\ntls-auth-clients-user CN\n\
          user default on >secret +@all\nuser ops on >pw +@all\nuser gone off nopass +@all\n"
     );
     let (_duke, port) = lonely(&folder, "duke", &lines);
     let who = |client: &Arc<ClientConfig>| {
-        let (reply, _) = converse(port, client, &["ACL", "WHOAMI"]).unwrap();
+        let mut wire = connect(port, client).unwrap();
+        let reply = wire.raw(&["ACL", "WHOAMI"]).unwrap();
         String::from_utf8_lossy(reply.as_text().or(reply.as_error()).unwrap()).into_owned()
     };
     let ops = own.client(Some(&own.identity("ops")));
@@ -115,20 +109,20 @@ fn a_certificate_logs_in_whom_it_names() {
 #[test]
 fn certificates_are_read_again_when_they_change_and_no_connection_is_cut() {
     let folder = Folder::new("renewed");
-    let own = Authority::new(&folder.0.join("own"));
-    let next = Authority::new(&folder.0.join("next"));
+    let own = Authority::new(&folder.join("own"));
+    let next = Authority::new(&folder.join("next"));
     let before = own.client(Some(&own.identity("client")));
     let after = next.client(Some(&next.identity("client")));
     let identity = own.identity("server");
-    let (duke, port) = lonely(&folder, "duke", &directives(&own, &identity));
+    let (duke, port) = lonely(&folder, "duke", &own.directives(&identity));
     assert!(pong(port, &before) && !pong(port, &after));
     let mut standing = connect(port, &before).unwrap();
-    exchange(&mut standing, &["PING"]).unwrap();
-    let log = || std::fs::read_to_string(folder.0.join("duke.log")).unwrap();
+    standing.ask(&["PING"]).unwrap();
     let renewed = next.identity("server");
     std::fs::copy(renewed.certificate, identity.certificate).unwrap();
     wait_for("half of it to be refused", || {
-        log().contains("could not reload the certificates; keeping the current ones")
+        duke.log()
+            .contains("could not reload the certificates; keeping the current ones")
     });
     assert!(pong(port, &before), "what is wrong changes nothing");
     std::fs::copy(renewed.key, identity.key).unwrap();
@@ -137,15 +131,15 @@ fn certificates_are_read_again_when_they_change_and_no_connection_is_cut() {
     assert!(!pong(port, &before));
     // Who is told to look does so at once.
     duke.signal("HUP");
-    exchange(&mut standing, &["PING"]).unwrap();
+    standing.ask(&["PING"]).unwrap();
 }
 
 #[test]
 fn only_the_named_protocols_are_spoken() {
     let folder = Folder::new("protocols");
-    let own = Authority::new(&folder.0.join("own"));
+    let own = Authority::new(&folder.join("own"));
     let client = own.client(Some(&own.identity("client")));
-    let server = directives(&own, &own.identity("server"));
+    let server = own.directives(&own.identity("server"));
     for (words, expected) in [
         ("TLSv1.2", ProtocolVersion::TLSv1_2),
         ("TLSv1.1 TLSv1.3", ProtocolVersion::TLSv1_3),
@@ -153,7 +147,9 @@ fn only_the_named_protocols_are_spoken() {
     ] {
         let lines = format!("{server}tls-protocols \"{words}\"\n");
         let (_duke, port) = lonely(&folder, &format!("duke-{}", words.len()), &lines);
-        let (_, version) = converse(port, &client, &["PING"]).unwrap();
+        let mut wire = connect(port, &client).unwrap();
+        wire.ask(&["PING"]).unwrap();
+        let version = wire.stream.conn.protocol_version();
         assert_eq!(version, Some(expected), "{words}");
     }
 }
@@ -161,12 +157,12 @@ fn only_the_named_protocols_are_spoken() {
 #[test]
 fn who_does_not_shake_hands_is_closed_and_holds_up_nobody() {
     let folder = Folder::new("handshake");
-    let own = Authority::new(&folder.0.join("own"));
+    let own = Authority::new(&folder.join("own"));
     let client = own.client(Some(&own.identity("client")));
-    let server = directives(&own, &own.identity("server"));
+    let server = own.directives(&own.identity("server"));
     let (_duke, port) = lonely(&folder, "duke", &format!("{server}maxclients 200\n"));
     let silent = |first: &[u8]| {
-        let mut stream = TcpStream::connect(address(port)).unwrap();
+        let mut stream = TcpStream::connect(local(port)).unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
         stream.write_all(first).unwrap();
         stream
@@ -195,8 +191,8 @@ fn who_does_not_shake_hands_is_closed_and_holds_up_nobody() {
 fn handshakes_that_are_never_ended_keep_nobody_else_out() {
     const HELD: usize = 1100;
     let folder = Folder::new("held");
-    let own = Authority::new(&folder.0.join("own"));
-    let (_duke, port) = lonely(&folder, "duke", &directives(&own, &own.identity("server")));
+    let own = Authority::new(&folder.join("own"));
+    let (_duke, port) = lonely(&folder, "duke", &own.directives(&own.identity("server")));
     let friend = own.client(Some(&own.identity("client")));
     let held: Vec<TcpStream> = (0..HELD).map(|_| intrude(port)).collect();
     assert!(pong(port, &friend));
@@ -208,7 +204,7 @@ fn intrude(port: u16) -> TcpStream {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     let elsewhere = SocketAddr::from((Ipv4Addr::new(127, 0, 0, 66), 0));
     socket.bind(&elsewhere.into()).unwrap();
-    socket.connect(&address(port).into()).unwrap();
+    socket.connect(&local(port).into()).unwrap();
     let mut stream = TcpStream::from(socket);
     stream.write_all(&[0x16]).unwrap();
     stream
@@ -217,25 +213,22 @@ fn intrude(port: u16) -> TcpStream {
 #[test]
 fn what_cannot_be_obeyed_ends_the_start() {
     let folder = Folder::new("refused");
-    let own = Authority::new(&folder.0.join("own"));
+    let own = Authority::new(&folder.join("own"));
     let identity = own.identity("server");
     let other = own.identity("other");
     let with = |certificate: &str, key: &str| {
         let path = |name: &str| own.folder.join(name);
-        directives(
-            &own,
-            &Identity {
-                certificate: path(certificate),
-                key: path(key),
-            },
-        )
+        own.directives(&Identity {
+            certificate: path(certificate),
+            key: path(key),
+        })
     };
     std::fs::write(own.folder.join("empty"), "").unwrap();
     let crossed = Identity {
         certificate: identity.certificate.clone(),
         key: other.key,
     };
-    let good = directives(&own, &identity);
+    let good = own.directives(&identity);
     let (pair, _) = good.split_once("tls-ca-cert-file").unwrap();
     for (name, lines, expected) in [
         ("bare", String::new(), "no tls-cert-file configured"),
@@ -246,7 +239,7 @@ fn what_cannot_be_obeyed_ends_the_start() {
         ("missing", with("server.crt", "nowhere"), "cannot read"),
         (
             "crossed",
-            directives(&own, &crossed),
+            own.directives(&crossed),
             "cannot use the certificate",
         ),
         ("old", format!("{good}tls-protocols TLSv1.1\n"), "TLSv1.2"),
@@ -266,28 +259,24 @@ fn what_cannot_be_obeyed_ends_the_start() {
             "port 0\ntls-port {}\ntls-replication yes\n{lines}",
             free_port()
         );
-        let mut duke = start(DUKE, &folder.0, name, &conf);
+        let mut duke = start(DUKE, &folder, name, &conf);
         assert_eq!(duke.wait().code(), Some(1), "{name}");
-        let said = std::fs::read_to_string(folder.0.join(format!("{name}.log"))).unwrap();
+        let said = duke.log();
         assert!(said.contains(expected), "{name}: {said}");
-        let left = std::fs::read_to_string(folder.0.join(format!("{name}.conf"))).unwrap();
+        let left = duke.folder.read(CONFIG);
         assert_eq!(left, conf, "{name}: nothing was written");
     }
 }
 
 /// A data server that speaks nothing but TLS.
 fn data_server(folder: &Folder, own: &Authority, port: u16, master: Option<u16>) -> Process {
-    let home = folder.0.join(port.to_string());
-    std::fs::create_dir_all(&home).unwrap();
     let replicaof = master.map(|port| format!("replicaof 127.0.0.1 {port}\n"));
     let conf = format!(
-        "port 0\ntls-port {port}\ntls-replication yes\nbind 127.0.0.1\ndir {}\nsave \"\"\n\
-         repl-diskless-sync-delay 0\n{}{}",
-        home.display(),
-        directives(own, &own.identity(&format!("data-{port}"))),
+        "port 0\ntls-port {port}\ntls-replication yes\nbind 127.0.0.1\n{DATA_SERVER}{}{}",
+        own.directives(&own.identity(&format!("data-{port}"))),
         replicaof.unwrap_or_default()
     );
-    start("redis-server", &folder.0, &format!("data-{port}"), &conf)
+    start("redis-server", folder, &format!("data-{port}"), &conf)
 }
 
 struct Sentinel {
@@ -301,32 +290,31 @@ fn sentinel(folder: &Folder, own: &Authority, program: &str, master: u16, plain:
     let server = own.identity(&name);
     let client = own.identity(&format!("{name}-client"));
     let conf = format!(
-        "port {plain}\ntls-port {port}\ntls-replication yes\nbind 127.0.0.1\ndir {}\n{}\
+        "port {plain}\ntls-port {port}\ntls-replication yes\nbind 127.0.0.1\n{}\
          tls-client-cert-file {}\ntls-client-key-file {}\n\
          sentinel monitor lake 127.0.0.1 {master} 2\n\
          sentinel down-after-milliseconds lake 1000\nsentinel failover-timeout lake 10000\n",
-        folder.0.display(),
-        directives(own, &server),
+        own.directives(&server),
         client.certificate.display(),
         client.key.display()
     );
     Sentinel {
         port,
-        _process: start(program, &folder.0, &name, &conf),
+        _process: start(program, folder, &name, &conf),
     }
 }
 
 impl Sentinel {
     fn master(&self, client: &Arc<ClientConfig>, name: &str) -> Option<String> {
         let reply = ask(self.port, client, &["SENTINEL", "MASTER", "lake"]).ok()?;
-        field(&texts(&reply), name)
+        field(&reply, name)
     }
 }
 
 #[test]
 fn a_mixed_group_that_speaks_only_tls_replaces_a_killed_master() {
     let folder = Folder::new("group");
-    let own = Authority::new(&folder.0.join("own"));
+    let own = Authority::new(&folder.join("own"));
     let client = own.client(Some(&own.identity("client")));
     let ports = [free_port(), free_port(), free_port()];
     let mut master = data_server(&folder, &own, ports[0], None);
@@ -374,8 +362,8 @@ fn a_mixed_group_that_speaks_only_tls_replaces_a_killed_master() {
 #[test]
 fn a_server_with_a_foreign_certificate_is_not_believed() {
     let folder = Folder::new("foreign");
-    let own = Authority::new(&folder.0.join("own"));
-    let foreign = Authority::new(&folder.0.join("foreign"));
+    let own = Authority::new(&folder.join("own"));
+    let foreign = Authority::new(&folder.join("foreign"));
     let client = own.client(Some(&own.identity("client")));
     let insider = foreign.client(Some(&foreign.identity("client")));
     let port = free_port();

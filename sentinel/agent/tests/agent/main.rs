@@ -7,23 +7,18 @@
 mod attack;
 mod duke;
 mod encryption;
-#[path = "../../src/stage/hello.rs"]
-mod hello;
 mod incidents;
 mod late_promotion;
 mod lease;
-#[path = "../../../tests/group/port.rs"]
-mod port;
 mod process;
 mod recovery;
 mod relay;
-#[path = "../../src/stage/responder.rs"]
-mod responder;
 mod supervision;
 
 use std::thread;
 
 use duke_agent::readiness::Answer;
+use duke_testkit::{address as port, hello, responder};
 
 use crate::port::free_port;
 use crate::process::{Pod, Process, wait_for};

@@ -1,47 +1,29 @@
 //! Real processes on loopback: servers, by themselves or below an agent.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::ops::{Deref, DerefMut};
+use std::path::PathBuf;
+use std::process::Command;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use duke_resp::{Bytes, BytesMut, Frame, Protocol, ReplyDecoder, ReplyLimit, encode};
+use duke_resp::Frame;
+pub(crate) use duke_testkit::poll::{PATIENCE, until as wait_for};
+use duke_testkit::process::WITH_PARENT;
+pub(crate) use duke_testkit::process::{children, send};
+use duke_testkit::wire::{Wire, command, text};
+use duke_testkit::{Folder, address::free_port, program};
 use serde_json::Value;
 use socket2::{Domain, Socket, Type};
 
-use crate::port::free_port;
-
-/// Longer than anything here takes on a machine that has other things to do.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(3);
-/// Between two looks at a condition.
+/// The step by which the pause between retries grows.
 const PAUSE: Duration = Duration::from_millis(5);
 /// Where the agent's kubelet is: nobody else asks from there.
 const KUBELET: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 /// A server's configuration, in the folder in which it runs.
 const CONFIGURATION: &str = "it.conf";
-
-/// Waits until `condition` holds; panics with `what` if it never does.
-pub(crate) fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
-    let begin = Instant::now();
-    while !condition() {
-        assert!(begin.elapsed() < PATIENCE, "waited in vain for {what}");
-        sleep((begin.elapsed() / 20).clamp(PAUSE, PAUSE * 20));
-    }
-}
-
-fn require(program: &str, package: &str) {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    assert!(
-        std::env::split_paths(&path).any(|folder| folder.join(program).is_file()),
-        "{program} is not in PATH; install it, for example with `apt-get install {package}`"
-    );
-}
-
-/// What ends a program with its parent, as the end of a container would.
-const WITH_PARENT: [&str; 3] = ["setpriv", "--pdeathsig", "KILL"];
 
 /// An agent and its server, before they are started.
 #[derive(Debug)]
@@ -118,7 +100,7 @@ impl<'a> Pod<'a> {
 /// A child that cannot outlive its test, in a folder that goes with it.
 #[derive(Debug)]
 pub(crate) struct Process {
-    child: Child,
+    child: duke_testkit::Process,
     pub(crate) folder: PathBuf,
     ip: Ipv4Addr,
     pub(crate) port: u16,
@@ -126,27 +108,29 @@ pub(crate) struct Process {
     pub(crate) server: SocketAddr,
 }
 
+impl Deref for Process {
+    type Target = duke_testkit::Process;
+
+    fn deref(&self) -> &Self::Target {
+        &self.child
+    }
+}
+
+impl DerefMut for Process {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.child
+    }
+}
+
 impl Process {
     fn start(name: &str, port: u16, program: &str, arguments: &[&str]) -> Self {
-        require("setpriv", "util-linux");
-        require("redis-server", "redis-server");
-        require("redis-cli", "redis-tools");
+        // The agent starts the server, so a missing one would otherwise show as a timeout.
+        program::find("redis-server");
         let folder = folder(name);
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(folder.join("log"))
-            .unwrap();
-        let child = Command::new(WITH_PARENT[0])
-            .args(&WITH_PARENT[1..])
-            .arg(program)
-            .args(arguments)
-            .current_dir(&folder)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone().unwrap())
-            .stderr(log)
-            .spawn()
-            .unwrap();
+        let child = duke_testkit::Process::spawn(
+            Command::new(program).args(arguments),
+            Folder::temporary(&folder),
+        );
         Self {
             child,
             folder,
@@ -173,11 +157,6 @@ impl Process {
         SocketAddr::from((self.ip, self.port))
     }
 
-    /// Sends `signal`, for example `TERM`.
-    pub(crate) fn signal(&self, signal: &str) {
-        send(signal, self.child.id());
-    }
-
     /// The processes whose parent it is, those that have ended and are not reaped included.
     pub(crate) fn children(&self) -> Vec<u32> {
         children(self.child.id())
@@ -192,14 +171,9 @@ impl Process {
         wait_for("its end", || !self.children().contains(&server));
     }
 
-    pub(crate) fn kill(&mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
-    }
-
     /// Its exit code, if it has ended.
     pub(crate) fn exit_code(&mut self) -> Option<i32> {
-        let status = self.child.try_wait().unwrap()?;
+        let status = self.try_wait()?;
         assert!(status.code().is_some(), "{status}: {}", self.log());
         status.code()
     }
@@ -210,16 +184,9 @@ impl Process {
         assert_eq!(self.exit_code(), Some(code), "{}", self.log());
     }
 
-    pub(crate) fn log(&self) -> String {
-        fs::read_to_string(self.folder.join("log")).unwrap()
-    }
-
     /// A line of its `/proc/PID/status` that holds KiB.
     pub(crate) fn memory_kib(&self, line: &str) -> u64 {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
-        let found = status.lines().find_map(|found| found.strip_prefix(line));
-        let word = found.and_then(|rest| rest.split_whitespace().nth(1));
-        word.unwrap().parse().unwrap()
+        self.status_kib(line).unwrap()
     }
 
     /// What its server answers; nothing if that cannot be reached.
@@ -242,9 +209,7 @@ impl Process {
     /// The server's `INFO`, or an empty string.
     pub(crate) fn info(&self) -> String {
         let reply = self.ask_directly(&["INFO"]);
-        let text = reply.as_ref().and_then(Frame::as_text);
-        text.map(|it| String::from_utf8_lossy(it).into_owned())
-            .unwrap_or_default()
+        reply.as_ref().map(text).unwrap_or_default()
     }
 
     pub(crate) fn waits_for_info(&self, text: &str) {
@@ -323,17 +288,6 @@ impl Process {
     }
 }
 
-impl Drop for Process {
-    fn drop(&mut self) {
-        // Already gone is just as well.
-        drop(self.child.kill());
-        drop(self.child.wait());
-        if !std::thread::panicking() {
-            drop(fs::remove_dir_all(&self.folder));
-        }
-    }
-}
-
 /// What a server answers on a connection; nothing if that ends.
 pub(crate) fn ask(stream: &mut TcpStream, words: &[&str]) -> Option<Frame> {
     ask_within(PATIENCE, stream, words)
@@ -345,43 +299,14 @@ pub(crate) fn ask_within(
     stream: &mut TcpStream,
     words: &[&str],
 ) -> Option<Frame> {
-    let words = words
-        .iter()
-        .map(|word| Bytes::copy_from_slice(word.as_bytes()));
-    let mut bytes = BytesMut::new();
-    encode(&Frame::command(words), Protocol::Resp2, &mut bytes);
-    stream.write_all(&bytes).ok()?;
+    stream.write_all(&command(words)).ok()?;
     answer(patience, stream)
 }
 
 /// The next answer on a connection.
 pub(crate) fn answer(patience: Duration, stream: &mut TcpStream) -> Option<Frame> {
     stream.set_read_timeout(Some(patience)).ok()?;
-    let mut decoder = ReplyDecoder::new(ReplyLimit::default());
-    let mut buffer = BytesMut::new();
-    loop {
-        if let Some(reply) = decoder.decode(&mut buffer).ok()? {
-            return Some(reply);
-        }
-        let mut chunk = [0; 4096];
-        let read = stream.read(&mut chunk).ok().filter(|read| *read > 0)?;
-        buffer.extend_from_slice(chunk.get(..read)?);
-    }
-}
-
-/// Sends a process `signal`, for example `TERM`.
-pub(crate) fn send(signal: &str, pid: u32) {
-    let sent = Command::new("sh")
-        .args(["-c", &format!("kill -{signal} {pid}")])
-        .status();
-    assert!(sent.unwrap().success(), "could not send {signal} to {pid}");
-}
-
-/// The processes that one has started or adopted, and not reaped.
-pub(crate) fn children(pid: u32) -> Vec<u32> {
-    let listed = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap();
-    let pids = listed.split_whitespace();
-    pids.map(|pid| pid.parse().unwrap()).collect()
+    Wire::new(stream).receive().ok()
 }
 
 /// Writes a server's configuration, by which it obeys an agent.
@@ -395,7 +320,7 @@ fn configure(name: &str, port: u16, bind: &str, lines: &str) {
 
 pub(crate) fn folder(name: &str) -> PathBuf {
     let name = format!("duke-agent-{name}-{}", std::process::id());
-    let folder = Path::new(&std::env::temp_dir()).join(name);
+    let folder = std::env::temp_dir().join(name);
     fs::create_dir_all(&folder).unwrap();
     folder
 }

@@ -1,116 +1,59 @@
 //! Servers, Sentinels and links that stop when they are dropped.
 
-use std::fs::{self, File};
-use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::path::PathBuf;
-use std::process::{self, Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::net::{SocketAddr, TcpStream};
+use std::ops::{Deref, DerefMut};
+use std::process::Command;
 
+use duke_testkit::address::{free_port, local};
+pub(crate) use duke_testkit::poll::until;
+use duke_testkit::{Folder, poll::until_some, wire::http_get};
 use pipeline_mover_api::connection::{Access, Listen};
 use pipeline_mover_api::link::{
     Cause, Config, Discovery, STATUS_PATH, Sentinels, Source, Status, Target,
 };
 use redis::{FromRedisValue, InfoDict, RedisResult};
-use tempfile::TempDir;
 
-const HANG: Duration = Duration::from_mins(2);
 const DEFAULTS: &str =
     "bind 127.0.0.1; save ''; repl-diskless-sync-delay 0; enable-debug-command yes";
 
-#[track_caller]
-pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < HANG, "timed out waiting until {what}");
-        thread::sleep(Duration::from_millis(50));
-    }
-}
-
-/// An address below the ephemeral ports, so that a process can restart at it.
 pub(crate) fn free_address() -> SocketAddr {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    loop {
-        let turn = process::id() * 211 + NEXT.fetch_add(1, Ordering::Relaxed);
-        let address = (
-            Ipv4Addr::LOCALHOST,
-            u16::try_from(7000 + turn % 3000).unwrap(),
-        )
-            .into();
-        if TcpStream::connect(address).is_err() && TcpListener::bind(address).is_ok() {
-            // A child that another test is spawning may hold the listener for a moment.
-            until("the port is released", || {
-                TcpStream::connect(address).is_err()
-            });
-            return address;
-        }
-    }
+    local(free_port())
 }
 
-/// A program with its own directory. Its log is printed if the test fails.
+/// A process that listens at `address`.
 pub(crate) struct Process {
     pub(crate) address: SocketAddr,
-    command: Command,
-    child: Option<Child>,
-    folder: TempDir,
+    child: duke_testkit::Process,
 }
 
 impl Process {
-    fn new(program: &str, arguments: &[&str]) -> Self {
-        let (folder, mut command) = (TempDir::new().unwrap(), Command::new(program));
-        let log = File::create(folder.path().join("log")).unwrap();
-        command
-            .args(arguments)
-            .current_dir(&folder)
-            .stdin(Stdio::null());
-        command.stdout(log.try_clone().unwrap()).stderr(log);
-        Self {
-            address: free_address(),
-            command,
-            child: None,
-            folder,
-        }
-    }
-
-    /// Replaces a file atomically, as the kubelet does.
-    pub(crate) fn file(&self, name: &str, content: &str) -> PathBuf {
-        let (draft, path) = (
-            self.folder.path().join("draft"),
-            self.folder.path().join(name),
-        );
-        fs::write(&draft, content).unwrap();
-        fs::rename(draft, &path).unwrap();
-        path
-    }
-
-    pub(crate) fn log(&self) -> String {
-        fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
-    }
-
-    pub(crate) fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            child.kill().unwrap();
-            child.wait().unwrap();
-        }
+    fn start(command: &Command, folder: Folder, address: SocketAddr) -> Self {
+        let child = duke_testkit::Process::spawn(command, folder);
+        until("the process listens", || {
+            TcpStream::connect(address).is_ok()
+        });
+        Self { address, child }
     }
 
     pub(crate) fn restart(&mut self) {
-        self.kill();
-        self.child = Some(self.command.spawn().unwrap());
+        self.child.restart();
         until("the process listens", || {
             TcpStream::connect(self.address).is_ok()
         });
     }
 }
 
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.kill();
-        if thread::panicking() {
-            eprintln!("--- {}\n{}", self.address, self.log());
-        }
+impl Deref for Process {
+    type Target = duke_testkit::Process;
+
+    fn deref(&self) -> &Self::Target {
+        &self.child
+    }
+}
+
+impl DerefMut for Process {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.child
     }
 }
 
@@ -130,14 +73,14 @@ impl Server {
     }
 
     fn with(arguments: &[&str], directives: &str) -> Self {
-        let mut process = Process::new("redis-server", arguments);
-        let port = process.address.port();
-        process.file(
-            "config",
-            &format!("port {port};{directives};").replace(';', "\n"),
-        );
-        process.restart();
-        let server = Self(process);
+        let (folder, address) = (Folder::new("server"), free_address());
+        let config = format!("port {};{directives};", address.port());
+        folder.write("config", config.replace(';', "\n"));
+        let server = Self(Process::start(
+            Command::new("redis-server").args(arguments),
+            folder,
+            address,
+        ));
         until("the server answers", || server.query::<()>("PING").is_ok());
         server
     }
@@ -253,17 +196,14 @@ pub(crate) struct Link {
 
 impl Link {
     pub(crate) fn start(master: Discovery) -> Self {
-        let process = Process::new(
-            env!("CARGO_BIN_EXE_pipeline-mover"),
-            &["link", "--config", "config"],
-        );
+        let folder = Folder::new("link");
         let config = Config {
             listen: Listen {
                 address: free_address(),
-                password_files: vec![process.file("replica", "standby-secret")],
+                password_files: vec![folder.write("replica", "standby-secret")],
                 tls: None,
             },
-            http: process.address,
+            http: free_address(),
             source: Source {
                 master,
                 replica_address: None,
@@ -277,10 +217,11 @@ impl Link {
             }),
             history: None,
         };
-        let mut link = Self { process, config };
-        link.configure(|_| {});
-        link.process.restart();
-        link
+        folder.write("config", serde_json::to_string(&config).unwrap());
+        let mut command = Command::new(env!("CARGO_BIN_EXE_pipeline-mover"));
+        command.args(["link", "--config", "config"]);
+        let process = Process::start(&command, folder, config.http);
+        Self { process, config }
     }
 
     pub(crate) fn configure(&mut self, change: impl FnOnce(&mut Config)) {
@@ -304,21 +245,12 @@ impl Link {
     }
 
     pub(crate) fn status(&self) -> Status {
-        let mut stream = TcpStream::connect(self.config.http).unwrap();
-        write!(stream, "GET {STATUS_PATH} HTTP/1.0\r\n\r\n").unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
+        serde_json::from_str(&http_get(self.config.http, STATUS_PATH)).unwrap()
     }
 
     #[track_caller]
     pub(crate) fn wait<T>(&self, what: &str, pick: impl Fn(Status) -> Option<T>) -> T {
-        let mut found = None;
-        until(what, || {
-            found = pick(self.status());
-            found.is_some()
-        });
-        found.unwrap()
+        until_some(what, || pick(self.status()))
     }
 
     #[track_caller]

@@ -1,11 +1,11 @@
 //! Mover processes, observed as the operator observes them.
 
 use std::fs;
-use std::io::{self, Write as _};
 use std::marker::PhantomData;
-use std::net::{IpAddr, Ipv4Addr, TcpStream};
+use std::net::{IpAddr, Ipv4Addr};
 use std::process::Command;
 
+use duke_testkit::{address::local, wire::http_get};
 use pipeline_mover_api::backup::{self, Completed, Report};
 use pipeline_mover_api::{
     CONFIG_ENV, Failure, Listen, STATUS_PATH, Store, archive, catalogue, restore,
@@ -28,9 +28,9 @@ fn command(verb: &str, config: &impl Serialize, prelude: &str) -> Command {
     let mut command = Command::new("sh");
     command.args(["-c", &format!("{prelude}\nexec \"$0\" {verb}"), PROGRAM]);
     // No proxy, log filter or cloud setting of the machine applies.
-    command
-        .env_clear()
-        .env("PATH", std::env::var_os("PATH").unwrap());
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name != "PATH") {
+        command.env_remove(name);
+    }
     command.env(CONFIG_ENV, serde_json::to_string(config).unwrap());
     command
 }
@@ -53,7 +53,7 @@ pub(crate) struct Job(pub(crate) Process);
 impl Job {
     /// Runs the shell commands in `prelude` first.
     pub(crate) fn start(config: &backup::Config, prelude: &str) -> Self {
-        Self(Process::start(&mut command("backup", config, prelude), &[]))
+        Self(Process::start(&command("backup", config, prelude), &[]))
     }
 
     pub(crate) fn finish(&mut self) -> Result<Completed, Failure> {
@@ -83,7 +83,7 @@ pub(crate) type Restorer = Running<restore::Status>;
 impl<Status: DeserializeOwned> Running<Status> {
     pub(crate) fn start(verb: &str, config: &impl Serialize) -> Self {
         Self {
-            process: Process::start(&mut command(verb, config, ""), &[]),
+            process: Process::start(&command(verb, config, ""), &[]),
             status: PhantomData,
         }
     }
@@ -99,13 +99,8 @@ impl<Status: DeserializeOwned> Running<Status> {
     }
 
     pub(crate) fn status(&self) -> Status {
-        let mut stream =
-            TcpStream::connect((Ipv4Addr::LOCALHOST, self.logged_port("status_port"))).unwrap();
-        stream
-            .write_all(format!("GET {STATUS_PATH} HTTP/1.0\r\n\r\n").as_bytes())
-            .unwrap();
-        let response = io::read_to_string(stream).unwrap();
-        serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
+        let address = local(self.logged_port("status_port"));
+        serde_json::from_str(&http_get(address, STATUS_PATH)).unwrap()
     }
 
     #[track_caller]
