@@ -7,11 +7,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use clap::ValueEnum;
+use duke_testkit::{
+    Folder,
+    standalone::{self, Group, NAME},
+};
 
 use self::witness::{Sight, Witness};
 use crate::{
     Failover as Wanted,
-    group::Group,
     program::{Kind, Programs},
     say,
     table::{Table, spread},
@@ -69,7 +72,7 @@ struct Stages {
 /// Measures every case and prints the table.
 ///
 /// # Errors
-/// When a group does not come up.
+/// When a sentinel refuses the subscription.
 pub(crate) async fn run(programs: &Programs, wanted: &Wanted) -> Result<()> {
     let rounds = wanted.rounds;
     let title = format!(
@@ -122,7 +125,8 @@ async fn measure(
             let name = format!("{fault:?}-{down_after}-{kind:?}-{number}");
             let keep = wanted.keep.as_ref().map(|folder| folder.join(name));
             let span = Duration::from_millis(down_after);
-            let group = Group::start(programs, *kind, span, keep).await?;
+            let folder = keep.map_or_else(|| Folder::new("failover"), Folder::kept);
+            let group = start(programs, *kind, folder, down_after);
             stages.push(round(group, fault, span).await?);
         }
     }
@@ -148,6 +152,20 @@ async fn measure(
     Ok(())
 }
 
+/// Starts a group with three sentinels of this kind, and waits until they find all members healthy.
+fn start(programs: &Programs, kind: Kind, folder: Folder, down_after: u64) -> Group {
+    let family = match kind {
+        Kind::Duke | Kind::Former => standalone::Kind::Duke,
+        Kind::Stock => standalone::Kind::Stock,
+    };
+    let sentinels = [(family, programs.sentinel(kind)); 3];
+    let config = format!("sentinel down-after-milliseconds {NAME} {down_after}");
+    let group = Group::launch(folder, programs.server(), &sentinels, &config);
+    group.settled();
+    group.calm();
+    group
+}
+
 /// `1`, or `1–9`.
 fn range(all: impl Iterator<Item = usize> + Clone) -> String {
     let (least, most) = (all.clone().min().unwrap_or(0), all.max().unwrap_or(0));
@@ -164,21 +182,22 @@ async fn round(mut group: Group, fault: Fault, down_after: Duration) -> Result<S
         .iter()
         .map(|server| server.port)
         .collect();
-    let mut witness = Witness::start(&group.sentinels, &others).await?;
+    let sentinels: Vec<u16> = group.sentinels.iter().map(|it| it.port).collect();
+    let mut witness = Witness::start(&sentinels, &others).await?;
     // A group is found settled right after a sentinel looked: faults come at any time.
     let until = Instant::now() + LOOK.mul_f64(rand::random());
     witness.look_on(until).await;
     let begin = Instant::now();
-    let server = group.server(old)?;
+    let server = group.server(old);
     match fault {
-        Fault::Killed => server.process.kill()?,
-        Fault::Frozen => server.process.freeze()?,
-        Fault::Restarted => server.restart_as_replica()?,
+        Fault::Killed => server.process.kill(),
+        Fault::Frozen => server.process.signal("STOP"),
+        Fault::Restarted => server.restart_with("replicaof 127.0.0.1 1"),
     }
     let limit = begin + down_after + PATIENCE;
     witness.until_all_name_another(old, limit).await;
     if fault == Fault::Frozen {
-        group.server(old)?.process.thaw()?;
+        group.server(old).process.signal("CONT");
     }
     witness
         .look_on(Instant::now() + AFTERMATH + down_after)

@@ -4,8 +4,6 @@
 //! worse than stock's is printed like any other.
 
 mod failover;
-mod group;
-mod process;
 mod program;
 mod queries;
 mod scale;

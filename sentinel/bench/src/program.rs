@@ -7,6 +7,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
+use duke_testkit::program::find_in;
 
 use crate::{Choice, say};
 
@@ -50,10 +51,7 @@ impl Programs {
         };
         let stock = |role: &str| match &choice.stock {
             None => Ok(PathBuf::from(format!("redis-{role}"))),
-            Some(folder) => ["redis", "valkey"]
-                .map(|family| folder.join(format!("{family}-{role}")))
-                .into_iter()
-                .find(|path| path.exists())
+            Some(folder) => find_in(folder, &format!("redis-{role}"))
                 .with_context(|| format!("{} has no stock {role}", folder.display())),
         };
         let programs = Self {

@@ -3,19 +3,17 @@
 
 mod load;
 
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
+use duke_testkit::{
+    Folder, Server, poll::until, server::DATA_SERVER, standalone::NAME, wire::field,
+};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use self::load::{Answered, Clients};
 use crate::{
-    group::{NAME, free_port, wait_for},
-    process::{Folder, Process},
     program::{Kind, Programs},
     say,
     table::{Table, median, millis, share},
@@ -45,14 +43,13 @@ pub(crate) enum Subject {
 /// A sentinel with one master.
 struct Single {
     port: u16,
-    _processes: [Process; 2],
-    _folder: Folder,
+    _servers: [Server; 2],
 }
 
 /// Measures everything and prints the tables.
 ///
 /// # Errors
-/// When a sentinel does not come up, or too few files may be open.
+/// When a client fails, or too few files may be open.
 pub(crate) async fn run(
     programs: &Programs,
     each: Duration,
@@ -88,44 +85,22 @@ fn allow_files() -> Result<()> {
 }
 
 impl Single {
-    async fn start(programs: &Programs, kind: Kind) -> Result<Self> {
-        let folder = Folder::new("single")?;
-        let (server_port, port) = (free_port()?, free_port()?);
-        let dir = folder.path().display();
-        let server_conf = folder.path().join("server.conf");
-        fs::write(
-            &server_conf,
-            format!("port {server_port}\nbind 127.0.0.1\ndir {dir}\nsave \"\"\n"),
-        )?;
-        let conf = folder.path().join("sentinel.conf");
-        let text = format!(
-            "port {port}\nbind 127.0.0.1\ndir {dir}\nmaxclients {}\n\
-             sentinel monitor {NAME} 127.0.0.1 {server_port} 1\n",
-            MANY + 100
+    fn start(programs: &Programs, kind: Kind) -> Self {
+        let master = Server::local(programs.server(), Folder::new("master"), DATA_SERVER);
+        let config = format!(
+            "maxclients {}\nsentinel monitor {NAME} 127.0.0.1 {} 1",
+            MANY + 100,
+            master.port
         );
-        fs::write(&conf, text)?;
-        let start = |program, path: &std::path::Path, more: &[&str]| {
-            let path = path.display().to_string();
-            let arguments = [&[path.as_str()][..], more].concat();
-            Process::start(program, &arguments, &folder.path().join("log"))
-        };
-        let server = start(programs.server(), &server_conf, &[])?;
-        let more: &[&str] = if kind == Kind::Stock {
-            &["--sentinel"]
-        } else {
-            &[]
-        };
-        let sentinel = start(programs.sentinel(kind), &conf, more)?;
-        wait_for("a sentinel to find its master well", async || {
-            let reply = ask(port, &["SENTINEL", "MASTER", NAME]).await;
-            format!("{reply:?}").contains("Bulk(b\"master\")")
-        })
-        .await?;
-        Ok(Self {
-            port,
-            _processes: [server, sentinel],
-            _folder: folder,
-        })
+        let sentinel = Server::local(programs.sentinel(kind), Folder::new("sentinel"), &config);
+        until("the sentinel finds its master healthy", || {
+            let reply = sentinel.ask(&["SENTINEL", "MASTER", NAME]);
+            reply.is_ok_and(|reply| field(&reply, "flags").as_deref() == Some("master"))
+        });
+        Self {
+            port: sentinel.port,
+            _servers: [master, sentinel],
+        }
     }
 }
 
@@ -174,7 +149,7 @@ async fn throughput(programs: &Programs, each: Duration, rounds: usize) -> Resul
             .collect();
         for _ in 0..rounds {
             for (kind, rates, spans) in &mut seen {
-                let single = Single::start(programs, *kind).await?;
+                let single = Single::start(programs, *kind);
                 let clients = Clients::connect(local(single.port), connections, depth).await?;
                 let Answered { rate, times } = clients.ask_for(each).await?;
                 rates.push(rate);
@@ -206,7 +181,7 @@ async fn crowd(programs: &Programs, each: Duration, rounds: usize) -> Result<()>
         .collect();
     for _ in 0..rounds {
         for (kind, rates, spans) in &mut seen {
-            let single = Single::start(programs, *kind).await?;
+            let single = Single::start(programs, *kind);
             let address = local(single.port);
             let idle = Clients::connect(address, MANY - FEW, 1).await?;
             let clients = Clients::connect(address, FEW, 1).await?;
@@ -250,7 +225,7 @@ async fn events(programs: &Programs, rounds: usize) -> Result<()> {
     let mut seen: Vec<_> = programs.kinds(&[]).map(|kind| (kind, Vec::new())).collect();
     for _ in 0..rounds {
         for (kind, spans) in &mut seen {
-            let single = Single::start(programs, *kind).await?;
+            let single = Single::start(programs, *kind);
             let mut subscribers = load::subscribe(local(single.port), MANY).await?;
             for _ in 0..EVENTS {
                 let begin = Instant::now();

@@ -130,11 +130,14 @@ async fn at_rest(programs: &Programs, wanted: &Scale, chosen: &[usize]) -> Resul
             let process = watch.processes.first().context("there is one")?;
             // Let what the start needed be over.
             sleep(rest / 2).await;
-            let (begin, before) = (Instant::now(), process.used()?);
+            let (begin, before) = (Instant::now(), process.cpu_time());
             sleep(rest).await;
-            let used = process.used()?.saturating_sub(before);
+            let used = process.cpu_time().saturating_sub(before);
             let share = used.as_secs_f64() / begin.elapsed().as_secs_f64() * 100.0;
-            let mebibytes = process.memory()? / (1 << 20);
+            let mebibytes = process
+                .status_kib("VmRSS")
+                .context("the sentinel has exited")?
+                / 1024;
             table.row(&[
                 masters.to_string(),
                 replicas.to_string(),

@@ -12,6 +12,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
+use duke_testkit::Process;
 use tokio::{
     task::JoinHandle,
     time::{sleep, timeout},
@@ -19,12 +20,10 @@ use tokio::{
 
 use crate::{
     Switchover,
-    group::wait_for,
-    process::Process,
     program::{Kind, Programs, version},
     say,
     table::{Table, millis, share},
-    trio::{Rules, Trio, log_in, master_of},
+    trio::{Rules, Trio, wait_for},
     wire::Wire,
 };
 
@@ -57,7 +56,7 @@ struct Seen {
 /// Moves the master again and again, with each server, and prints the table.
 ///
 /// # Errors
-/// When a group does not come up, a move does not end, an acknowledged write is lost, or gaps are beyond a bound.
+/// When a move does not end, an acknowledged write is lost, or gaps are beyond a bound.
 pub(crate) async fn run(programs: &Programs, wanted: &Switchover) -> Result<()> {
     let (rounds, writers) = (wanted.rounds, wanted.writers);
     let trouble = if wanted.trouble {
@@ -117,22 +116,22 @@ async fn measure(
     table: &Table,
     (rules, server): (Rules, &Path),
 ) -> Result<Vec<Duration>> {
-    let (group, mut dukes) = Trio::start(rules, programs.sentinel(Kind::Duke), server).await?;
+    let (group, mut dukes) = Trio::start(rules, programs.sentinel(Kind::Duke), server);
     let seen = Arc::new(Seen::default());
     let clients: Vec<JoinHandle<Account>> = (0..wanted.writers)
-        .map(|number| tokio::spawn(write(number, group.dukes.clone(), Arc::clone(&seen))))
+        .map(|number| tokio::spawn(write(number, rules, group.dukes.clone(), Arc::clone(&seen))))
         .collect();
     let mut moves = Vec::with_capacity(wanted.rounds);
     for number in 0..wanted.rounds {
         sleep(10 * PAUSE).await;
         let begin = Instant::now();
         let asked = number % group.dukes.len();
-        let port = group.dukes[asked];
+        let duke = group.dukes[asked];
         if wanted.trouble && number % TROUBLE == TROUBLE - 1 {
-            let trouble = strike(&group, (&mut dukes[asked], port), number / TROUBLE);
-            tokio::try_join!(move_on(&group, port), trouble)?;
+            let trouble = strike(&mut dukes[asked], number / TROUBLE);
+            tokio::try_join!(move_on(&group, duke), trouble)?;
         } else {
-            move_on(&group, port).await?;
+            move_on(&group, duke).await?;
         }
         sleep(10 * PAUSE).await;
         moves.push((begin, Instant::now()));
@@ -178,44 +177,31 @@ fn name(server: &Path) -> Result<String> {
 }
 
 /// Has this Duke move the master away from where it is, until it is elsewhere and all follow.
-async fn move_on(group: &Trio, duke: u16) -> Result<()> {
-    let old = wait_for_master(group).await?;
-    let mut new = None;
-    wait_for("another master", async || {
-        group.order(duke, old).await;
-        new = group.master().await.filter(|master| *master != old);
-        new.is_some()
-    })
-    .await?;
-    group.settled(new.context("another master")?).await
-}
-
-async fn wait_for_master(group: &Trio) -> Result<SocketAddr> {
-    let mut master = None;
-    wait_for("a master that all name", async || {
-        master = group.master().await;
-        master.is_some()
-    })
-    .await?;
-    master.context("all name one")
+async fn move_on(group: &Trio, duke: SocketAddr) -> Result<()> {
+    let old = wait_for("the Dukes agree on a master", async || group.master().await).await?;
+    let new = wait_for("the master changes", async || {
+        // The Duke may be down, or busy with the previous request.
+        drop(group.order(duke, old).await);
+        group.master().await.filter(|master| *master != old)
+    });
+    group.settled(new.await?).await
 }
 
 /// The Duke that leads a move is killed and started again, or stands still for a while: in turns, and each time a little
 /// later in the move.
-async fn strike(group: &Trio, (duke, port): (&mut Process, u16), count: usize) -> Result<()> {
+async fn strike(duke: &mut Process, count: usize) -> Result<()> {
     sleep(PAUSE * u32::try_from(count % 25)?).await;
     if count.is_multiple_of(2) {
-        duke.kill()?;
-        *duke = group.start_duke(port)?;
+        duke.restart();
     } else {
-        duke.freeze()?;
+        duke.signal("STOP");
         sleep(FREEZE).await;
-        duke.thaw()?;
+        duke.signal("CONT");
     }
     Ok(())
 }
 
-async fn write(number: usize, dukes: Vec<u16>, seen: Arc<Seen>) -> Account {
+async fn write(number: usize, rules: Rules, dukes: Vec<SocketAddr>, seen: Arc<Seen>) -> Account {
     let mut account = Account::default();
     let mut master: Option<Wire> = None;
     let mut asked = dukes.iter().cycle().skip(number);
@@ -224,7 +210,7 @@ async fn write(number: usize, dukes: Vec<u16>, seen: Arc<Seen>) -> Account {
             break;
         }
         if master.is_none() {
-            master = discover(asked.next().copied(), &seen).await;
+            master = discover(rules, asked.next().copied(), &seen).await;
         }
         let key = key(number, count);
         let done = match &mut master {
@@ -245,8 +231,8 @@ fn key(writer: usize, count: usize) -> String {
     format!("writer{writer}:{count}")
 }
 
-async fn discover(duke: Option<u16>, seen: &Seen) -> Option<Wire> {
-    match master_of(duke?).await {
+async fn discover(rules: Rules, duke: Option<SocketAddr>, seen: &Seen) -> Option<Wire> {
+    match rules.master_of(duke?).await {
         Ok(Some(master)) => Wire::connect(master).await.ok(),
         Ok(None) => {
             seen.nobody.fetch_add(1, Ordering::Relaxed);
@@ -269,7 +255,7 @@ fn gap(account: &Account, (begin, end): (Instant, Instant)) -> Duration {
 /// Acknowledged writes, and those of them the master lacks.
 async fn lost(group: &Trio, accounts: &[Account]) -> Result<(usize, usize)> {
     let master: SocketAddr = group.master().await.context("a master in the end")?;
-    let mut wire = log_in(master.port(), "operator").await?;
+    let mut wire = Wire::connect(master).await?;
     let (mut all, mut held) = (0, 0);
     for (writer, account) in accounts.iter().enumerate() {
         for batch in account.acknowledged.chunks(BATCH) {

@@ -1,12 +1,13 @@
-//! A connection that speaks the wire protocol: commands out, frames in.
+//! An asynchronous RESP client, for measurements with many connections.
 
-use std::{
-    net::{Ipv4Addr, SocketAddr},
-    time::Duration,
-};
+use std::{net::SocketAddr, time::Duration};
 
 use anyhow::{Context, Result, bail};
-use duke_resp::{Bytes, BytesMut, Frame, Protocol, ReplyDecoder, ReplyLimit, encode};
+use duke_resp::{BytesMut, Frame, ReplyDecoder, ReplyLimit};
+pub(crate) use duke_testkit::{
+    address::local,
+    wire::{command, text},
+};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -22,21 +23,6 @@ pub(crate) struct Wire {
     stream: TcpStream,
     decoder: ReplyDecoder,
     buffer: BytesMut,
-}
-
-/// A port of this host.
-pub(crate) fn local(port: u16) -> SocketAddr {
-    SocketAddr::from((Ipv4Addr::LOCALHOST, port))
-}
-
-/// A command as it stands on the wire.
-pub(crate) fn command(words: &[&str]) -> BytesMut {
-    let mut bytes = BytesMut::new();
-    let words = words
-        .iter()
-        .map(|word| Bytes::copy_from_slice(word.as_bytes()));
-    encode(&Frame::command(words), Protocol::Resp2, &mut bytes);
-    bytes
 }
 
 impl Wire {
@@ -89,13 +75,4 @@ impl Wire {
 /// One question on a connection of its own.
 pub(crate) async fn ask(port: u16, words: &[&str]) -> Result<Frame> {
     Wire::connect(local(port)).await?.ask(words).await
-}
-
-/// The text of a frame of any kind of string, or of a number.
-pub(crate) fn text(frame: &Frame) -> String {
-    let number = frame.as_integer().map(|number| number.to_string());
-    let text = frame
-        .as_text()
-        .map(|text| String::from_utf8_lossy(text).into_owned());
-    text.or(number).unwrap_or_default()
 }

@@ -7,16 +7,14 @@ use std::{
 };
 
 use anyhow::Result;
+use duke_testkit::standalone::NAME;
 use tokio::{
     sync::mpsc,
     task::JoinSet,
     time::{sleep, timeout_at},
 };
 
-use crate::{
-    group::NAME,
-    wire::{Wire, command, local, text},
-};
+use crate::wire::{Wire, command, local, text};
 
 /// Between two questions or attempts.
 const PERIOD: Duration = Duration::from_millis(1);

@@ -11,6 +11,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use duke_resp::BytesMut;
+use duke_testkit::standalone::NAME;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -19,10 +20,7 @@ use tokio::{
     time::sleep,
 };
 
-use crate::{
-    group::NAME,
-    wire::{Wire, command},
-};
+use crate::wire::{Wire, command};
 
 /// How many connections are made at once; more would be refused by the backlog.
 const AT_ONCE: usize = 100;

@@ -132,10 +132,10 @@ async fn one(programs: &Programs, wanted: &Scale, kind: Kind) -> Result<Vec<Stri
 
 /// Looks on for so long. Returns the commands that servers get in a second, and a sentinel's share of a core in percent.
 async fn load(fleet: &Fleet, watch: &Watch, span: Duration) -> Result<(u64, f64)> {
-    let (before, used, begin) = (fleet.commands(), watch.used()?, Instant::now());
+    let (before, used, begin) = (fleet.commands(), watch.used(), Instant::now());
     sleep(span).await;
     let seconds = begin.elapsed().as_secs_f64();
-    let share = watch.used()?.saturating_sub(used).as_secs_f64() / seconds * 100.0 / OF_THEM;
+    let share = watch.used().saturating_sub(used).as_secs_f64() / seconds * 100.0 / OF_THEM;
     let rested = u64::try_from(begin.elapsed().as_millis())?;
     Ok(((fleet.commands() - before) * 1_000 / rested.max(1), share))
 }

@@ -7,8 +7,8 @@ use std::{
 };
 
 use anyhow::Result;
-
-use crate::process::Process;
+use duke_testkit::Process;
+use rustix::process::{Pid, setpriority_process};
 
 /// Beside a busy thread a process this nice has about a tenth of their processor.
 const NICENESS: i32 = 10;
@@ -23,7 +23,7 @@ impl Starvation {
     /// These processes go last.
     pub(super) fn of(processes: &[Process]) -> Result<Self> {
         for process in processes {
-            process.renice(NICENESS)?;
+            setpriority_process(Pid::from_raw(process.id().try_into()?), NICENESS)?;
         }
         let lasts = Arc::new(());
         for _ in 0..available_parallelism()?.get() {

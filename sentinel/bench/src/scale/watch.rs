@@ -1,15 +1,14 @@
 //! Sentinels that watch the same modelled masters: their configurations, and when they are at work.
 
-use std::{fs, time::Duration};
+use std::{process::Command, time::Duration};
 
 use anyhow::{Context, Result};
+use duke_testkit::{Folder, Process, address::free_port, server::CONFIG};
 use tokio::time::{sleep, timeout};
 
 use super::model::{Fleet, address};
 use crate::{
     Scale,
-    group::free_port,
-    process::{Folder, Process},
     program::{Kind, Programs},
     wire::{ask, text},
 };
@@ -59,24 +58,16 @@ impl Watch {
         setup: Setup,
     ) -> Result<Self> {
         let folder = match &wanted.keep {
-            Some(path) => Folder::kept(path.join(kind.name()))?,
-            None => Folder::new("watch")?,
+            Some(path) => Folder::kept(path.join(kind.name())),
+            None => Folder::new("watch"),
         };
-        let ports = (0..setup.sentinels)
-            .map(|_| free_port())
-            .collect::<Result<Vec<_>>>()?;
-        let mut processes = Vec::new();
-        for own in &ports {
-            let conf = folder.path().join(format!("{own}.conf"));
-            fs::write(&conf, configuration(fleet, setup, *own, &ports))?;
-            let path = conf.display().to_string();
-            let arguments: &[&str] = match kind {
-                Kind::Duke | Kind::Former => &[&path],
-                Kind::Stock => &[&path, "--sentinel"],
-            };
-            let log = conf.with_extension("log");
-            processes.push(Process::start(programs.sentinel(kind), arguments, &log)?);
-        }
+        let ports: Vec<u16> = (0..setup.sentinels).map(|_| free_port()).collect();
+        let start = |own: &u16| {
+            let folder = folder.child(&own.to_string());
+            folder.write(CONFIG, configuration(fleet, setup, *own, &ports));
+            Process::spawn(Command::new(programs.sentinel(kind)).arg(CONFIG), folder)
+        };
+        let processes = ports.iter().map(start).collect();
         let watch = Self {
             ports,
             processes,
@@ -101,8 +92,8 @@ impl Watch {
     }
 
     /// How long all of them have been running on a processor, together.
-    pub(super) fn used(&self) -> Result<Duration> {
-        self.processes.iter().map(Process::used).sum()
+    pub(super) fn used(&self) -> Duration {
+        self.processes.iter().map(Process::cpu_time).sum()
     }
 }
 
