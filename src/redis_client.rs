@@ -5,7 +5,16 @@
 //! what [`node`] and [`duke`] report. No secret leaves this module: [`Credentials`] does not print
 //! its password, and errors carry the server's words only.
 
-use std::{collections::BTreeSet, fmt, net::SocketAddr, time::Duration};
+use std::{
+    collections::BTreeSet,
+    fmt,
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use redis::{
     AsyncConnectionConfig, Client, Cmd, ConnectionAddr, ErrorKind, FromRedisValue,
@@ -171,6 +180,8 @@ impl Error {
 /// Each order takes one of its own. Questions take theirs from a [`Pool`].
 #[derive(Clone)]
 pub struct Connection {
+    /// Whether `CLIENT NO-EVICT` was sent.
+    is_exempt: Arc<AtomicBool>,
     address: SocketAddr,
     limit: Duration,
     inner: MultiplexedConnection,
@@ -202,6 +213,7 @@ impl Connection {
             let inner = connect(address, credentials, &config).await?;
             let inner = inner.map_err(|error| Error::from_redis(address, limit, &error))?;
             let connection = Self {
+                is_exempt: Arc::default(),
                 address,
                 limit,
                 inner,
@@ -223,6 +235,20 @@ impl Connection {
                 self.ask(&login(former)).await
             }
             Some(_) | None => entered,
+        }
+    }
+
+    /// Keeps a data server from closing this connection when clients exceed `maxmemory-clients`. Sends the command only once.
+    async fn exempt_from_eviction(&self) -> Result<(), Error> {
+        if self.is_exempt.swap(true, Ordering::Relaxed) {
+            return Ok(());
+        }
+        match self
+            .ask::<()>(cmd("CLIENT").arg("NO-EVICT").arg("ON"))
+            .await
+        {
+            Ok(()) | Err(Error::Answered { .. }) => Ok(()),
+            Err(error) => Err(error),
         }
     }
 

@@ -270,6 +270,14 @@ pub enum Reason {
     ArchiveLagging,
     /// A backup, archiver or restore pod reported this failure.
     Mover(pipeline_mover_api::Cause),
+    /// The servers have a memory limit and no limit on clients' buffers.
+    NoClientLimit,
+    /// The master recently disconnected clients whose buffers reached a limit.
+    ClientsDisconnected,
+    /// A data directory is close to full.
+    DiskLow,
+    /// The PVC of a running pod is being deleted.
+    VolumeDeleted,
 }
 
 impl Reason {
@@ -354,6 +362,10 @@ impl Reason {
             Self::PruneFailed => "PruneFailed",
             Self::AwaitingBackup => "AwaitingBackup",
             Self::ArchiveLagging => "ArchiveLagging",
+            Self::NoClientLimit => "NoClientLimit",
+            Self::ClientsDisconnected => "ClientsDisconnected",
+            Self::DiskLow => "DiskLow",
+            Self::VolumeDeleted => "VolumeDeleted",
             Self::Mover(cause) => cause.reason(),
         }
     }

@@ -257,6 +257,9 @@ fn check_memory(memory: crate::api::MemorySpec, problems: &mut Problems) {
     if let Some(percent) = memory.max_memory_percent {
         problems.count("spec.pipeline.memory.maxMemoryPercent", percent, 0, 90);
     }
+    if let Some(percent) = memory.clients_percent {
+        problems.count("spec.pipeline.memory.clientsPercent", percent, 0, 50);
+    }
 }
 
 fn resolve_data(

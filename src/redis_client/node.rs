@@ -347,6 +347,10 @@ pub async fn fetch_report(
     if !reticent.contains(&report.run_id) {
         report.logins = client_access::fetch(connection, own).await?;
     }
+    // A server that lists its users has also granted the right to this.
+    if report.logins.is_some() {
+        connection.exempt_from_eviction().await?;
+    }
     Ok(report)
 }
 

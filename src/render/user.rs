@@ -44,18 +44,18 @@ fn client_rights(clients: &ClientAccess) -> String {
     format!("~* &* +@all {bounds} {reading} +config|help +config|resetstat")
 }
 
-/// The rights of the Dukes: watching, giving roles, and holding writes while the master is moved.
+/// The rights of the Dukes: watching, giving roles, holding writes while the master is moved, and having the last copy saved.
 const DUKE_RIGHTS: &str = "+ping +info +multi +exec +replicaof +client|kill +client|setname \
-     +client|pause +client|unpause";
+     +client|pause +client|unpause +client|no-evict +bgsave";
 
 /// The rights of a replica at its master: following. Valkey asks for a copy by `SYNC` where it takes that by a second
 /// connection (`dual-channel-replication-enabled`). A replica's `PING` comes before its login. Backups use this user, and read `INFO`.
-const REPLICA_RIGHTS: &str = "+psync +sync +replconf +info";
+const REPLICA_RIGHTS: &str = "+psync +sync +replconf +info +client|no-evict";
 
 /// The rights of the operator: watching, applying configuration and the users of clients, and seeding a
 /// group.
 const OPERATOR_RIGHTS: &str =
-    "+info +config|get +config|set +acl|list +acl|setuser +acl|deluser +replicaof";
+    "+info +config|get +config|set +acl|list +acl|setuser +acl|deluser +replicaof +client|no-evict";
 
 /// The rights of the exporter: reading what it shows.
 const EXPORTER_RIGHTS: &str = "+info +config|get +client|setname +slowlog|get \
@@ -64,9 +64,9 @@ const EXPORTER_RIGHTS: &str = "+info +config|get +client|setname +slowlog|get \
 /// The rights of the agent: seeing whether its server is there, who it is and who follows it; when that was deposed,
 /// having it leave its address to the agent for a while, and its clients come again; and holding the writes of a
 /// master that nobody stands by any more; finding Dukes to whom no Service leads among the clients; asking whether it
-/// encrypts, to do the same, and how often its master is to be heard; and passing changed passwords on.
+/// encrypts, to do the same, and how often its master is to be heard; passing changed passwords on; and flushing an oversized script cache.
 const AGENT_RIGHTS: &str = "+ping +info +role +config|get +config|set +client|kill +client|list +client|pause \
-     +acl|list +acl|setuser";
+     +acl|list +acl|setuser +client|no-evict +script|flush";
 
 /// The servers' users as an ACL file: the group's own, and those of applications by their names.
 #[must_use]

@@ -12,4 +12,11 @@ pub struct MemorySpec {
     #[schemars(range(min = 0, max = 90))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_memory_percent: Option<i32>,
+
+    /// `maxmemory-clients`, in percent of the container's memory limit. Beyond it, the server disconnects the clients with the
+    /// largest buffers. Also limits the size of one reply or value. 0 sets none of these limits. Directives take precedence.
+    /// Defaults to 12, except in groups that had a memory limit before the operator had this field.
+    #[schemars(range(min = 0, max = 50))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clients_percent: Option<i32>,
 }

@@ -18,6 +18,10 @@ pub struct MemoryStatus {
     /// The hard `client-output-buffer-limit` of replicas, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replica_buffer_bytes: Option<i64>,
+
+    /// The memory for all clients' buffers (`maxmemory-clients`), in bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clients_bytes: Option<i64>,
 }
 
 /// The progress of a full sync, or of loading data from disk.

@@ -1,4 +1,4 @@
-//! What successive reports of one master show: its write rate, and full syncs that keep failing.
+//! What successive reports of one master show: its write rate, disconnected clients, and full syncs that keep failing.
 
 use std::{
     collections::BTreeSet,
@@ -26,6 +26,10 @@ pub(crate) struct Replication {
     write_rate: u64,
     full_syncs: u64,
     episode: Option<Episode>,
+    /// The master's count of clients that it has disconnected at a buffer limit.
+    disconnected: Option<u64>,
+    /// When that count last rose.
+    pub(crate) disconnected_at: Option<Instant>,
 }
 
 /// A period in which replicas are out of sync. A new pod or a changed spec starts another, so that a fix is tried at once.
@@ -54,6 +58,14 @@ impl Replication {
             };
         }
         self.measure(master.offset, now);
+        let disconnected = master.usage.disconnected_clients;
+        if self
+            .disconnected
+            .replace(disconnected)
+            .is_some_and(|before| before < disconnected)
+        {
+            self.disconnected_at = Some(now);
+        }
         self.full_syncs = master.usage.full_syncs;
         let episode = self.episode.take();
         self.episode = match episode {

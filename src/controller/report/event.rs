@@ -37,10 +37,13 @@ pub const OF_STEPS: [&str; 9] = [
 ];
 
 /// Reasons that raise a warning although the group may be ready.
-const WARNINGS: [Reason; 7] = [
+const WARNINGS: [Reason; 10] = [
     Reason::AboveRequest,
+    Reason::ClientsDisconnected,
     Reason::DataSetAside,
+    Reason::DiskLow,
     Reason::MixedVersions,
+    Reason::NoClientLimit,
     Reason::NoHeadroom,
     Reason::NoMaxMemory,
     Reason::OomKilled,

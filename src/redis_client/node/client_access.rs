@@ -7,6 +7,18 @@ use redis::cmd;
 use super::{Connection, Credentials, Error, MASTER_PASSWORD};
 use crate::api::access::{CLIENT_USER, ClientAccess, Logins};
 
+/// Rights that the internal users lack on servers that an earlier release started.
+const ADDED_RIGHTS: [(&str, &str); 7] = [
+    ("agent", NO_EVICT),
+    ("agent", "+script|flush"),
+    ("duke", NO_EVICT),
+    ("duke", "+bgsave"),
+    ("operator", NO_EVICT),
+    ("replica", NO_EVICT),
+    ("replica", "+info"),
+];
+const NO_EVICT: &str = "+client|no-evict";
+
 /// Asks who may log in; nothing from a node that was started without our right to change that.
 ///
 /// `own` is the name that we logged in by.
@@ -33,11 +45,14 @@ async fn list(connection: &Connection) -> Result<Option<Logins>, Error> {
     let question = cmd("ACL").arg("LIST").to_owned();
     match connection.ask::<Vec<String>>(&question).await {
         Ok(lines) => {
-            // Backups need `INFO`, which servers that an earlier release started deny to this user.
-            let is_outdated =
-                |it: &String| it.starts_with("user replica ") && !it.contains(" +info");
-            if lines.iter().any(is_outdated) {
-                grant(connection, "replica", &["+info"]).await?;
+            for (user, right) in ADDED_RIGHTS {
+                let (prefix, rule) = (format!("user {user} "), format!(" {right}"));
+                if lines
+                    .iter()
+                    .any(|it| it.starts_with(&prefix) && !it.contains(&rule))
+                {
+                    grant(connection, user, &[right]).await?;
+                }
             }
             Ok(Logins::from_lines(&lines.join("\n")))
         }

@@ -19,6 +19,8 @@ pub(crate) struct Usage {
     pub(crate) connections: u64,
     /// `maxclients`.
     pub(crate) max_connections: u64,
+    /// Clients that this process has disconnected at a buffer limit.
+    pub(crate) disconnected_clients: u64,
     /// Full syncs that replicas have requested of this process.
     pub(crate) full_syncs: u64,
     /// Replicated commands that failed on this server.
@@ -44,6 +46,9 @@ impl Usage {
             exceeded_milliseconds: info.number("current_eviction_exceeded_time"),
             connections: info.number("connected_clients") + info.number("connected_slaves"),
             max_connections: info.number("maxclients"),
+            disconnected_clients: info.number("evicted_clients")
+                + info.number("client_query_buffer_limit_disconnections")
+                + info.number("client_output_buffer_limit_disconnections"),
             modules: info.modules().to_vec(),
             full_syncs: info.number("sync_full"),
             replication_errors: info.number("unexpected_error_replies"),

@@ -65,8 +65,18 @@ async fn each_right_of_the_groups_own_users_is_needed_and_none_is_lacking() -> R
     }
     audit.give_back().await?;
     let mut needed = audit.needed().clone();
-    // Backups use this right. The operator grants it again before it can be missed.
-    needed.insert(("replica".to_owned(), "info".to_owned()));
+    // Backups and the overload guards use these rights. The operator grants them again before they can be missed.
+    let users = ["agent", "duke", "operator", "replica"];
+    let restored = [
+        ("replica", "info"),
+        ("agent", "script|flush"),
+        ("duke", "bgsave"),
+    ];
+    let restored = users
+        .map(|user| (user, "client|no-evict"))
+        .into_iter()
+        .chain(restored);
+    needed.extend(restored.map(|(user, command)| (user.to_owned(), command.to_owned())));
     let unused: Vec<_> = audit.rendered.difference(&needed).collect();
     ensure!(unused.is_empty(), "nobody needs {unused:?}");
     audit.ask_all(&["ACL", "LOG", "RESET"]).await?;

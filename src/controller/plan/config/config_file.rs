@@ -349,7 +349,17 @@ fn outdated(now: &Situation<'_>, before: &Files, after: &Files) -> BTreeSet<Stri
 fn risky_lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| {
         let (name, value) = line.split_once(' ').unwrap_or_default();
-        let is_derived = (name == "maxmemory" && value.parse::<u64>().is_ok())
+        let size = value
+            .strip_prefix("normal ")
+            .and_then(|it| it.strip_suffix(" 0 0"));
+        let sizes = [
+            "client-output-buffer-limit",
+            "maxmemory",
+            "maxmemory-clients",
+            "proto-max-bulk-len",
+            "tracking-table-max-keys",
+        ];
+        let is_derived = (sizes.contains(&name) && size.unwrap_or(value).parse::<u64>().is_ok())
             || [DISKLESS_LOAD, NO_COMPRESSION].contains(&(name, value));
         !(line.starts_with('#') || is_derived || OURS.contains(&(name, value)))
     })

@@ -10,6 +10,7 @@ use pipeline_mover_api::RdbFormat;
 pub(crate) use self::request::{DERIVED, Request};
 use self::{
     budget::{BUFFER_DEFAULT, Budget, MIB},
+    clients::ClientLimits,
     request::{BACKLOG, BUFFERS, MAX_MEMORY, SYNC_DELAY, is_replica_class},
 };
 use super::{config_file, settings};
@@ -28,6 +29,7 @@ use crate::{
 };
 
 mod budget;
+mod clients;
 mod request;
 
 /// Marks the configuration of a group whose memory the operator sizes. A group that ran under a limit without this line may
@@ -43,6 +45,7 @@ pub(crate) struct Sizing {
     max_memory: Option<u64>,
     backlog: Option<u64>,
     replica_buffer: Option<u64>,
+    clients: ClientLimits,
     /// The derived `maxmemory`, if it is not applied because the data does not fit into it.
     pub(crate) withheld: Option<u64>,
     /// Why the StatefulSet must not be updated, with the remedy.
@@ -100,8 +103,10 @@ impl Sizing {
         } else {
             buffer.max(BUFFER_DEFAULT)
         };
+        let is_unlimited = master(now).is_some() && pod_limits(now).next().is_none();
         Self {
             is_managed,
+            clients: ClientLimits::of(now, request, budget.limit, is_unlimited),
             max_memory,
             backlog: (is_managed && request.leaves(BACKLOG)).then_some(backlog),
             replica_buffer: request.leaves(BUFFERS).then_some(buffer),
@@ -113,22 +118,21 @@ impl Sizing {
 
     /// The requirements with the derived `maxmemory`, and without the defaults that [`Self::steps`] replaces.
     pub(crate) fn applied_to(&self, mut wanted: Requirements) -> Requirements {
+        self.clients.apply(&mut wanted);
         if self.is_managed {
             for (name, value) in wanted.sizing.iter().flat_map(|it| &it.fast_sync) {
                 wanted.file.text.extend([*name, " ", *value, "\n"]);
             }
             wanted.file.text.push_str(MANAGED);
         }
-        if let Some(size) = self.max_memory.map(|size| size.to_string()) {
-            wanted.file.text.extend([MAX_MEMORY, " ", &size, "\n"]);
-            let names = wanted.file.live.split_whitespace().chain([MAX_MEMORY]);
-            wanted.file.live = Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" ");
-            wanted.live.insert(MAX_MEMORY.to_owned(), size);
+        if let Some(size) = self.max_memory {
+            add(&mut wanted, MAX_MEMORY, &size.to_string());
         }
-        if let (Some(limits), Some(_)) = (wanted.live.get_mut(BUFFERS), self.replica_buffer) {
-            let words: Vec<&str> = limits.split_whitespace().collect();
-            let others = words.chunks(4).filter(|class| !is_replica_class(class[0]));
-            *limits = others.collect::<Vec<_>>().concat().join(" ");
+        if let Some(others) = self
+            .replica_buffer
+            .and(without_class(&wanted, is_replica_class))
+        {
+            wanted.live.insert(BUFFERS.to_owned(), others);
         }
         wanted
     }
@@ -160,6 +164,7 @@ impl Sizing {
             max_memory_bytes: signed(self.max_memory),
             backlog_bytes: signed(self.backlog),
             replica_buffer_bytes: signed(self.replica_buffer),
+            clients_bytes: signed(self.clients.total),
         };
         (status != MemoryStatus::default()).then_some(status)
     }
@@ -167,6 +172,34 @@ impl Sizing {
     /// Whether the operator sets `maxmemory`.
     pub(crate) fn derives_max_memory(&self) -> bool {
         self.max_memory.is_some()
+    }
+
+    /// Whether the group has a memory limit, and its spec has yet to opt in to limits on clients.
+    pub(crate) fn lacks_client_limits(&self) -> bool {
+        self.clients.is_missing
+    }
+}
+
+/// Adds a directive as if the spec had it.
+fn add(wanted: &mut Requirements, name: &str, value: &str) {
+    wanted.file.text.extend([name, " ", value, "\n"]);
+    let names = wanted.file.live.split_whitespace().chain([name]);
+    wanted.file.live = Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" ");
+    wanted.live.insert(name.to_owned(), value.to_owned());
+}
+
+/// The output buffer limits for running servers, without one class.
+fn without_class(wanted: &Requirements, is_class: fn(&str) -> bool) -> Option<String> {
+    let words: Vec<&str> = wanted.live.get(BUFFERS)?.split_whitespace().collect();
+    let others = words.chunks(4).filter(|class| !is_class(class[0]));
+    Some(others.collect::<Vec<_>>().concat().join(" "))
+}
+
+/// Whether the group is new, or its configuration file has a marker line.
+fn is_new_or_marked(now: &Situation<'_>, marker: &str) -> bool {
+    match config_file::present_or_orphaned(now) {
+        Some(files) => files.proven.contains(marker),
+        None => now.seen.data.is_empty() && now.seen.status.last_master.is_none(),
     }
 }
 
@@ -209,12 +242,8 @@ fn pod_limits<'a>(now: &Situation<'a>) -> impl Iterator<Item = u64> + use<'a> {
 
 /// Whether `maxmemory` and the backlog can be derived without refusing writes that the group has accepted so far.
 fn is_managed(now: &Situation<'_>, request: &Request) -> bool {
-    let seen = now.seen;
-    let is_marked = match config_file::present_or_orphaned(now) {
-        Some(files) => files.proven.contains(MANAGED),
-        None => seen.data.is_empty() && seen.status.last_master.is_none(),
-    };
-    let before = seen.status.memory.unwrap_or_default();
+    let is_marked = is_new_or_marked(now, MANAGED);
+    let before = now.seen.status.memory.unwrap_or_default();
     let was_managed = before.backlog_bytes.or(before.max_memory_bytes).is_some();
     let is_unlimited = master(now).is_some_and(|master| master.usage.max_memory == 0)
         && pod_limits(now).next().is_none();

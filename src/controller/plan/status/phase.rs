@@ -96,6 +96,8 @@ fn readiness(verdicts: &[Verdict], lost: Option<&str>) -> Verdict {
 fn rank(verdict: &Verdict) -> u8 {
     match verdict.kind {
         ConditionType::SpecAccepted => 0,
+        // A full disk also fails syncs, restarts and elections.
+        ConditionType::ResourcesAvailable if verdict.reason == Reason::DiskFull => 0,
         ConditionType::ObjectsApplied => 1,
         ConditionType::CredentialsApplied => 2,
         ConditionType::TlsReady if is_for_a_person(verdict.reason) => 2,
@@ -145,7 +147,7 @@ pub const FOR_A_PERSON: [Reason; 14] = [
 ];
 
 /// Trouble that comes from the workload or from the data. It needs a person too.
-pub(crate) const OF_WORKLOAD: [Reason; 7] = [
+pub(crate) const OF_WORKLOAD: [Reason; 8] = [
     Reason::ConnectionsExhausted,
     Reason::DiskFull,
     Reason::Diverged,
@@ -153,6 +155,7 @@ pub(crate) const OF_WORKLOAD: [Reason; 7] = [
     Reason::MemoryFull,
     Reason::MemoryLimitTooLow,
     Reason::SyncFailing,
+    Reason::VolumeDeleted,
 ];
 
 fn is_for_a_person(reason: Reason) -> bool {

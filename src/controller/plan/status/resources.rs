@@ -17,6 +17,8 @@ use crate::{
 
 /// How long an incident stays in the status.
 pub(super) const SHOWN: Duration = Duration::from_hours(1);
+/// How long disconnected clients stay in the status.
+const DISCONNECTS_SHOWN: Duration = Duration::from_mins(5);
 /// The largest share of the limit, in percent, that a `maxmemory` directive may take without a warning.
 const HEADROOM_PERCENT: u64 = 75;
 /// The field that most remedies name.
@@ -42,7 +44,9 @@ pub(super) fn memory_safe(
     let mut pods = now.seen.data.iter();
     let finding = pods.find_map(|pod| killed(now, pod, memory));
     let is_known = finding.is_some() || now.master_answers();
-    let finding = finding.or_else(|| unprotected(now, sizing));
+    let finding = finding
+        .or_else(|| unprotected(now, sizing))
+        .or_else(|| clients(now, sizing, memory));
     let fine = "the data fits into the memory of the pods";
     is_known.then(|| of_finding(ConditionType::MemorySafe, finding, fine))
 }
@@ -120,6 +124,22 @@ pub(super) fn oom_age(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Op
         .incidents
         .age(pod, Incident::OutOfMemory, now.seen.at);
     by_kubelet.into_iter().chain(by_agent).min()
+}
+
+fn clients(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Finding {
+    if sizing.lacks_client_limits() {
+        let message = "the servers have a memory limit and no limit on clients' buffers, so slow readers or large replies can \
+            get them OOM-killed; set spec.pipeline.memory.clientsPercent to 12";
+        return Some((Reason::NoClientLimit, message.to_owned()));
+    }
+    let (master, at) = (&now.master?.facts.name, memory.replication.disconnected_at?);
+    (now.seen.at.saturating_duration_since(at) < DISCONNECTS_SHOWN).then(|| {
+        let message = format!(
+            "{master} disconnected clients at a buffer limit within the last 5 minutes; look for slow readers and large \
+             replies in its log and CLIENT LIST, or raise {LIMIT} or spec.pipeline.memory.clientsPercent"
+        );
+        (Reason::ClientsDisconnected, message)
+    })
 }
 
 fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {

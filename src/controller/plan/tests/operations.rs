@@ -187,7 +187,7 @@ fn a_single_pod_changes_its_volume_only_with_a_replica() {
 fn maxmemory_rises_after_the_limits_and_falls_before_them() {
     let [small, large] = ["1Gi", "2Gi"].map(|limit| {
         let mut spec = limited(limit);
-        spec["pipeline"]["memory"] = json!({ "maxMemoryPercent": 50 });
+        spec["pipeline"]["memory"] = json!({ "maxMemoryPercent": 50, "clientsPercent": 0 });
         spec
     });
     let set = |size: u64| {

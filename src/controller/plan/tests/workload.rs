@@ -21,6 +21,8 @@ use crate::{
     render::server_config::Files,
 };
 
+mod overload;
+
 const MIB: u64 = 1 << 20;
 const BUFFERS: &str = "client-output-buffer-limit";
 const DELAY: &str = "repl-diskless-sync-delay";
@@ -152,7 +154,7 @@ fn an_inherited_group_gets_a_warning_until_its_spec_opts_in() {
 
     request(&mut scene).percent = Some(50);
     assert_eq!(max_memory(&mut scene), 512);
-    assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
+    assert_eq!(scene.said(ConditionType::MemorySafe).0, "NoClientLimit");
     assert_eq!(scene.steps(), [""; 0]);
     assert_eq!(scene.plan().status, scene.seen.status);
 

@@ -17,8 +17,22 @@ pub(super) const BACKLOG: &str = "repl-backlog-size";
 pub(super) const BUFFERS: &str = "client-output-buffer-limit";
 /// The directive that delays a full sync.
 pub(super) const SYNC_DELAY: &str = "repl-diskless-sync-delay";
+/// The directive that limits the buffers of all clients together.
+pub(super) const CLIENTS: &str = "maxmemory-clients";
+/// The directive that limits the size of one string.
+pub(super) const VALUE_SIZE: &str = "proto-max-bulk-len";
+/// The directive that limits the table of client-side caching.
+pub(super) const TRACKED_KEYS: &str = "tracking-table-max-keys";
 /// The directives that the operator derives unless the spec sets them.
-pub(crate) const DERIVED: [&str; 4] = [MAX_MEMORY, BACKLOG, BUFFERS, SYNC_DELAY];
+pub(crate) const DERIVED: [&str; 7] = [
+    MAX_MEMORY,
+    BACKLOG,
+    BUFFERS,
+    SYNC_DELAY,
+    CLIENTS,
+    VALUE_SIZE,
+    TRACKED_KEYS,
+];
 /// The default of `spec.pipeline.memory.maxMemoryPercent`.
 const DEFAULT_PERCENT: u64 = 50;
 /// Below this memory limit, a full sync takes only seconds with the default settings.
@@ -37,6 +51,10 @@ pub(crate) struct Request {
     pub(crate) files: u64,
     /// `maxMemoryPercent`, if the spec has the `memory` section.
     pub(crate) percent: Option<u64>,
+    /// `clientsPercent`, if the spec has it.
+    pub(crate) clients_percent: Option<u64>,
+    /// Whether the spec limits the output buffers of normal clients.
+    pub(crate) limits_replies: bool,
     /// Those of [`DERIVED`] that the spec sets.
     pub(crate) custom: Vec<&'static str>,
     /// The directives and values that speed up full syncs and are safe with this storage.
@@ -63,6 +81,10 @@ impl Request {
                 let percent = memory.max_memory_percent;
                 percent.map_or(DEFAULT_PERCENT, |it| it.unsigned_abs().into())
             }),
+            clients_percent: data
+                .memory
+                .and_then(|it| Some(it.clients_percent?.unsigned_abs().into())),
+            limits_replies: sets_class(data, BUFFERS, |word| word.eq_ignore_ascii_case("normal")),
             custom: DERIVED.into_iter().filter(|it| sets(data, it)).collect(),
             fast_sync: fast_sync(data),
         }
@@ -103,11 +125,16 @@ fn fast_sync(data: &Data) -> Vec<(&'static str, &'static str)> {
 
 /// Whether the spec sets a directive, in the configuration or on the command line.
 fn sets(data: &Data, name: &str) -> bool {
+    sets_class(data, name, is_replica_class)
+}
+
+/// The same, where a line of [`BUFFERS`] counts only if it names a matching class.
+fn sets_class(data: &Data, name: &str, is_class: fn(&str) -> bool) -> bool {
     let command = data.container.command.iter();
     let mut words = command.flat_map(|part| part.split_whitespace());
     let mut lines = data.custom.iter().filter(|line| line.name == name);
     words.any(|word| word.strip_prefix("--") == Some(name))
-        || lines.any(|line| name != BUFFERS || line.value.split_whitespace().any(is_replica_class))
+        || lines.any(|line| name != BUFFERS || line.value.split_whitespace().any(is_class))
 }
 
 /// Whether a word names the replicas' class of output buffers.

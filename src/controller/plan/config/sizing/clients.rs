@@ -1,0 +1,106 @@
+//! Derives the limits on what clients can make a server allocate besides the data. Pure.
+//!
+//! Servers check `maxmemory` only for writes. Replies, requests, transactions and subscriptions can therefore grow until the
+//! kernel kills the server, and the same clients then kill its successor.
+
+use super::{
+    add,
+    budget::MIB,
+    is_new_or_marked,
+    request::{BUFFERS, CLIENTS, Request, TRACKED_KEYS, VALUE_SIZE},
+    without_class,
+};
+use crate::controller::plan::{Requirements, situation::Situation};
+
+/// Marks the configuration of a group that gets these limits. Applications of an older group may rely on larger buffers, so
+/// an operator upgrade leaves it alone until its spec sets `clientsPercent`.
+const MARKER: &str = "# The operator limits this group's clients.\n";
+/// The default of `spec.pipeline.memory.clientsPercent`. Servers undercount a transaction of small commands 2.5 times.
+const DEFAULT_PERCENT: u64 = 12;
+/// The servers' default of `proto-max-bulk-len`.
+const VALUE_SIZE_MAX: u64 = 512 * MIB;
+/// The servers' default of `tracking-table-max-keys`.
+const TRACKED_KEYS_MAX: u64 = 1_000_000;
+/// A tracked key takes up to 300 bytes and outlives its client, so the table gets at most a third of the clients' share.
+const BYTES_PER_TRACKED_KEY: u64 = 1024;
+
+/// The limits of one group.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) struct ClientLimits {
+    is_marked: bool,
+    /// Whether the group has a memory limit and gets no limits, only because it is older than they are.
+    pub(super) is_missing: bool,
+    /// `maxmemory-clients` in bytes, if the operator sets it.
+    pub(super) total: Option<u64>,
+    /// The hard output buffer limit of one normal client. Unlike the total, it applies while a reply is being built.
+    reply: Option<u64>,
+    others: Vec<(&'static str, u64)>,
+}
+
+impl ClientLimits {
+    /// `usable` is the memory available to the server. `is_unlimited` says that the running pods have no limit.
+    pub(super) fn of(
+        now: &Situation<'_>,
+        request: &Request,
+        usable: Option<u64>,
+        is_unlimited: bool,
+    ) -> Self {
+        let was_limited = now
+            .seen
+            .status
+            .memory
+            .is_some_and(|it| it.clients_bytes.is_some());
+        let is_marked = is_new_or_marked(now, MARKER)
+            || was_limited
+            || is_unlimited
+            || request.clients_percent.is_some();
+        let percent = request.clients_percent.unwrap_or(DEFAULT_PERCENT);
+        let share = usable.filter(|_| is_marked && percent > 0);
+        let Some(share) = share.map(|it| (it / 100 * percent / MIB).max(1) * MIB) else {
+            return Self {
+                is_marked,
+                is_missing: !is_marked && usable.is_some() && request.leaves(CLIENTS),
+                ..Self::default()
+            };
+        };
+        let total = request.leaves(CLIENTS).then_some(share);
+        let others = [
+            // SETRANGE and SETBIT allocate a whole value in one command.
+            (VALUE_SIZE, (2 * share).min(VALUE_SIZE_MAX)),
+            (
+                TRACKED_KEYS,
+                (share / BYTES_PER_TRACKED_KEY).min(TRACKED_KEYS_MAX),
+            ),
+        ];
+        // A user who sizes the clients' buffers may need larger values too.
+        let is_derived = |(name, _): &(&str, u64)| total.is_some() && request.leaves(name);
+        Self {
+            is_marked,
+            is_missing: false,
+            total,
+            reply: total.filter(|_| !request.limits_replies),
+            others: others.into_iter().filter(is_derived).collect(),
+        }
+    }
+
+    /// Adds the limits to the configuration file and to the directives for running servers.
+    pub(super) fn apply(&self, wanted: &mut Requirements) {
+        if self.is_marked {
+            wanted.file.text.push_str(MARKER);
+        }
+        let total = self.total.map(|size| (CLIENTS, size));
+        for (name, value) in total.iter().chain(&self.others) {
+            add(wanted, name, &value.to_string());
+        }
+        if let Some(size) = self.reply {
+            let others = without_class(wanted, |class| class == "normal");
+            let normal = format!("normal {size} 0 0");
+            add(wanted, BUFFERS, &normal);
+            if let Some(others) = others.filter(|it| !it.is_empty()) {
+                wanted
+                    .live
+                    .insert(BUFFERS.to_owned(), format!("{normal} {others}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Limits on clients, full disks and deleted volumes.
+
+use super::*;
+
+const CLIENTS: &str = "maxmemory-clients";
+
+fn limited() -> Scene {
+    let mut scene = managed();
+    request(&mut scene).clients_percent = Some(12);
+    reconcile(&mut scene);
+    scene
+}
+
+#[test]
+fn a_new_group_starts_with_limits_on_clients() {
+    let mut scene = Scene::fresh(3, 3);
+    scene.seen.data.clear();
+    request(&mut scene).limit = Some(128 * MIB);
+    let text = sizing(&mut scene).applied_to(scene.wanted).file.text;
+    for line in [
+        "maxmemory-clients 15728640",
+        "client-output-buffer-limit normal 15728640 0 0",
+        "proto-max-bulk-len 31457280",
+        "tracking-table-max-keys 15360",
+    ] {
+        assert!(text.lines().any(|it| it == line), "{line} in {text}");
+    }
+}
+
+#[test]
+fn an_upgrade_limits_no_client_until_the_spec_opts_in() {
+    let mut scene = managed();
+    assert!(!server(&mut scene, 0).config.contains_key(CLIENTS));
+    let (reason, _, phase) = scene.said(ConditionType::MemorySafe);
+    assert_eq!((&*reason, phase), ("NoClientLimit", Phase::Ready));
+
+    request(&mut scene).clients_percent = Some(25);
+    assert_eq!(setting(&mut scene, CLIENTS), (255 * MIB).to_string());
+    assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
+
+    // The limits stay without the field, also after a restore of the objects without their status.
+    (
+        request(&mut scene).clients_percent,
+        scene.seen.status.memory,
+    ) = (None, None);
+    assert_eq!(setting(&mut scene, CLIENTS), (122 * MIB).to_string());
+}
+
+#[test]
+fn an_upgrade_limits_no_client_of_a_group_whose_pods_are_down() {
+    let mut scene = managed();
+    scene.seen.data.clear();
+    assert!(sizing(&mut scene).lacks_client_limits());
+}
+
+#[test]
+fn a_limit_that_is_added_later_brings_the_limits_on_clients() {
+    let mut scene = inherited();
+    request(&mut scene).limit = None;
+    for ordinal in 0..3 {
+        scene.pod(ordinal).facts.memory_limit = None;
+    }
+    reconcile(&mut scene);
+    assert!(!server(&mut scene, 0).config.contains_key(CLIENTS));
+    scene.pod(2).facts.memory_limit = Some(1024 * MIB);
+    assert_eq!(setting(&mut scene, CLIENTS), (122 * MIB).to_string());
+}
+
+#[test]
+fn the_spec_overrides_or_disables_the_limits_on_clients() {
+    let changes: [fn(&mut Request); 2] = [
+        |request| request.clients_percent = Some(0),
+        |request| request.custom = vec![CLIENTS],
+    ];
+    for change in changes {
+        let mut scene = limited();
+        change(request(&mut scene));
+        assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
+        let live = sizing(&mut scene).applied_to(scene.wanted).live;
+        assert_eq!(Vec::from_iter(live.into_keys()), ["maxmemory"]);
+    }
+    let mut scene = limited();
+    let all = "normal 0 0 0 pubsub 1 1 1 replica 268435456 67108864 60";
+    scene.wanted.live.insert(BUFFERS.into(), all.into());
+    let live = sizing(&mut scene).applied_to(scene.wanted).live;
+    assert_eq!(live[BUFFERS], "normal 127926272 0 0 pubsub 1 1 1");
+}
+
+#[test]
+fn disconnected_clients_are_reported_for_five_minutes_and_the_group_stays_ready() {
+    let mut scene = limited();
+    server(&mut scene, 0).usage.disconnected_clients = 3;
+    assert_eq!(
+        scene.said(ConditionType::MemorySafe).0,
+        "ClientsDisconnected"
+    );
+    scene.wait(Duration::from_mins(5));
+    assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
+}
