@@ -252,9 +252,13 @@ pub struct Node {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
 
-    /// Replication offset in bytes. Refreshed only when other server state changes.
+    /// Replication offset in bytes. Refreshed only when other server state changes, or while no server is master.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offset: Option<i64>,
+
+    /// Number of keys. Refreshed together with `offset`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keys: Option<i64>,
 
     /// Whether the server is the master or a synchronized replica.
     #[serde(default)]

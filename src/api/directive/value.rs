@@ -52,6 +52,8 @@ pub const OURS: &[(&str, &str)] = &[
     ("repl-diskless-sync", "yes"),
     ("repl-diskless-sync-delay", "0"),
     ("repl-ping-replica-period", "1"),
+    // A replica with a full disk would exit at the next write, and lose its copy.
+    ("replica-ignore-disk-write-errors", "yes"),
     ("save", "900 1 300 10"),
     // The agent has waited for replicas when a server is told to stop; what is left of its time is for saving.
     ("shutdown-timeout", "1"),

@@ -46,6 +46,15 @@ pub(crate) enum Incident {
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct Page {
     incidents: Vec<Entry>,
+    disk: Option<Disk>,
+}
+
+/// The file system of the data directory.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Disk {
+    pub(crate) available_bytes: u64,
+    pub(crate) total_bytes: u64,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -103,6 +112,11 @@ impl Incidents {
             answer: page.map(|page| (at, page)).or(former),
         };
         self.0.insert(pod.facts.uid.clone(), known);
+    }
+
+    /// The space in a pod's data directory, as its agent last reported it.
+    pub(crate) fn disk(&self, pod: &DataPod) -> Option<Disk> {
+        self.0.get(&pod.facts.uid)?.answer.as_ref()?.1.disk
     }
 
     /// How long before `now` the latest incident of a kind happened in a pod.

@@ -22,7 +22,7 @@ use crate::{
     kubernetes::kind::{Kind, ObjectId},
     redis_client::{
         duke::{DukeReport, KnownNode},
-        node::{NodeReport, Role},
+        node::{NodeReport, Role, Unwritten},
     },
 };
 
@@ -90,6 +90,21 @@ impl<'a> Situation<'a> {
     pub(super) fn deployment(&self) -> Option<&'a Deployment> {
         let [_, id] = workloads(&self.wanted.names);
         self.seen.live.get(&id)?.as_deployment()
+    }
+
+    /// Whether a pod's server failed to write its AOF or its last snapshot. As master it rejects writes then.
+    pub(super) fn cannot_write(&self, pod: &DataPod) -> bool {
+        let save = self.wanted.live.get("save");
+        match pod.answer.given().map(|report| report.unwritten) {
+            None | Some(Unwritten::Nothing) => false,
+            Some(Unwritten::Snapshot) => save.is_none_or(|save| !save.is_empty()),
+            Some(Unwritten::Log) => true,
+        }
+    }
+
+    /// Whether the master runs and only lacks disk space.
+    pub(super) fn is_master_full(&self) -> bool {
+        self.master_answers() && self.master.is_some_and(|pod| self.cannot_write(pod))
     }
 
     /// How many data pods must respond before a promotion so that no confirmed write is lost, if that is known.

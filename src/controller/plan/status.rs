@@ -43,6 +43,7 @@ use crate::{
 };
 
 mod conditions;
+mod disk;
 pub mod failover;
 pub mod figures;
 mod image;
@@ -161,7 +162,7 @@ fn verdicts(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> 
         sync::explain(replicas::in_sync(now), now, memory),
         configuration(now, decisions.settings),
         pods::updated(now, decisions),
-        resources::available(now, decisions.sizing),
+        resources::available(now, decisions.sizing, memory),
         spread::verdict(now),
     ];
     let optional = [

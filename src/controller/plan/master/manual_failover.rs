@@ -35,11 +35,16 @@ pub(crate) fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) 
             let Action::Promote { node, .. } = &step.action else {
                 return None;
             };
-            Some(&now.seen.data_at(node.ip())?.facts.name)
+            let pod = now.seen.data_at(node.ip())?;
+            Some((&pod.facts.name, pod.answer.given()?))
         });
-        if let Some(pod) = promoted.filter(|pod| last.is_some_and(|last| last.pod != **pod)) {
+        if let Some((pod, report)) =
+            promoted.filter(|(pod, _)| last.is_some_and(|last| last.pod != **pod))
+        {
             return Seeding::Undecided(format!(
-                "{WHAT}. {pod} has the newest data; to promote it, annotate the Pipeline with {}={pod}",
+                "{WHAT}. {pod} has the newest data ({} keys, offset {}); to promote it, annotate the Pipeline with {}={pod}",
+                report.keys,
+                report.offset,
                 label::ACCEPT_DATA_LOSS
             ));
         }

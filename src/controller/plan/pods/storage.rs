@@ -60,6 +60,11 @@ pub(crate) fn outdated_claim<'a>(now: &Situation<'a>, pod: &DataPod) -> Option<&
     claim_of(now, pod).filter(|claim| is_outdated(now, claim))
 }
 
+/// The pod's PVC, if it is being deleted and not because the operator replaces it.
+pub(crate) fn deleted_claim<'a>(now: &Situation<'a>, pod: &DataPod) -> Option<&'a ClaimFacts> {
+    claim_of(now, pod).filter(|claim| claim.leaving && !is_outdated(now, claim))
+}
+
 /// Why its volume requires a new pod, if it does.
 pub(crate) fn why_replace(now: &Situation<'_>, pod: &DataPod) -> Option<&'static str> {
     if outdated_claim(now, pod).is_some() || has_lost_claim(now, pod) {

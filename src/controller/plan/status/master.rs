@@ -103,6 +103,16 @@ pub(super) fn by_dukes(now: &Situation<'_>) -> Verdict {
             message,
         );
     }
+    if now.is_master_full() {
+        let message =
+            format!("{name} is master and serves reads; see ResourcesAvailable for its disk");
+        return verdict(
+            ConditionType::MasterAvailable,
+            true,
+            Reason::AsWanted,
+            message,
+        );
+    }
     let following = figures::replicas_in_sync(now);
     let needed = now.wanted.live.get("min-replicas-to-write");
     let needed = needed.and_then(|number| number.parse::<usize>().ok());

@@ -17,12 +17,17 @@ pub(super) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
     let nodes = nodes(now);
     let without_offset = |node: &Node| Node {
         offset: None,
+        keys: None,
         ..node.clone()
     };
-    if !nodes
-        .iter()
-        .map(without_offset)
-        .eq(status.nodes.iter().map(without_offset))
+    // A user may have to choose a pod by these numbers, which stand still without a master.
+    let mut reports = now.seen.data.iter().filter_map(|pod| pod.answer.given());
+    let is_still = !now.is_following() && reports.all(|it| it.role != Role::Master && !it.loading);
+    if is_still
+        || !nodes
+            .iter()
+            .map(without_offset)
+            .eq(status.nodes.iter().map(without_offset))
     {
         status.nodes = nodes;
     }
@@ -78,6 +83,7 @@ fn node(now: &Situation<'_>, pod: &DataPod, former: Option<i64>) -> Node {
         pod: pod.facts.name.clone(),
         role: report.map(|report| role(report).to_owned()),
         offset: report.and_then(|report| report.offset.try_into().ok()),
+        keys: report.and_then(|report| report.keys.try_into().ok()),
         in_sync: now.keeps_up(pod) || (is_master && now.master_answers()),
         link_up: report.and_then(link_up),
         lag_bytes: report

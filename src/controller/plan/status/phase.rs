@@ -231,7 +231,11 @@ fn phase(before: &PipelineStatus, verdicts: &[Verdict], lost: bool, is_moved: bo
         let kinds = [ConditionType::Restored, ConditionType::Following];
         kinds.contains(&verdict.kind) && !verdict.reason.is_copying()
     };
-    if missing.iter().any(is_undecided) || missing.iter().any(cannot_copy) {
+    let is_full = |verdict: &&Verdict| verdict.reason == Reason::DiskFull;
+    if missing.iter().any(is_undecided)
+        || missing.iter().any(is_full)
+        || missing.iter().any(cannot_copy)
+    {
         return Phase::Degraded;
     }
     let was_never_ready = matches!(

@@ -6,18 +6,17 @@
 use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::Deployment;
 
-use super::{Decisions, verdict};
+use super::{Decisions, disk, verdict};
 use crate::{
     api::{
         condition::{ConditionType, Reason, Verdict},
         label,
     },
     controller::{
-        observe::{DataPod, MainContainer, PodFacts},
+        observe::{MainContainer, PodFacts},
         plan::{master::membership, pods::roll::Roll, situation::Situation},
     },
     kubernetes::kind::Kind,
-    redis_client::node::Unwritten,
 };
 
 /// How long a pod may still be there after its time to stop is over.
@@ -68,7 +67,7 @@ fn unfinished(now: &Situation<'_>, decisions: &Decisions<'_>) -> Option<(Reason,
         let why = "the Dukes are being scaled".to_owned();
         return Some((Reason::Scaling, why));
     }
-    if let Some(why) = full_disk(now) {
+    if let Some(why) = disk::full(now) {
         return Some((Reason::PodsStuck, why));
     }
     let waiting = pods(now).find(|facts| !facts.ready)?;
@@ -95,7 +94,7 @@ pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> O
     let warnings = now.seen.warnings.first().cloned();
     let overdue = || pods(now).find_map(|facts| overdue(now, facts));
     warnings
-        .or_else(|| full_disk(now))
+        .or_else(|| disk::full(now))
         .or_else(overdue)
         .or_else(|| pods(now).find_map(of_pod))
         .or_else(|| {
@@ -108,25 +107,6 @@ pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> O
 fn is_volume_under_way(now: &Situation<'_>, facts: &PodFacts) -> bool {
     let since = facts.claim_awaited_since;
     since.is_some_and(|since| now.seen.time.duration_since(since) < PROVISIONING)
-}
-
-/// A server that cannot write its data down, a sentence.
-pub(super) fn full_disk(now: &Situation<'_>) -> Option<String> {
-    let takes_snapshots = now
-        .wanted
-        .live
-        .get("save")
-        .is_none_or(|save| !save.is_empty());
-    let fails = |pod: &&DataPod| match pod.answer.given().map(|report| report.unwritten) {
-        None | Some(Unwritten::Nothing) => false,
-        Some(Unwritten::Snapshot) => takes_snapshots,
-        Some(Unwritten::Log) => true,
-    };
-    let name = &now.seen.data.iter().find(fails)?.facts.name;
-    Some(format!(
-        "{name} cannot write its data to disk and may reject writes; check the free space in \
-         /data"
-    ))
 }
 
 /// A pod that should be gone: Kubernetes makes no other one in its place. A sentence.

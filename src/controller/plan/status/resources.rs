@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{pods, verdict};
+use super::{disk, pods, verdict};
 use crate::{
     api::condition::{ConditionType, Reason, Verdict},
     controller::{
@@ -27,10 +27,20 @@ const LIMIT: &str = "spec.pipeline.resources.limits.memory";
 type Finding = Option<(Reason, String)>;
 
 /// Whether the servers have memory, connections and disk space left.
-pub(super) fn available(now: &Situation<'_>, sizing: &Sizing) -> Verdict {
-    let finding = connections(now)
-        .or_else(|| Some((Reason::DiskFull, pods::full_disk(now)?)))
-        .or_else(|| memory_full(now, sizing));
+pub(super) fn available(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Verdict {
+    let finding = disk::full(now)
+        .map(|message| (Reason::DiskFull, message))
+        .or_else(|| connections(now))
+        .or_else(|| memory_full(now, sizing))
+        .or_else(|| Some((Reason::VolumeDeleted, disk::deleted(now)?)));
+    if let (None, Some(warning)) = (&finding, disk::low(now, memory)) {
+        return verdict(
+            ConditionType::ResourcesAvailable,
+            true,
+            Reason::DiskLow,
+            warning,
+        );
+    }
     let fine = "no server is out of memory, connections or disk space";
     of_finding(ConditionType::ResourcesAvailable, finding, fine)
 }

@@ -158,6 +158,21 @@ fn volumes_that_a_user_supplied_or_expanded_are_left_alone() {
 }
 
 #[test]
+fn deleted_volumes_degrade_the_group_until_its_pods_are_replaced() {
+    let mut model = Model::running(&stored("1Gi", "a"));
+    for claim in model.scene.seen.claims.values_mut() {
+        claim.leaving = true;
+    }
+    assert_settles(&mut model, "", "Degraded AsWanted");
+    let why = model.scene.seen.status.phase_reason.clone().unwrap();
+    assert!(why.contains("kubectl pipeline restart tea"), "{why}");
+    for ordinal in 0..3 {
+        model.scene.pod(ordinal).facts.revision = "restarted".to_owned();
+    }
+    assert_settles(&mut model, ROLLED, READY);
+}
+
+#[test]
 fn storage_is_added_in_ascending_order() {
     changing(&json!({}), &stored("1Gi", "a"), |model| {
         let steps = "OrphanStatefulSet, FailOver to 10.0.0.2, DeletePod 0, FailOver to 10.0.0.1, \

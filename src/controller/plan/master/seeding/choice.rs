@@ -149,7 +149,8 @@ pub(super) fn is_time_to_ask(now: &Situation<'_>, waited: Duration) -> bool {
     } else {
         PATIENCE
     };
-    waited >= patience && !pods().any(is_stopping)
+    // Older Dukes report a master with a full disk as down. More space repairs that without a loss.
+    waited >= patience && !pods().any(is_stopping) && !now.is_master_full()
 }
 
 fn is_starting(pod: &DataPod) -> bool {

@@ -227,10 +227,20 @@ impl<'a> Candidate<'a> {
             Provenance::Kept => format!("{name}: {part}"),
             Provenance::LastMaster => format!("{name}: {part}, the last master"),
             Provenance::InTouch => format!("{name}: {part}, in sync until the master was lost"),
-            // What a living master has changes all the time.
-            Provenance::Master => format!("{name}: a master, replication ID {}", history.short()),
+            Provenance::Master => format!(
+                "{name}: a master, about {} keys, near offset {} of replication ID {}",
+                rounded(*keys),
+                rounded(*offset),
+                history.short()
+            ),
         }
     }
+}
+
+/// Two significant digits, so that a master's writes do not change the status all the time.
+fn rounded(number: u64) -> u64 {
+    let unit = 10_u64.pow(number.checked_ilog10().unwrap_or(0).saturating_sub(1));
+    number / unit * unit
 }
 
 /// Whether a node is in the middle of copying a master's data.

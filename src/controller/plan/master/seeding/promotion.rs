@@ -79,9 +79,10 @@ pub(super) fn choose<'a>(now: &Situation<'a>) -> Option<Choice<'a>> {
     }
     if let Some(silent) = now.silent_server().filter(|_| !is_current(report)) {
         return Some(Choice::Undecided(format!(
-            "{silent} may have newer data and does not respond. To continue with {} keys, \
+            "{silent} may have newer data and does not respond. To continue with {} keys at offset {}, \
              annotate the Pipeline with {}={}",
             report.keys,
+            report.offset,
             label::ACCEPT_DATA_LOSS,
             pod.facts.name
         )));

@@ -1,6 +1,7 @@
-//! Limits on clients, full disks and deleted volumes.
+//! Limits on clients, and full disks.
 
 use super::*;
+use crate::redis_client::node::Unwritten;
 
 const CLIENTS: &str = "maxmemory-clients";
 
@@ -96,4 +97,52 @@ fn disconnected_clients_are_reported_for_five_minutes_and_the_group_stays_ready(
     );
     scene.wait(Duration::from_mins(5));
     assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
+}
+
+#[test]
+fn a_full_disk_leads_the_status_and_no_data_loss_is_offered() {
+    let mut scene = managed();
+    for ordinal in 0..3 {
+        server(&mut scene, ordinal).unwritten = Unwritten::Log;
+    }
+    // Dukes of earlier releases report such a master as down.
+    for index in 0..3 {
+        let duke = scene.report(index);
+        (duke.flags, duke.reason) = (vec!["o_down".into()], "no replica is fit".into());
+    }
+    scene.plan();
+    scene.wait(Duration::from_hours(1));
+    let status = scene.plan().status;
+    let reason = status.phase_reason.as_deref().unwrap();
+    assert!(
+        reason.starts_with("ResourcesAvailable: each of pipeline-tea-0,"),
+        "{reason}"
+    );
+    assert_eq!(status.phase, Some(Phase::Degraded));
+    assert!(!format!("{status:?}").contains("accept-data-loss"));
+}
+
+#[test]
+fn a_disk_without_room_for_a_second_copy_raises_a_warning() {
+    // The volume, its free space and the data, in MiB.
+    for (total, available, data, expected) in [
+        (1024, 900, 500, "AsWanted"),
+        (1024, 400, 700, "DiskLow"),
+        (1024, 90, 10, "DiskLow"),
+        (100_000, 2000, 10, "AsWanted"),
+        (100_000, 2000, 3000, "DiskLow"),
+    ] {
+        let mut scene = Scene::settled(3, 3);
+        server(&mut scene, 1).usage.dataset = data * MIB;
+        let disk = json!({ "availableBytes": available * MIB, "totalBytes": total * MIB });
+        let page = serde_json::from_value(json!({ "incidents": [], "disk": disk })).unwrap();
+        let (pod, at) = (scene.pod(1).clone(), scene.seen.at);
+        scene.memory.incidents.record(&pod, Some(page), at);
+        let (reason, _, phase) = scene.said(ConditionType::ResourcesAvailable);
+        assert_eq!(
+            (&*reason, phase),
+            (expected, Phase::Ready),
+            "{available} of {total}"
+        );
+    }
 }

@@ -1,0 +1,82 @@
+//! Data directories that are full, almost full, or on a PVC that is being deleted. Pure.
+
+use crate::{
+    api::condition::Reason,
+    controller::{
+        memory::Memory,
+        observe::DataPod,
+        plan::{pods::storage, situation::Situation},
+    },
+};
+
+/// Free space that needs no warning on a large file system, such as a node's, unless a snapshot needs more.
+const AMPLE: u64 = 1 << 30;
+
+/// The servers that cannot write their data, with the remedy.
+pub(super) fn full(now: &Situation<'_>) -> Option<String> {
+    let pods = now.seen.data.iter().filter(|pod| now.cannot_write(pod));
+    let (pods, remedy) = with_remedy(pods)?;
+    Some(format!(
+        "{pods} cannot write its data to disk and may reject writes; {remedy}"
+    ))
+}
+
+/// The servers that will soon fail to write their data, with the remedy.
+pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
+    let mut conditions = now.seen.status.conditions.iter();
+    let is_reported = conditions.any(|it| it.reason == Reason::DiskLow.as_str());
+    let is_low = |pod: &&DataPod| {
+        let found = memory.incidents.disk(pod).zip(pod.answer.given());
+        found.is_some_and(|(disk, report)| {
+            // A snapshot or AOF rewrite writes a second copy. That is no larger than the data in memory, or than the present files.
+            let used = disk.total_bytes.saturating_sub(disk.available_bytes);
+            let needed = report
+                .usage
+                .dataset
+                .min(used)
+                .max(AMPLE.min(disk.total_bytes / 10));
+            // The margin keeps the condition from flapping.
+            disk.available_bytes < needed + if is_reported { needed / 4 } else { 0 }
+        })
+    };
+    let (pods, remedy) = with_remedy(now.seen.data.iter().filter(is_low))?;
+    Some(format!(
+        "{pods} may soon lack the disk space for a snapshot or its AOF, and then rejects writes; {remedy}"
+    ))
+}
+
+fn with_remedy<'a>(pods: impl Iterator<Item = &'a DataPod>) -> Option<(String, &'static str)> {
+    let facts: Vec<_> = pods.map(|pod| &pod.facts).collect();
+    let remedy = if facts.first()?.claim.is_some() {
+        "raise the volume's size in spec.pipeline.storage, or free space in /data"
+    } else {
+        "free space in /data or on the node, or raise the sizeLimit of spec.pipeline.storage.emptyDir"
+    };
+    let names: Vec<&str> = facts.iter().map(|it| it.name.as_str()).collect();
+    let each = if names.len() > 1 { "each of " } else { "" };
+    Some((format!("{each}{}", names.join(", ")), remedy))
+}
+
+/// The PVCs that a user has deleted under running pods, with the remedy.
+pub(super) fn deleted(now: &Situation<'_>) -> Option<String> {
+    let pods = now
+        .seen
+        .data
+        .iter()
+        .filter(|pod| pod.facts.is_living() && pod.ordinal < now.wanted.data);
+    let claims = pods.filter_map(|pod| storage::deleted_claim(now, pod));
+    let claims: Vec<&str> = claims.map(|claim| claim.name.as_str()).collect();
+    let first = if now.wanted.data == 1 {
+        "set spec.pipeline.replicas to 2 and "
+    } else {
+        ""
+    };
+    (!claims.is_empty()).then(|| {
+        format!(
+            "Kubernetes deletes the data on {} as soon as the pod stops, because the PVC was deleted; {first}run kubectl \
+             pipeline restart {} to move the pods to new PVCs one at a time",
+            claims.join(", "),
+            now.wanted.names.pipeline()
+        )
+    })
+}
