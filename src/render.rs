@@ -186,6 +186,8 @@ pub(crate) struct State<'a> {
     pub(crate) data_replicas: u16,
     /// Whether the StatefulSet is scaled to zero. The Services of its pods stay.
     pub(crate) stops_data: bool,
+    /// Whether the replicas Service selects the master.
+    pub(crate) reads_from_master: bool,
     pub(crate) duke_replicas: u32,
     /// Whether the Dukes have no state, so that all can be replaced at once.
     pub(crate) has_blank_dukes: bool,
@@ -230,6 +232,7 @@ pub fn objects(
         data_replicas: resolved.data.replicas,
         duke_replicas: resolved.duke.replicas.into(),
         stops_data: false,
+        reads_from_master: false,
         has_blank_dukes: false,
         durability: resolved.durability,
         encryption: Encryption::default(),
@@ -274,10 +277,17 @@ pub(crate) fn objects_with(resolved: &Resolved, state: &State<'_>) -> Objects {
         data_config: hash::stamp(server_config::config_map(resolved, state.files)),
         duke_config: hash::stamp(duke_config::config_map(&for_dukes, state.encryption)),
         data_service: hash::stamp(service::data(resolved)),
-        replicas_service: hash::stamp(service::replicas(resolved)),
+        replicas_service: hash::stamp(service::with_fallback(
+            service::replicas(resolved),
+            state.reads_from_master,
+        )),
         pods_service: hash::stamp(service::pods(resolved)),
         duke_service: hash::stamp(service::duke(resolved)),
-        additional_services: service::optional(resolved, state.data_replicas),
+        additional_services: service::optional(
+            resolved,
+            state.data_replicas,
+            state.reads_from_master,
+        ),
         data_budget: hash::stamp(budget::data(resolved, state.data_budget_closed)),
         duke_budget: hash::stamp(budget::duke(resolved, state.duke_budget_closed)),
         data_policy: access.map(|access| hash::stamp(network_policy::data(resolved, access))),

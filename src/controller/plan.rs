@@ -165,6 +165,8 @@ pub struct RenderInput {
     pub next_passwords: Option<NextStage>,
     /// Whether the data pods are scaled to zero. Their Services and files stay.
     pub(crate) stops_data: bool,
+    /// Whether the replicas Service selects the master.
+    pub(crate) reads_from_master: bool,
     /// What a standby's link has to know of the servers.
     pub(crate) link: crate::render::follow::LinkState,
 }
@@ -313,6 +315,7 @@ fn render_input(
     let has_dukes = !selection.hibernation.has_begun();
     RenderInput {
         endpoints: roles::endpoints(now),
+        reads_from_master: roles::reads_from_master(now),
         data: scale::data_now(now),
         stops_data: selection.hibernation == Hibernation::Stopped,
         dukes: if has_dukes {

@@ -88,9 +88,22 @@ pub fn duke(resolved: &Resolved) -> Service {
 }
 
 /// The additional and the external Services, with their hashes.
-pub(super) fn optional(resolved: &Resolved, pods: u16) -> Vec<Service> {
-    let all = additional(resolved).chain(external::services(resolved, pods));
+///
+/// An external replicas Service never falls back to the master, because it may be exposed as a read-only route.
+pub(super) fn optional(resolved: &Resolved, pods: u16, reads_from_master: bool) -> Vec<Service> {
+    let additional = additional(resolved).map(|it| with_fallback(it, reads_from_master));
+    let all = additional.chain(external::services(resolved, pods));
     all.map(hash::stamp).collect()
+}
+
+/// Makes a Service that selects the replicas select the master, while `reads_from_master`.
+pub(super) fn with_fallback(mut service: Service, reads_from_master: bool) -> Service {
+    let selector = service.spec.as_mut().and_then(|it| it.selector.as_mut());
+    let role = selector.and_then(|it| it.get_mut(label::ROLE));
+    if let Some(role) = role.filter(|it| reads_from_master && **it == label::ROLE_REPLICA) {
+        label::ROLE_MASTER.clone_into(role);
+    }
+    service
 }
 
 /// The Services of `spec.services.additional`.

@@ -52,6 +52,7 @@ impl Render for DesiredState {
             files: &input.files,
             data_replicas: input.data,
             stops_data: input.stops_data,
+            reads_from_master: input.reads_from_master,
             duke_replicas: input.dukes,
             has_blank_dukes: input.has_blank_dukes,
             durability: input.durability,

@@ -84,6 +84,15 @@ fn is_restarted(now: &Situation<'_>, master: &DataPod) -> bool {
     says_otherwise(master) && !has_made_way
 }
 
+/// Whether the replicas Service has to select the master, because it would have no endpoint otherwise.
+pub(crate) fn reads_from_master(now: &Situation<'_>) -> bool {
+    let serves = |role| {
+        let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
+        pods.any(|it| it.role.as_deref() == Some(role) && it.ready && !it.terminating)
+    };
+    serves(ROLE_MASTER) && !serves(ROLE_REPLICA)
+}
+
 /// Who is behind the Service `pipeline-<NAME>`.
 #[must_use]
 pub fn endpoints(now: &Situation<'_>) -> Endpoints {

@@ -1,7 +1,7 @@
-//! Limits on clients, and full disks.
+//! Limits on clients, full disks, and reads without replicas.
 
 use super::*;
-use crate::redis_client::node::Unwritten;
+use crate::{controller::plan::roles, redis_client::node::Unwritten};
 
 const CLIENTS: &str = "maxmemory-clients";
 
@@ -145,4 +145,18 @@ fn a_disk_without_room_for_a_second_copy_raises_a_warning() {
             "{available} of {total}"
         );
     }
+}
+
+#[test]
+fn reads_go_to_the_master_only_while_no_replica_serves_them() {
+    let falls_back =
+        |scene: &Scene| roles::reads_from_master(&Situation::of(&scene.wanted, &scene.seen));
+    assert!(falls_back(&Scene::settled(1, 1)));
+    let mut scene = Scene::settled(3, 3);
+    scene.pod(1).facts.ready = false;
+    assert!(!falls_back(&scene));
+    scene.pod(2).facts.role = Some("out-of-sync".to_owned());
+    assert!(falls_back(&scene));
+    scene.pod(0).facts.ready = false;
+    assert!(!falls_back(&scene));
 }
