@@ -42,6 +42,7 @@ pub fn definition() -> CustomResourceDefinition {
             trim(schema, "");
             allow_no_spec(schema);
             declare_name(schema);
+            default_status(schema);
         }
     }
     definition
@@ -58,6 +59,14 @@ fn allow_no_spec(schema: &mut JSONSchemaProps) {
         .and_then(|all| all.get_mut("spec"));
     if let Some(spec) = spec {
         spec.default = Some(JSON(serde_json::json!({})));
+    }
+}
+
+/// Gives a new Pipeline a status that is behind its spec. Flux and `kstatus` take an object without one for healthy.
+fn default_status(schema: &mut JSONSchemaProps) {
+    let properties = schema.properties.as_mut();
+    if let Some(status) = properties.and_then(|all| all.get_mut("status")) {
+        status.default = Some(JSON(serde_json::json!({ "observedGeneration": -1 })));
     }
 }
 

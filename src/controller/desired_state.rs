@@ -48,6 +48,7 @@ mod external;
 mod logins;
 mod objects;
 pub mod passwords;
+mod restart;
 
 /// What a Pipeline with a valid spec is to be.
 #[derive(Debug)]
@@ -104,6 +105,7 @@ impl DesiredState {
         kept: &mut Option<KnownPasswords>,
         certificates: &mut encryption::Known,
     ) -> Result<Self, Box<InvalidSpec>> {
+        let pipeline = &*restart::with_latest_request(pipeline, caches);
         let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
         let names = external::names(pipeline, caches);
         let owner = Owner::of(pipeline);

@@ -33,6 +33,7 @@ mod auth;
 mod backup;
 mod external;
 mod fields;
+mod gitops;
 mod monitoring;
 mod network;
 mod ownership;

@@ -42,6 +42,7 @@ pub fn halt(
         |object: &Object| object.kind() == Kind::Secret || seen.live.contains_key(&object.id());
     let mut objects = renderer.render_slices(&roles::endpoints(&now));
     objects.extend(kept.into_iter().filter(is_there));
+    objects::retention::share_with_volumes(&now, &mut objects);
     let changes = objects::changes(objects, seen, memory);
     let renewals = objects::renewal::steps(&now, &changes, memory);
     let mut steps = changes.slices;

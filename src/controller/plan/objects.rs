@@ -23,6 +23,7 @@ pub(super) mod external;
 mod legacy;
 mod refresh;
 pub mod renewal;
+pub(super) mod retention;
 pub mod template;
 pub(super) mod writes;
 

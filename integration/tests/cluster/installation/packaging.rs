@@ -201,6 +201,8 @@ async fn deletion_removes_everything_but_kept_volumes() -> Result<()> {
         left.sort();
         let kept: Vec<String> = (0..3)
             .map(|n| format!("PersistentVolumeClaim/data-pipeline-kept-{n}"))
+            // The passwords live as long as the volumes.
+            .chain(["Secret/pipeline-kept-users".to_owned()])
             .collect();
         ensure!(left == kept, "{left:?}");
         Ok(())

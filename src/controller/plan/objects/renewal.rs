@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::Secret;
 
 use super::{Changes, mounts};
 use crate::{
@@ -23,7 +24,7 @@ use crate::{
             step::{Action, Step},
         },
     },
-    kubernetes::kind::Kind,
+    kubernetes::kind::{Kind, Object},
 };
 
 /// How long kubelets are given to hear of a Secret. One that is asked before that writes the old files again.
@@ -75,8 +76,18 @@ pub fn steps(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Vec
 
 fn rewrites_a_mounted_secret(now: &Situation<'_>, changes: &Changes) -> bool {
     let mounted = mounts(&now.wanted.names, Kind::StatefulSet);
-    let mut secrets = mounted.iter().filter(|id| id.kind == Kind::Secret);
-    secrets.any(|id| now.seen.live.contains_key(id) && changes.differs(&id.to_string()))
+    let written = changes.others.iter().filter_map(|it| it.action.object());
+    written
+        .filter(|it| mounted.contains(&it.id()))
+        .any(|wanted| {
+            let live = now
+                .seen
+                .live
+                .get(&wanted.id())
+                .and_then(Object::downcast::<Secret>);
+            let secrets = wanted.downcast::<Secret>().zip(live);
+            secrets.is_some_and(|(wanted, live)| wanted.data != live.data)
+        })
 }
 
 /// A standby's link reads its ConfigMap while it runs.

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use kube::ResourceExt as _;
 
-use super::{Changes, Troubles, changes, external, foreign_mount, surplus, template, troubles};
+use super::{
+    Changes, Troubles, changes, external, foreign_mount, retention, surplus, template, troubles,
+};
 use crate::{
     api::label,
     controller::{
@@ -47,6 +49,7 @@ impl Writes {
         memory: &mut Memory,
     ) -> Self {
         let successor = substitute_interim(now, &mut rendered);
+        retention::share_with_volumes(now, &mut rendered);
         let behind = template::keep(&mut rendered, now.seen);
         let mut changes = changes(rendered, now.seen, memory);
         let troubles = troubles(&changes, memory);

@@ -387,6 +387,7 @@ impl Scene {
         secret.metadata.name = Some(name);
         let live = Object::Secret(Arc::new(secret.clone()));
         self.seen.live.insert(live.id(), live);
+        secret.data = Some([("key".to_owned(), k8s_openapi::ByteString::default())].into());
         let wanted = Traced(vec![Object::Secret(Arc::new(hash::stamp(secret)))]);
         plan(&self.wanted, &self.seen, &wanted, &mut self.memory)
     }
