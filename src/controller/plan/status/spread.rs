@@ -4,10 +4,15 @@
 //! the master: lost together, the group cannot replace its master by itself. The status says so until
 //! [`crate::controller::plan::master::membership::respread`] has had one of them scheduled anew.
 
+use std::collections::BTreeSet;
+
 pub use crate::controller::plan::master::membership::crowd::{Crowd, has_room};
 use crate::{
     api::condition::{ConditionStatus, ConditionType, Reason, Verdict},
-    controller::{observe::PodFacts, plan::situation::Situation},
+    controller::{
+        observe::PodFacts,
+        plan::situation::{Situation, majority},
+    },
 };
 
 /// The condition `Spread`.
@@ -17,9 +22,22 @@ pub fn verdict(now: &Situation<'_>) -> Verdict {
         .map(|message| (Reason::SingleNode, message))
         .or_else(|| Some((Reason::NodeCrowded, crowded(now)?)))
         .or_else(|| Some((Reason::SingleZone, single_zone(now)?)));
+    let crowded_zone = crowded_zone(now);
+    // With two zones, one of them has a majority however the Dukes are placed.
+    let avoidable = crowded_zone.clone().filter(|(_, zones)| *zones > 2);
+    let problem = problem.or_else(|| {
+        let (message, _) = avoidable?;
+        let remedy =
+            "add a topology spread constraint for zones to the Dukes, or delete one of those pods";
+        Some((Reason::SingleZone, format!("{message}; {remedy}")))
+    });
     let truth = ConditionStatus::from(problem.is_none());
     let spread = "the operator found no avoidable concentration of data pods or Dukes";
-    let (reason, message) = problem.unwrap_or_else(|| (Reason::AsWanted, spread.to_owned()));
+    let spread = match crowded_zone {
+        Some((message, _)) => format!("{spread}, but {message}; that needs a third zone"),
+        None => spread.to_owned(),
+    };
+    let (reason, message) = problem.unwrap_or((Reason::AsWanted, spread));
     Verdict {
         kind: ConditionType::Spread,
         truth,
@@ -47,6 +65,33 @@ fn single_zone(now: &Situation<'_>) -> Option<String> {
         "all data pods run in zone {zone}, although the cluster also has zone {other}; add a \
          topology spread constraint for zones"
     ))
+}
+
+/// Describes a zone that holds a majority of several Dukes, and counts the zones in which the group has pods.
+fn crowded_zone(now: &Situation<'_>) -> Option<(String, usize)> {
+    let dukes = now
+        .seen
+        .dukes
+        .iter()
+        .map(|pod| &pod.facts)
+        .filter(|it| !it.terminating);
+    let pods = dukes
+        .clone()
+        .chain(now.seen.data.iter().map(|pod| &pod.facts));
+    let zones: BTreeSet<&str> = pods.filter_map(|it| it.zone.as_deref()).collect();
+    let enough = majority(now.wanted.dukes).max(2);
+    let count = |zone: &str| {
+        dukes
+            .clone()
+            .filter(|it| it.zone.as_deref() == Some(zone))
+            .count()
+    };
+    let zone = zones
+        .iter()
+        .find(|zone| zones.len() > 1 && count(zone) >= enough)?;
+    let message =
+        format!("zone {zone} has a majority of the Dukes, so its loss would stop failover");
+    Some((message, zones.len()))
 }
 
 /// The node or zone of all scheduled data pods, if there are several and they share it.

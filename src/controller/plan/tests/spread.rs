@@ -168,3 +168,25 @@ fn all_copies_in_one_zone_are_reported_only_if_there_is_another() {
         assert_eq!(scene.said(ConditionType::Spread).0, reason);
     }
 }
+
+#[test]
+fn a_zone_with_most_dukes_is_reported_and_is_a_fault_only_with_three_zones() {
+    for (data, dukes, reason, is_named) in [
+        (["x", "y", "z"], ["x", "x", "y"], "SingleZone", true),
+        (["x", "y", "y"], ["x", "x", "y"], "AsWanted", true),
+        (["x", "y", "z"], ["x", "y", "z"], "AsWanted", false),
+        (["x", "x", "x"], ["x", "x", "x"], "AsWanted", false),
+    ] {
+        let mut scene = placed(["a", "b", "c"], ["a", "b", "c"]);
+        for (index, (data, duke)) in (0..).zip(data.into_iter().zip(dukes)) {
+            scene.pod(index).facts.zone = Some(data.to_owned());
+            scene.duke(index.into()).facts.zone = Some(duke.to_owned());
+        }
+        let (found, message, _) = scene.said(ConditionType::Spread);
+        assert_eq!(
+            (&*found, message.contains("zone x")),
+            (reason, is_named),
+            "{message}"
+        );
+    }
+}
