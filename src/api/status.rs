@@ -62,7 +62,8 @@ pub struct PipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_master: Option<String>,
 
-    /// The most recent master. Never cleared, so it locates the newest data after a total outage.
+    /// The most recent master, which locates the newest data after a total outage. Cleared only when a restore or standby
+    /// replaces the data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_master: Option<LastMaster>,
 
