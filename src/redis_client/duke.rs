@@ -179,7 +179,7 @@ impl DukeReport {
 
     /// Whether it could replace the failed master, but waits for a request.
     pub(crate) fn awaits_request(&self) -> bool {
-        self.reason.contains("automatic failover is off")
+        self.flags.iter().any(|flag| flag == AWAITS_REQUEST)
     }
 
     /// Whether this Duke holds the master for dead, alone or with others.
@@ -188,6 +188,18 @@ impl DukeReport {
         let is_down = |flag: &String| flag == "s_down" || flag == "o_down";
         self.flags.iter().any(is_down)
     }
+}
+
+/// The field, and our flag, of a Duke that waits for a request to fail over.
+pub(crate) const AWAITS_REQUEST: &str = "awaits-request";
+
+fn read_flags(flags: &str, awaits_request: &str, reason: &str) -> Vec<String> {
+    let awaits = match awaits_request {
+        "" => legacy::awaits_request(reason),
+        given => matches!(given, "1" | "yes"),
+    };
+    let flags = flags.split(',').chain(awaits.then_some(AWAITS_REQUEST));
+    flags.map(str::to_owned).collect()
 }
 
 /// An order to seed a group: all it has to know to have memory.
@@ -426,7 +438,7 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
         current_epoch: number("current-epoch")?,
         config_epoch: number("config-epoch")?,
         master,
-        flags: word("flags")?.split(',').map(str::to_owned).collect(),
+        flags: read_flags(&word("flags")?, &word(AWAITS_REQUEST)?, &word("reason")?),
         failover_state: word("failover-state")?,
         version: version(&word("roster")?)?,
         in_force: word("roster-in-force")? == "yes",

@@ -11,6 +11,11 @@ use super::{DukeReport, Member, Version, add_members};
 /// Begins the name of a member list that has no version.
 const UNVERSIONED: &str = "unversioned:";
 
+/// Released Dukes have no field for this, and their wording cannot change any more.
+pub(super) fn awaits_request(reason: &str) -> bool {
+    reason.contains("automatic failover is off")
+}
+
 impl DukeReport {
     /// Whether the Duke is of the first release.
     pub(crate) fn is_legacy(&self) -> bool {

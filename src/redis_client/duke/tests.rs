@@ -222,3 +222,17 @@ async fn a_master_is_moved_by_the_order_that_a_duke_knows() {
     assert_eq!(ended, Ok(()));
     assert_eq!(asked, ["HANDOVER", "FAILOVER"]);
 }
+
+#[test]
+fn a_duke_awaits_a_request_by_its_field_or_by_the_released_wording() {
+    let released = "the master is down and automatic failover is off: request a switchover";
+    for (field, reason, expected) in [
+        ("1", "", true),
+        ("0", released, false),
+        ("", released, true),
+        ("", "", false),
+    ] {
+        let flags = super::read_flags("master", field, reason);
+        assert_eq!(flags.contains(&super::AWAITS_REQUEST.to_owned()), expected);
+    }
+}

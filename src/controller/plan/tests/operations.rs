@@ -9,7 +9,7 @@ use super::scene::{Scene, blank, follower, lines, orphan, syncing};
 use crate::{
     api::{Phase, condition::ConditionType},
     kubernetes::backoff::Refusal,
-    redis_client::node::LastSave,
+    redis_client::{duke::AWAITS_REQUEST, node::LastSave},
 };
 
 mod model;
@@ -371,7 +371,7 @@ fn without_automatic_failover_the_dukes_act_on_a_switchover_request() {
     let mut scene = failed_master();
     for index in 0..3 {
         let duke = scene.report(index);
-        duke.flags = vec!["o_down".to_owned()];
+        duke.flags = vec!["o_down".to_owned(), AWAITS_REQUEST.to_owned()];
         duke.reason = "the master is down and automatic failover is off".to_owned();
     }
     let (reason, _, phase) = scene.said(ConditionType::MasterAvailable);
