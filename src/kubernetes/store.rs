@@ -92,7 +92,7 @@ macro_rules! caches {
                     pipelines: Cache::of(from_slice(&list("pipeline")).unwrap()),
                     pods: Cache::indexed(from_slice(&list("pods")).unwrap()),
                     claims: Cache::of(Vec::new()),
-                    full_claims: Cache::of(Vec::new()),
+                    full_claims: Cache::indexed(from_slice(&list("persistentvolumeclaims")).unwrap()),
                     ended: TerminatedPods::default(),
                     named_secrets: NamedSecrets::new(client, wake),
                     $($field: {

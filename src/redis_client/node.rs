@@ -157,14 +157,15 @@ pub enum LastSave {
     Logged,
     /// Everything, by a snapshot that it takes then. As far as is known that takes so long: the one before did.
     Snapshot(Option<Duration>),
-    /// What it had some time ago: it cannot write snapshots, goes on, and is killed in the end.
+    /// What it had some time ago: it cannot write its AOF or snapshots, goes on, and is killed in the end.
     Fails,
 }
 
 impl LastSave {
     fn of(info: &Info) -> Self {
         if info.flag("aof_enabled") {
-            return Self::Logged;
+            let is_behind = Unwritten::of(info) == Unwritten::Log;
+            return if is_behind { Self::Fails } else { Self::Logged };
         }
         if info.text("rdb_last_bgsave_status") == "err" {
             return Self::Fails;

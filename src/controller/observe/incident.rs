@@ -37,6 +37,8 @@ pub(crate) enum Incident {
     ForkStopped,
     /// The agent moved a damaged AOF or RDB file aside.
     DataSetAside,
+    /// The server disconnected a client at a buffer limit.
+    ClientDisconnected,
     /// A kind that the operator does not act on.
     #[serde(other)]
     Other,

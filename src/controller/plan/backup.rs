@@ -15,9 +15,6 @@ use crate::{
 mod archive;
 mod jobs;
 
-/// The replication backlog that lets an archiver restart without a gap, in bytes.
-const ARCHIVE_BACKLOG: u64 = 64 << 20;
-
 /// What plans need of `spec.backup`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Request {
@@ -38,11 +35,6 @@ impl Request {
             is_hibernated: resolved.lifecycle.hibernated,
             interval_seconds: backup.interval_seconds,
         })
-    }
-
-    /// The smallest replication backlog to derive, where the memory budget allows it.
-    pub(crate) fn backlog_floor(&self) -> u64 {
-        self.interval_seconds.map_or(0, |_| ARCHIVE_BACKLOG)
     }
 }
 

@@ -163,3 +163,11 @@ fn a_master_lists_its_followers() {
         .collect();
     assert_eq!(online, [("10.0.0.2", true), ("10.0.0.3", false)]);
 }
+
+#[test]
+fn a_server_that_cannot_write_its_aof_loses_writes_when_it_stops() {
+    for (status, expected) in [("ok", LastSave::Logged), ("err", LastSave::Fails)] {
+        let info = format!("aof_enabled:1\r\naof_last_write_status:{status}\r\n");
+        assert_eq!(report(&info).last_save, expected);
+    }
+}

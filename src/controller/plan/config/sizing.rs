@@ -35,6 +35,8 @@ mod request;
 /// Marks the configuration of a group whose memory the operator sizes. A group that ran under a limit without this line may
 /// hold more than the derived `maxmemory`, and is left alone until its spec has the `memory` section.
 const MANAGED: &str = "# The operator sizes this group's memory.\n";
+/// The replication backlog that lets an archiver restart without a gap, in bytes.
+const ARCHIVE_BACKLOG: u64 = 64 << 20;
 /// How long after an overrun the replicas' buffer gets all that the budget allows.
 const OVERRUN: Duration = Duration::from_mins(2);
 
@@ -89,11 +91,10 @@ impl Sizing {
             write_rate: memory.replication.write_rate(),
         };
         let before = now.seen.status.memory.unwrap_or_default();
-        let floor = now
-            .wanted
-            .backup
-            .as_ref()
-            .map_or(0, crate::controller::plan::backup::Request::backlog_floor);
+        let backup = now.wanted.backup.as_ref();
+        let floor = backup
+            .and_then(|it| it.interval_seconds)
+            .map_or(0, |_| ARCHIVE_BACKLOG);
         let backlog = budget.backlog(positive(before.backlog_bytes).max(floor));
         let buffer = positive(before.replica_buffer_bytes);
         let buffer = budget.replica_buffer(buffer, has_overrun(now, memory));

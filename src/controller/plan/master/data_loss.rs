@@ -21,7 +21,7 @@ use crate::{
         observe::DataPod,
         plan::{answer::OrderAnswer, situation::Situation},
     },
-    redis_client::node::LastSave,
+    redis_client::node::{LastSave, Unwritten},
 };
 
 /// A human's order and what comes of it.
@@ -181,7 +181,7 @@ pub fn began_empty<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
     let names = [&report.history.id, &report.history.before];
     let goes_on = names.iter().any(|name| status.histories.contains(name));
     // How much a server read from its log it does not tell.
-    let may_have_read =
-        report.keys_loaded > 0 || (report.last_save == LastSave::Logged && report.keys > 0);
+    let has_log = report.last_save == LastSave::Logged || report.unwritten == Unwritten::Log;
+    let may_have_read = report.keys_loaded > 0 || (has_log && report.keys > 0);
     (status.had_data == Some(true) && is_new && !goes_on && !may_have_read).then_some(master)
 }

@@ -21,7 +21,7 @@ use crate::{
             step::Removal,
         },
     },
-    redis_client::node::{LastSave, NodeReport, WriteLog},
+    redis_client::node::{LastSave, NodeReport, Unwritten, WriteLog},
 };
 
 pub(crate) mod shutdown;
@@ -197,7 +197,9 @@ fn is_alone(now: &Situation<'_>) -> bool {
 /// Whether a pod's server saves its data when it is stopped, for all that it says: it may not have what the spec asks for.
 fn saves(pod: &DataPod) -> bool {
     let saves = |report: &NodeReport| {
-        report.last_save == LastSave::Logged || directive::takes_last_snapshot(&report.config)
+        report.last_save == LastSave::Logged
+            || report.unwritten == Unwritten::Log
+            || directive::takes_last_snapshot(&report.config)
     };
     pod.answer.given().is_none_or(saves)
 }

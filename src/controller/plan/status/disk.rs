@@ -5,7 +5,7 @@ use crate::{
     controller::{
         memory::Memory,
         observe::DataPod,
-        plan::{pods::storage, situation::Situation},
+        plan::{config::sizing::mebibytes, pods::storage, situation::Situation},
     },
 };
 
@@ -14,8 +14,7 @@ const AMPLE: u64 = 1 << 30;
 
 /// The servers that cannot write their data, with the remedy.
 pub(super) fn full(now: &Situation<'_>) -> Option<String> {
-    let pods = now.seen.data.iter().filter(|pod| now.cannot_write(pod));
-    let (pods, remedy) = with_remedy(pods)?;
+    let (pods, remedy) = with_remedy(now, |pod| now.cannot_write(pod))?;
     Some(format!(
         "{pods} cannot write its data to disk and may reject writes; {remedy}"
     ))
@@ -39,14 +38,39 @@ pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
             disk.available_bytes < needed + if is_reported { needed / 4 } else { 0 }
         })
     };
-    let (pods, remedy) = with_remedy(now.seen.data.iter().filter(is_low))?;
+    let Some((pods, remedy)) = with_remedy(now, is_low) else {
+        return near_eviction(now, is_reported);
+    };
     Some(format!(
         "{pods} may soon lack the disk space for a snapshot or its AOF, and then rejects writes; {remedy}"
     ))
 }
 
-fn with_remedy<'a>(pods: impl Iterator<Item = &'a DataPod>) -> Option<(String, &'static str)> {
-    let facts: Vec<_> = pods.map(|pod| &pod.facts).collect();
+/// A limit on an `emptyDir` does not show in its file system. All pods reach it together, and the kubelet then evicts them.
+fn near_eviction(now: &Situation<'_>, is_reported: bool) -> Option<String> {
+    let limit = now.wanted.sizing.as_ref()?.disk?;
+    let dataset = now.servers().map(|(_, it)| it.usage.dataset).max()?;
+    let needed = dataset * 2 + if is_reported { dataset / 2 } else { 0 };
+    (needed > limit).then(|| {
+        format!(
+            "two snapshots may exceed the storage limit of {}, at which the kubelet evicts every data pod; raise the sizeLimit \
+             of spec.pipeline.storage.emptyDir or the ephemeral-storage limit, or use PVCs",
+            mebibytes(limit)
+        )
+    })
+}
+
+fn with_remedy(
+    now: &Situation<'_>,
+    is_affected: impl Fn(&&DataPod) -> bool,
+) -> Option<(String, &'static str)> {
+    let facts: Vec<_> = now
+        .seen
+        .data
+        .iter()
+        .filter(is_affected)
+        .map(|pod| &pod.facts)
+        .collect();
     let remedy = if facts.first()?.claim.is_some() {
         "raise the volume's size in spec.pipeline.storage, or free space in /data"
     } else {

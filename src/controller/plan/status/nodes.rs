@@ -22,7 +22,9 @@ pub(super) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
     };
     // A user may have to choose a pod by these numbers, which stand still without a master.
     let mut reports = now.seen.data.iter().filter_map(|pod| pod.answer.given());
-    let is_still = !now.is_following() && reports.all(|it| it.role != Role::Master && !it.loading);
+    let is_unlinked =
+        |it: &NodeReport| matches!(it.role, Role::Replica { link_up: false, .. }) && !it.loading;
+    let is_still = reports.all(is_unlinked);
     if is_still
         || !nodes
             .iter()

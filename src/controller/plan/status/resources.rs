@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{disk, pods, verdict};
+use super::{disk, verdict};
 use crate::{
     api::condition::{ConditionType, Reason, Verdict},
     controller::{
@@ -142,10 +142,23 @@ fn clients(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Finding {
             get them OOM-killed; set spec.pipeline.memory.clientsPercent to 12";
         return Some((Reason::NoClientLimit, message.to_owned()));
     }
-    let (master, at) = (&now.master?.facts.name, memory.replication.disconnected_at?);
-    (now.seen.at.saturating_duration_since(at) < DISCONNECTS_SHOWN).then(|| {
+    // Redis before 7.4 does not count all of these, so the agents also read them from the log.
+    let counted = memory
+        .replication
+        .disconnected_at
+        .map(|at| now.seen.at.saturating_duration_since(at));
+    let pod = now.seen.data.iter().find(|pod| {
+        let is_master = now.master.is_some_and(|it| it.ordinal == pod.ordinal);
+        let logged = memory
+            .incidents
+            .age(pod, Incident::ClientDisconnected, now.seen.at);
+        let mut ages = counted.filter(|_| is_master).into_iter().chain(logged);
+        ages.any(|age| age < DISCONNECTS_SHOWN)
+    });
+    pod.map(|pod| {
+        let name = &pod.facts.name;
         let message = format!(
-            "{master} disconnected clients at a buffer limit within the last 5 minutes; look for slow readers and large \
+            "{name} disconnected clients at a buffer limit within the last 5 minutes; look for slow readers and large \
              replies in its log and CLIENT LIST, or raise {LIMIT} or spec.pipeline.memory.clientsPercent"
         );
         (Reason::ClientsDisconnected, message)

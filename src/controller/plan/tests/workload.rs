@@ -485,6 +485,7 @@ fn a_memory_kill_is_shown_for_an_hour_under_both_cgroup_versions() {
     incident(&mut v1, 1, "OutOfMemory");
     v2.pod(1).facts.oom_killed_at = Some(v2.seen.time);
     for mut scene in [v1, v2] {
+        request(&mut scene).clients_percent = Some(12);
         assert_eq!(scene.said(ConditionType::MemorySafe).0, "OOMKilled");
         scene.wait(Duration::from_hours(1));
         scene.seen.time += Duration::from_hours(1);

@@ -49,7 +49,9 @@ pub(crate) struct Request {
     pub(crate) reserved: Option<u64>,
     /// How much a memory-backed data directory may hold, which counts against the limit.
     pub(crate) files: u64,
-    /// `maxMemoryPercent`, if the spec has the `memory` section.
+    /// The size of an `emptyDir` on disk at which the kubelet evicts the pod.
+    pub(crate) disk: Option<u64>,
+    /// `maxMemoryPercent`, if the spec has it or an empty `memory` section.
     pub(crate) percent: Option<u64>,
     /// `clientsPercent`, if the spec has it.
     pub(crate) clients_percent: Option<u64>,
@@ -77,10 +79,13 @@ impl Request {
             limit: quantity::memory(resources.limits.as_ref()),
             reserved: quantity::memory(resources.requests.as_ref()),
             files,
-            percent: data.memory.map(|memory| {
-                let percent = memory.max_memory_percent;
-                percent.map_or(DEFAULT_PERCENT, |it| it.unsigned_abs().into())
-            }),
+            disk: disk_limit(data),
+            percent: data
+                .memory
+                .and_then(|memory| match memory.max_memory_percent {
+                    Some(percent) => Some(percent.unsigned_abs().into()),
+                    None => memory.clients_percent.is_none().then_some(DEFAULT_PERCENT),
+                }),
             clients_percent: data
                 .memory
                 .and_then(|it| Some(it.clients_percent?.unsigned_abs().into())),
@@ -106,6 +111,17 @@ impl Request {
         let derived = self.usable(limit).saturating_mul(percent) / 100;
         (derived > 0 && self.leaves(MAX_MEMORY)).then_some(derived)
     }
+}
+
+fn disk_limit(data: &Data) -> Option<u64> {
+    let Storage::EmptyDir(directory) = &data.storage else {
+        return None;
+    };
+    let limits = data.container.resources.limits.as_ref();
+    let ephemeral = limits.and_then(|it| it.get("ephemeral-storage"));
+    let all = directory.size_limit.iter().chain(ephemeral);
+    let is_on_disk = directory.medium.as_deref() != Some("Memory");
+    all.filter_map(quantity::bytes).min().filter(|_| is_on_disk)
 }
 
 /// A replica with a PVC must store the RDB file that it receives, and uncompressed files must not exceed a storage limit.

@@ -97,6 +97,13 @@ fn disconnected_clients_are_reported_for_five_minutes_and_the_group_stays_ready(
     );
     scene.wait(Duration::from_mins(5));
     assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
+    incident(&mut scene, 2, "ClientDisconnected");
+    let (_, message, phase) = scene.said(ConditionType::MemorySafe);
+    assert!(
+        message.starts_with("pipeline-tea-2 disconnected"),
+        "{message}"
+    );
+    assert_eq!(phase, Phase::Ready);
 }
 
 #[test]
@@ -159,4 +166,33 @@ fn reads_go_to_the_master_only_while_no_replica_serves_them() {
     assert!(falls_back(&scene));
     scene.pod(0).facts.ready = false;
     assert!(!falls_back(&scene));
+}
+
+fn resolved(data: &serde_json::Value) -> Request {
+    let spec = serde_json::from_value(json!({ "pipeline": data })).unwrap();
+    Request::of(
+        &resolve(&Pipeline::new("tea", spec), &Defaults::default())
+            .unwrap()
+            .data,
+    )
+}
+
+#[test]
+fn limiting_clients_does_not_opt_in_to_maxmemory() {
+    assert_eq!(resolved(&json!({ "memory": {} })).percent, Some(50));
+    assert_eq!(
+        resolved(&json!({ "memory": { "clientsPercent": 12 } })).percent,
+        None
+    );
+}
+
+#[test]
+fn data_near_the_size_limit_of_an_empty_dir_raises_a_warning() {
+    let mut scene = Scene::settled(3, 3);
+    *request(&mut scene) =
+        resolved(&json!({ "storage": { "emptyDir": { "sizeLimit": "100Mi" } } }));
+    for (data, expected) in [(40, "AsWanted"), (60, "DiskLow")] {
+        server(&mut scene, 0).usage.dataset = data * MIB;
+        assert_eq!(scene.said(ConditionType::ResourcesAvailable).0, expected);
+    }
 }
