@@ -2807,6 +2807,16 @@ spec:
                       derived `maxmemory` only when the field is set.
                     nullable: true
                     properties:
+                      clientsPercent:
+                        description: |-
+                          `maxmemory-clients`, in percent of the container's memory limit. Beyond it, the server disconnects the clients with the
+                          largest buffers. Also limits the size of one reply or value. 0 sets none of these limits. Directives take precedence.
+                          Defaults to 12, except in groups that had a memory limit before the operator had this field.
+                        format: int32
+                        maximum: 50.0
+                        minimum: 0.0
+                        nullable: true
+                        type: integer
                       maxMemoryPercent:
                         description: |-
                           `maxmemory`, in percent of the container's memory limit. The rest is left for forks and replication buffers. 0 sets no
@@ -3696,6 +3706,8 @@ spec:
                 type: array
             type: object
           status:
+            default:
+              observedGeneration: -1
             description: The observed state of a Pipeline.
             nullable: true
             properties:
@@ -4047,9 +4059,9 @@ spec:
                 - to
                 type: object
               lastMaster:
-                description: >-
-                  The most recent master. Never cleared, so it locates the newest data after a
-                  total outage.
+                description: |-
+                  The most recent master, which locates the newest data after a total outage. Cleared only when a restore or standby
+                  replaces the data.
                 nullable: true
                 properties:
                   address:
@@ -4084,6 +4096,11 @@ spec:
                     format: int64
                     nullable: true
                     type: integer
+                  clientsBytes:
+                    description: The memory for all clients' buffers (`maxmemory-clients`), in bytes.
+                    format: int64
+                    nullable: true
+                    type: integer
                   maxMemoryBytes:
                     description: "`maxmemory`, in bytes."
                     format: int64
@@ -4105,6 +4122,11 @@ spec:
                       default: false
                       description: Whether the server is the master or a synchronized replica.
                       type: boolean
+                    keys:
+                      description: Number of keys. Refreshed together with `offset`.
+                      format: int64
+                      nullable: true
+                      type: integer
                     lagBytes:
                       description: |-
                         Replication lag in bytes, as a power of two; 0 below 1 MiB. Absent while the replication IDs
@@ -4121,7 +4143,9 @@ spec:
                       nullable: true
                       type: string
                     offset:
-                      description: Replication offset in bytes. Refreshed only when other server state changes.
+                      description: >-
+                        Replication offset in bytes. Refreshed only when other server state changes, or
+                        while no server is master.
                       format: int64
                       nullable: true
                       type: integer

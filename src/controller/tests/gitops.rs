@@ -1,4 +1,4 @@
-//! What GitOps tools do to a Pipeline: remove or revert annotations, and delete and recreate it.
+//! What Flux and Argo CD do to a Pipeline: remove or revert annotations, and delete and recreate it.
 
 use serde_json::{Value, json};
 
@@ -81,12 +81,10 @@ async fn generated_secrets_belong_to_the_volumes_too_and_pass_to_a_recreated_pip
     {
         if paths.contains(path) {
             api.edit(path, |it| {
-                drop(
-                    it["metadata"]["ownerReferences"]
-                        .as_array_mut()
-                        .unwrap()
-                        .remove(0),
-                )
+                it["metadata"]["ownerReferences"]
+                    .as_array_mut()
+                    .unwrap()
+                    .remove(0);
             });
         } else {
             api.remove(path);

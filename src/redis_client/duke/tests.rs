@@ -232,7 +232,7 @@ fn a_duke_awaits_a_request_by_its_field_or_by_the_released_wording() {
         ("", released, true),
         ("", "", false),
     ] {
-        let flags = super::read_flags("master", field, reason);
-        assert_eq!(flags.contains(&super::AWAITS_REQUEST.to_owned()), expected);
+        let flags = read_flags("master", field, reason);
+        assert_eq!(flags.contains(&AWAITS_REQUEST.to_owned()), expected);
     }
 }

@@ -131,7 +131,7 @@ impl Sizing {
         }
         if let Some(others) = self
             .replica_buffer
-            .and(without_class(&wanted, is_replica_class))
+            .and_then(|_| without_class(&wanted, is_replica_class))
         {
             wanted.live.insert(BUFFERS.to_owned(), others);
         }

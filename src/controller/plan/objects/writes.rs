@@ -127,10 +127,10 @@ fn unsafe_to_write(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Vec
     let is_unsafe = |id: &ObjectId| {
         let is_blocked = id.kind == Kind::StatefulSet && sizing.blocker.is_some();
         // The operator could not log in to the pods that an earlier Pipeline of this name has left.
-        let is_locked = !now.wanted.passwords.is_known && now.seen.lost.contains_key(id);
+        let is_inaccessible = !now.wanted.passwords.is_known && now.seen.lost.contains_key(id);
         (is_blocked && now.seen.live.contains_key(id))
             || foreign_mount(names, id.kind, memory).is_some()
-            || is_locked
+            || is_inaccessible
     };
     let mut held: Vec<ObjectId> = workloads(names).into_iter().filter(is_unsafe).collect();
     if client::shortcoming(now).is_some() || client::is_master_silent(now) {

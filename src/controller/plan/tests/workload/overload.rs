@@ -78,7 +78,7 @@ fn the_spec_overrides_or_disables_the_limits_on_clients() {
         change(request(&mut scene));
         assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
         let live = sizing(&mut scene).applied_to(scene.wanted).live;
-        assert_eq!(Vec::from_iter(live.into_keys()), ["maxmemory"]);
+        assert_eq!(live.into_keys().collect::<Vec<_>>(), ["maxmemory"]);
     }
     let mut scene = limited();
     let all = "normal 0 0 0 pubsub 1 1 1 replica 268435456 67108864 60";
