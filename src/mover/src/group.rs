@@ -39,7 +39,7 @@ pub(crate) async fn connect(service: &Service, group: &Group) -> Result<(Client,
 }
 
 /// The mover uses TLS exactly when the group's replicas do.
-fn client_tls(folder: &Path) -> Option<ClientTls> {
+pub(crate) fn client_tls(folder: &Path) -> Option<ClientTls> {
     let directives = fs::read_to_string(folder.join("server.conf")).ok()?;
     directives
         .lines()

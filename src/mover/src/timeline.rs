@@ -83,7 +83,7 @@ impl Timeline {
     }
 
     /// The run that run `index` continues. `None` after a gap.
-    fn predecessor(&self, index: usize) -> Option<usize> {
+    pub(crate) fn predecessor(&self, index: usize) -> Option<usize> {
         let run = &self.runs[index];
         self.runs[..index].iter().rposition(|earlier| {
             let exit = earlier.exit_to(&run.history, run.parent.as_ref());

@@ -13,6 +13,8 @@ mod group;
 pub mod link;
 mod position;
 pub mod restore;
+#[doc(hidden)]
+pub mod session;
 mod store;
 
 pub use self::{

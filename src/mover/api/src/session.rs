@@ -1,0 +1,294 @@
+//! What the plugin and `pipeline-mover serve` exchange, as one JSON value per line.
+//!
+//! The plugin starts a pod that runs `serve`, and reaches it by running `connect` with `kubectl exec`. Keys and values
+//! therefore stay out of the pod's log. The plugin sends one [`Request`] and reads [`Event`]s. Sending [`PROCEED`] confirms
+//! a plan or ends a drill. Closing the connection before that cancels the request.
+//!
+//! The JSON stays compatible between releases. These Rust types are internal to the two programs.
+
+use std::path::PathBuf;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::{Group, Position, Service, Store, restore::Target};
+
+/// The line that confirms a plan or ends a drill.
+pub const PROCEED: &str = "proceed";
+
+/// What the pod does.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Request {
+    /// Write numbered keys until [`PROCEED`], then report the gap and the losses.
+    Drill(Drill),
+    /// Search the archive.
+    Search(Search),
+    /// Return the keys that were written in a period to their earlier state.
+    Undo(Undo),
+    /// Replace all data with a stored state.
+    Rollback(Rollback),
+}
+
+/// How to reach the running group.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Live {
+    /// The Service of its master.
+    pub master: Service,
+    /// Its TLS files and replication password.
+    pub group: Group,
+    /// The passwords of the user `default`, tried in order. Empty without authentication.
+    pub password_files: Vec<PathBuf>,
+}
+
+/// How to start a scratch server that can load the group's data.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Server {
+    /// `redis-server` or `valkey-server`.
+    pub program: String,
+    /// Lines for its configuration file.
+    pub directives: Vec<String>,
+    /// Folders whose `*.so` files it loads as modules.
+    pub module_folders: Vec<PathBuf>,
+}
+
+/// A failover drill.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Drill {
+    /// The group.
+    pub live: Live,
+    /// The `host:port` of its Dukes.
+    pub dukes: String,
+    /// The name under which they report the master.
+    pub master_name: String,
+    /// Whether they require the client password.
+    pub dukes_need_password: bool,
+}
+
+/// A search of the archive.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Search {
+    /// Where the archive is.
+    pub store: Store,
+    /// The server that knows which keys a command writes.
+    pub server: Server,
+    /// The first instant.
+    pub since: Timestamp,
+    /// The last millisecond. Defaults to the end of the archive.
+    pub until: Option<Timestamp>,
+    /// Glob patterns, of which a key must match one. Empty for all keys.
+    pub patterns: Vec<String>,
+    /// Command names. Empty for all commands.
+    pub commands: Vec<String>,
+    /// Report [`Minute`]s instead of [`Write`]s.
+    pub summary: bool,
+    /// Include each command's arguments.
+    pub values: bool,
+    /// Stop after this many [`Write`]s.
+    pub limit: Option<u64>,
+}
+
+/// An undo.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Undo {
+    /// The group.
+    pub live: Live,
+    /// Where its backups and archive are.
+    pub store: Store,
+    /// The server that holds the earlier state.
+    pub server: Server,
+    /// Where the period begins.
+    pub from: Start,
+    /// Its last millisecond.
+    pub to: Timestamp,
+    /// Glob patterns, of which a key must match one. Empty for all keys.
+    pub patterns: Vec<String>,
+    /// Also replace keys that were written after the period.
+    pub overwrite: bool,
+    /// The number of keys to list for each [`Action`]. Defaults to all.
+    pub listed: Option<usize>,
+}
+
+/// The beginning of a period.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Start {
+    /// With the first write that was archived at or after this time.
+    Time(Timestamp),
+    /// With the write at this position.
+    Position(Position),
+}
+
+/// A restore into the running group.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Rollback {
+    /// The group.
+    pub live: Live,
+    /// Where its backups and archive are.
+    pub store: Store,
+    /// The server that holds the earlier state.
+    pub server: Server,
+    /// That state.
+    pub target: Target,
+}
+
+/// A line from the pod. The last one is `Failed`, `Drilled`, `Searched` or `Applied`.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub enum Event {
+    /// What the pod is doing.
+    Progress(String),
+    /// Why it gave up, and the remedy.
+    Failed(String),
+    /// The drill's writes are being acknowledged.
+    Writing {
+        /// The master's IP address.
+        ip: String,
+        /// The ID of its process, in its container.
+        process_id: u64,
+    },
+    /// The result of a drill. Its keys are deleted.
+    Drilled(Measurement),
+    /// A write that the search found.
+    Write(Write),
+    /// A line of the search's summary.
+    Minute(Minute),
+    /// The end of a search.
+    Searched(Coverage),
+    /// A key in the following `UndoPlanned` or `Applied`.
+    Key(Key),
+    /// What an undo would do. The pod waits for [`PROCEED`].
+    UndoPlanned(UndoPlan),
+    /// What a rollback would do. The pod waits for [`PROCEED`].
+    RollbackPlanned(RollbackPlan),
+    /// What an undo or a rollback did.
+    Applied(Counts),
+}
+
+/// What a client saw during a drill.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Measurement {
+    /// The longest time between two acknowledged writes.
+    pub gap_millis: u64,
+    /// The number of acknowledged writes.
+    pub acknowledged: u64,
+    /// How many of them the last master lacks.
+    pub lost: u64,
+}
+
+/// An archived command. Keys and arguments are quoted as by `redis-cli`, unless they are plain text.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Write {
+    /// When the archiver received it.
+    pub time: Timestamp,
+    /// The position just before it, or before its transaction.
+    pub position: Position,
+    /// Unknown until the searched part of the stream selects a database.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub database: Option<u32>,
+    /// Its name, in upper case.
+    pub command: String,
+    /// The matching keys that it writes.
+    pub keys: Vec<String>,
+    /// All of its arguments, on request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub arguments: Option<Vec<String>>,
+}
+
+/// The matching writes of one command in one minute.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Minute {
+    /// The command's name, in upper case.
+    pub command: String,
+    /// How often it ran.
+    pub writes: u64,
+    /// The matching keys in those commands, with repetitions.
+    pub keys: u64,
+    /// The time of the first.
+    pub first: Timestamp,
+    /// The time of the last.
+    pub last: Timestamp,
+}
+
+/// What a search has read.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Coverage {
+    /// The parts of the requested period that the archive covers. The time between two is a gap.
+    pub ranges: Vec<crate::catalogue::Range>,
+    /// The size of the commands that were read.
+    pub bytes: u64,
+    /// Whether more writes match than the limit allows.
+    pub truncated: bool,
+}
+
+/// What an undo does with a key.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Action {
+    /// It gets its earlier value and expiry time.
+    Restore,
+    /// It did not exist before the period, or would have expired by now.
+    Delete,
+    /// It was written after the period, and stays as it is.
+    Keep,
+}
+
+/// A key that was written in the period.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Key {
+    /// What happens to it.
+    pub action: Action,
+    /// Its database.
+    pub database: u32,
+    /// Its name, quoted as in [`Write`].
+    pub key: String,
+}
+
+/// The number of keys for each [`Action`].
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Counts {
+    /// See [`Action::Restore`].
+    pub restore: u64,
+    /// See [`Action::Delete`].
+    pub delete: u64,
+    /// See [`Action::Keep`]. In `Applied`, only the keys that were written since the plan.
+    pub keep: u64,
+}
+
+/// What an undo would do.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct UndoPlan {
+    /// The keys.
+    pub counts: Counts,
+    /// The keys that an earlier undo from the same start has repaired.
+    pub repaired: u64,
+    /// The commands in the period that changed no key, such as `FUNCTION LOAD`. They are not undone.
+    pub keyless: u64,
+}
+
+/// What a rollback would do.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RollbackPlan {
+    /// The ID of the backup that the state starts from.
+    pub backup: Option<String>,
+    /// The time of the state.
+    pub time: Option<Timestamp>,
+    /// The number of keys in it.
+    pub keys_then: u64,
+    /// The number of keys in the running group.
+    pub keys_now: u64,
+}
