@@ -14,7 +14,7 @@ use self::{conversion::Conversion, omission::Omissions};
 use crate::api::Pipeline;
 
 pub(super) use self::{
-    input::{BYTES_MAX, decode},
+    input::{BYTES_MAX, decode, documents},
     omission::Omission,
 };
 

@@ -2,6 +2,7 @@
 //! text, which may contain passwords.
 
 use anyhow::{Context as _, anyhow, ensure};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_saphyr::{DuplicateKeyPolicy, Error};
 
@@ -36,19 +37,31 @@ pub(in crate::plugin) fn decode(bytes: &[u8]) -> anyhow::Result<String> {
     text.context("the input is not UTF-8 or UTF-16 text")
 }
 
+fn parse<T: DeserializeOwned>(
+    text: &str,
+    duplicate_keys: DuplicateKeyPolicy,
+) -> Result<Vec<T>, Box<Error>> {
+    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+    let options = serde_saphyr::options! {
+        duplicate_keys: duplicate_keys,
+        with_snippet: false,
+        legacy_octal_numbers: true,
+        budget: serde_saphyr::budget! { max_depth: DEPTH_MAX, max_documents: DOCUMENTS_MAX, max_nodes: NODES_MAX },
+    };
+    serde_saphyr::from_multiple_with_options(&text, options).map_err(Box::new)
+}
+
+/// All documents. As in `kubectl apply`, the last of two equal keys counts.
+///
+/// # Errors
+/// When the text is not YAML, or exceeds a limit.
+pub(in crate::plugin) fn documents<T: DeserializeOwned>(text: &str) -> anyhow::Result<Vec<T>> {
+    parse(text, DuplicateKeyPolicy::LastWins).map_err(|error| refusal(&error, text))
+}
+
 /// The objects in all documents, with lists flattened.
 pub(super) fn objects(text: &str, omitted: &mut Omissions) -> anyhow::Result<Vec<Value>> {
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-    let parse = |policy| {
-        let options = serde_saphyr::options! {
-            duplicate_keys: policy,
-            with_snippet: false,
-            legacy_octal_numbers: true,
-            budget: serde_saphyr::budget! { max_depth: DEPTH_MAX, max_documents: DOCUMENTS_MAX, max_nodes: NODES_MAX },
-        };
-        serde_saphyr::from_multiple_with_options::<Value>(&text, options).map_err(Box::new)
-    };
-    let mut documents = parse(DuplicateKeyPolicy::Error);
+    let mut documents = parse::<Value>(text, DuplicateKeyPolicy::Error);
     if let Err(error) = &documents
         && let Error::DuplicateMappingKey { location, .. } = &**error
     {
@@ -56,9 +69,9 @@ pub(super) fn objects(text: &str, omitted: &mut Omissions) -> anyhow::Result<Vec
             format!("line {}", location.line()),
             "duplicate key; for every duplicate the last value is used, as in Helm",
         );
-        documents = parse(DuplicateKeyPolicy::LastWins);
+        documents = parse(text, DuplicateKeyPolicy::LastWins);
     }
-    let documents = documents.map_err(|error| refusal(&error, &text))?;
+    let documents = documents.map_err(|error| refusal(&error, text))?;
     Ok(documents.into_iter().flat_map(flattened).collect())
 }
 
