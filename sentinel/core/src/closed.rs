@@ -31,7 +31,7 @@ use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 use self::{
     directory::Directory,
     durable::Durable,
-    failover::account::Accounts,
+    failover::{account::Accounts, last_copy::LastCopy},
     link::{Owner, Passwords, links},
     member::Peers,
     node::{Node, Nodes},
@@ -89,6 +89,7 @@ pub(crate) struct Closed {
     history: History,
     agreement: Agreement,
     accounts: Accounts,
+    last_copy: LastCopy,
     directory: Directory,
     /// Connections are made with TLS.
     encrypts: bool,
@@ -139,6 +140,7 @@ impl Closed {
             ballot: Ballot::default(),
             tenure: Tenure::new(now),
             accounts: Accounts::default(),
+            last_copy: LastCopy::default(),
             directory: Directory::default(),
             encrypts: false,
             certificate: Presented::default(),
@@ -324,6 +326,7 @@ impl Closed {
         self.judge();
         self.consult();
         self.recover();
+        self.save_last_copy();
         self.elect();
         self.fail_over();
         self.steer();

@@ -99,6 +99,8 @@ pub(crate) struct Info {
     pub(crate) loading: bool,
     /// It keeps a log of every write (`aof_enabled`), and reads that when it starts.
     pub(crate) logs: bool,
+    /// It is writing a snapshot in the background.
+    pub(crate) is_saving: bool,
     /// How many keys it holds, in all its databases; it names none that is empty.
     pub(crate) keys: u64,
     /// Seconds the link to the master has been down.
@@ -272,8 +274,7 @@ pub(crate) fn read(text: &[u8]) -> Info {
         priority: 100,
         ..Info::default()
     };
-    let mut host = String::new();
-    let mut port = 0;
+    let (mut host, mut port) = (String::new(), 0);
     let mut link_up = false;
     let mut role = "";
     let mut master_offset = 0;
@@ -311,6 +312,7 @@ pub(crate) fn read(text: &[u8]) -> Info {
             "slave_repl_offset" => replica_offset = value.parse().ok(),
             "master_repl_offset" => master_offset = value.parse().unwrap_or(0),
             "loading" => info.loading = value == "1",
+            "rdb_bgsave_in_progress" => info.is_saving = value == "1",
             "aof_enabled" => info.logs = value == "1",
             "master_failover_state" => {
                 info.hands_over = true;

@@ -382,9 +382,14 @@ impl<P> Link<P> {
     /// The oldest PING was answered; returns whether that shows life. As Sentinel: a server that loads or has lost its master is alive.
     pub(crate) fn ponged(&mut self, now: Time, reply: &Frame) -> bool {
         let lives = |text: &[u8]| text.starts_with(b"LOADING") || text.starts_with(b"MASTERDOWN");
+        let is_alive = is_pong(reply) || reply.as_error().is_some_and(|text| lives(text));
+        self.record_pong(now, is_alive)
+    }
+
+    /// The same for an answer that the caller has judged.
+    pub(crate) fn record_pong(&mut self, now: Time, is_alive: bool) -> bool {
         let sent = self.pings.pop_front();
         self.replied = now;
-        let is_alive = is_pong(reply) || reply.as_error().is_some_and(|text| lives(text));
         if is_alive {
             self.waiting = None;
             self.lapses = 0;

@@ -193,8 +193,14 @@ pub(crate) struct Server {
     pub(crate) followers: Vec<Follower>,
     /// Gives whole copies to nobody.
     pub(crate) withholds: bool,
-    /// Its disk takes nothing more: as master it takes no writes, and says so to whoever asks whether it lives.
+    /// Its disk takes nothing more: it refuses PING, and as master writes.
     pub(crate) is_full: bool,
+    /// The Dukes may not PING it.
+    pub(crate) denies_ping: bool,
+    /// How long BGSAVE takes, if the Dukes may request it.
+    pub(crate) save_time: Option<Micros>,
+    /// When the running BGSAVE ends.
+    saving_until: Option<Micros>,
     /// When it was last heard of its master.
     pub(crate) heard: Micros,
     /// Since when it is not in touch with a master, if it is not.
@@ -221,7 +227,7 @@ pub(crate) struct Server {
     info: Option<Bytes>,
 }
 
-/// What a master says whose disk is full.
+/// What a server says whose disk is full.
 pub(crate) const FULL: &str = "MISCONF Errors writing to the AOF file: No space left on device";
 /// What a server answers to a command that no Duke has reason to send.
 pub(crate) const UNKNOWN: &str = "ERR unknown command";
@@ -271,6 +277,9 @@ impl Server {
             followers: Vec::new(),
             withholds: false,
             is_full: false,
+            denies_ping: false,
+            save_time: Some(SECOND / 50),
+            saving_until: None,
             heard: 0,
             apart_since: 0,
             has_parted: false,
@@ -291,6 +300,7 @@ impl Server {
     pub(crate) fn start(&mut self, now: Micros, emptied: bool, history: &mut History) {
         self.alive = true;
         self.life += 1;
+        self.saving_until = None;
         (self.before, self.joined) = (None, None);
         let kept = if emptied {
             Persistence::Nothing

@@ -23,7 +23,9 @@
 //! snapshot n1               a node keeps its data as a snapshot, which knows its history, and takes one now
 //! trim n1                   a node's backlog is gone: whoever comes to follow it needs a whole copy
 //! withhold n1 | give n1     a node gives nobody a whole copy
-//! fill n1 | room n1         a node's disk is full: as master it refuses writes, and PING
+//! fill n1 | room n1         a node's disk is full: it refuses PING, and as master writes
+//! deny-ping n1              a node refuses the Dukes' PING
+//! bgsave 500ms n1           the Dukes may request a snapshot of a node, which takes so long
 //! reject n1 d1 | allow n1   a firewall refuses somebody's connections to a node that lives
 //! lock n1 | unlock n1       a node does not let the Dukes in
 //! saturate n1 | relieve n1  a node is at `maxclients`; saturate-tls: it closes new connections without an error
@@ -197,7 +199,10 @@ impl Story {
             ("name", [name, host]) => self.world.register(name, self.host(host)?),
             ("probe", []) => self.world.probe_directories(),
             ("show", []) => self.world.show(),
-            ("cut" | "reset" | "reject" | "lag" | "slow" | "leap", [first, others @ ..]) => {
+            (
+                "cut" | "reset" | "reject" | "lag" | "slow" | "leap" | "bgsave",
+                [first, others @ ..],
+            ) => {
                 for other in others {
                     self.relate(verb, first, other)?;
                 }
@@ -216,6 +221,7 @@ impl Story {
             "reset" => self.world.reset_between(self.host(first)?, host),
             "reject" => self.world.shut_out(host, self.node(first)?),
             "lag" => self.world.delay_packets(host, time_of(first)?),
+            "bgsave" => self.world.allow_save(self.node(name)?, time_of(first)?),
             "slow" => self.world.slow_down(self.duke(name)?, time_of(first)?),
             _ => self.world.jump(self.duke(name)?, time_of(first)? / MILLI),
         }
@@ -241,6 +247,7 @@ impl Story {
             "loading" | "loaded" => world.load(node?, verb == "loaded"),
             "snapshot" => world.snapshot(node?),
             "fill" | "room" => world.fill(node?, verb == "fill"),
+            "deny-ping" => world.deny_ping(node?),
             "saturate" => world.saturate(node?, Some(Rejection::Error)),
             "saturate-tls" => world.saturate(node?, Some(Rejection::Close)),
             "relieve" => world.saturate(node?, None),

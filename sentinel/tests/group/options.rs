@@ -54,7 +54,12 @@ fn without_automatic_failover_a_failed_master_is_replaced_on_request() {
             Ok(())
         });
         assert_eq!(duke.status("current-epoch").unwrap(), "1");
+        assert_eq!(duke.status("awaits-request").unwrap(), "1");
     }
+    let [from, to] = [old, world.nodes[1].address()].map(|it| it.ip().to_string());
+    let words = ["DUKE", "DISKFULL", &from, "6379", &to, "6379"];
+    let refusal = format!("{:?}", world.dukes[0].login().unwrap().raw(&words));
+    assert!(refusal.contains("automatic failover is off"), "{refusal}");
     wait_for("the request to be carried out", || {
         let words = ["DUKE", "HANDOVER", &old.ip().to_string(), "6379"];
         let reply = world.dukes[0].login()?.raw(&words)?;

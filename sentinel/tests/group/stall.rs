@@ -1,5 +1,7 @@
 //! A master that runs a slow script stays master, as long as its host takes connections or it says that it is busy.
 
+mod overload;
+
 use std::collections::BTreeSet;
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;

@@ -60,7 +60,8 @@ impl Closed {
     /// Why there has to be an election, if there has.
     fn cause(&self) -> Option<Cause> {
         if self.agreement.is_reached() {
-            return (!self.awaits_request()).then_some(Cause::Outage);
+            let waits = self.awaits_request() || self.last_copy.delays_election();
+            return (!waits).then_some(Cause::Outage);
         }
         // Where nobody has to confirm writes replicas are simply told to follow the master again.
         let confirms = self.master_settings().witnesses > 0;

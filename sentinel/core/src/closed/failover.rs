@@ -5,6 +5,7 @@
 
 pub(super) mod account;
 mod appraisal;
+pub(super) mod last_copy;
 mod objection;
 mod reserve;
 mod steering;
@@ -235,6 +236,8 @@ impl Closed {
             // These orders name the former master.
             self.withdraw_pointing();
         }
+        let has_crashed = self.has_master_crashed();
+        self.last_copy.master_replaced(self.now, has_crashed);
         let old = self.durable.master;
         let said = self.nodes.get(&address).map(|node| &node.info);
         let said = said.filter(|info| info.run_id == process);

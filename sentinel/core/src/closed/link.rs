@@ -229,6 +229,7 @@ impl Closed {
                 });
             }
             (Owner::Node(address), Purpose::Pointing) => self.pointed(*address, reply),
+            (Owner::Node(address), Purpose::Snapshot) => self.snapshot_answered(*address, reply),
             (Owner::Peer(peer), Purpose::Opinion(epoch)) => self.opinion(peer, epoch, reply),
             (Owner::Peer(peer), Purpose::Challenge(nonce)) => {
                 self.challenged(peer, id, nonce, reply);
@@ -246,7 +247,8 @@ impl Closed {
                 | Purpose::Login
                 | Purpose::Hold(_)
                 | Purpose::Role(_)
-                | Purpose::Pointing,
+                | Purpose::Pointing
+                | Purpose::Snapshot,
             ) => {
                 unreachable!("nobody is asked what only the other kind can answer")
             }

@@ -14,6 +14,8 @@ use std::{
     time::Duration,
 };
 
+use duke_resp::Frame;
+
 pub(crate) use self::arrival::Arrival;
 use self::{hearsay::Hearsay, lack::Lack};
 use crate::{
@@ -31,10 +33,11 @@ use crate::{
     time::{Time, earliest},
 };
 
-/// After so long a server has tried again to save its data: it does so every five seconds.
-const SAVES_AGAIN: Duration = Duration::from_secs(10);
+/// How long a server that is down has to answer INFO before it gets commands again.
+const PROBATION: Duration = Duration::from_secs(10);
 
 /// A data node of record.
+#[expect(clippy::struct_excessive_bools, reason = "each is observed by itself")]
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) address: SocketAddr,
@@ -58,6 +61,8 @@ pub(crate) struct Node {
     pub(crate) contact: Contact,
     /// It rejected the last connection because it is at `maxclients`.
     is_saturated: bool,
+    /// It answered the last PING with `MISCONF`: it serves reads, but cannot write to its disk.
+    pub(crate) is_full: bool,
     /// What speaks for it while it is silent.
     vetoes: Vetoes,
     /// How long it takes to answer, while it is master. One that was missed early stays so until it answers.
@@ -136,6 +141,7 @@ impl Node {
             evidence: Evidence::default(),
             contact: Contact::default(),
             is_saturated: false,
+            is_full: false,
             vetoes: Vetoes::default(),
             latency: Latency::default(),
             advanced: None,
@@ -167,12 +173,12 @@ impl Node {
         self.down.is_none() && !self.is_known() && is_asked
     }
 
-    /// Whether it is down and has not answered INFO long after that. A master that cannot save its data is down, too, but
-    /// obeys orders. It gets none until it has tried to save again: as a replica it would exit before that.
+    /// Whether it is down and has not answered INFO long after that. A former master that only refuses PING is down, too,
+    /// but still has to be demoted.
     pub(crate) fn is_unresponsive(&self) -> bool {
         let has_spoken = |since| {
             self.informed
-                .is_some_and(|at: Time| at.since(since) >= SAVES_AGAIN)
+                .is_some_and(|at: Time| at.since(since) >= PROBATION)
         };
         self.down.is_some_and(|since| !has_spoken(since))
     }
@@ -345,6 +351,18 @@ impl Node {
         self.is_saturated = true;
         self.link.end_silence();
         self.vetoes.reset();
+    }
+
+    /// It answered PING; returns whether that shows life. Replacing a master with a full disk would only move its clients to the
+    /// next disk, so its agent requests a switchover when a replica has room.
+    fn record_pong(&mut self, now: Time, reply: &Frame) -> bool {
+        let error = reply.as_error();
+        self.is_full = error.is_some_and(|text| text.starts_with(b"MISCONF"));
+        if self.is_full {
+            self.link.record_pong(now, true)
+        } else {
+            self.link.ponged(now, reply)
+        }
     }
 
     /// It showed life, and is not the master. It is back with that, so that a leader waits for its INFO.

@@ -11,6 +11,9 @@ use crate::{
 
 /// So many nodes are spoken of one by one.
 const TOLD_MAX: usize = 8;
+/// The reason when only a request is missing for a failover.
+pub(super) const AWAITS_REQUEST: &str =
+    "the master is down and automatic failover is off: request a switchover";
 
 impl Closed {
     /// Why there is no master or no promotion now, or what keeps this Duke from taking part in one; nothing, if
@@ -62,14 +65,17 @@ impl Closed {
             let (found, needed) = (count.all(), count.needed);
             return format!("{found} of the required {needed} Dukes report the master as down");
         }
+        if let Some(node) = self.last_copy.awaited() {
+            return format!(
+                "the master crashed, and {node} is saving the last copy of the data before its promotion"
+            );
+        }
         if durable.roster.nodes().is_empty() {
             return "this Duke has not received the list of servers yet".to_owned();
         }
         let group = durable.master.map(|master| self.group_view(master));
         match group.and_then(|group| group.obstacle()) {
-            None if self.awaits_request() => {
-                "the master is down and automatic failover is off: request a switchover".to_owned()
-            }
+            None if self.awaits_request() => AWAITS_REQUEST.to_owned(),
             None => String::new(),
             Some(NOBODY_FIT) => self.nobody_fit(),
             Some(_) => "too few Dukes are reachable to elect a failover leader".to_owned(),
@@ -136,7 +142,7 @@ impl Closed {
         } else if node.info.loading {
             "is loading its data"
         } else if node.is_master() {
-            "has its data but does not answer PING, as with a full disk"
+            "has its data but does not answer PING"
         } else if node.info.keys == 0 {
             "restarted empty"
         } else {

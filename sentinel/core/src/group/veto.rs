@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | none | | after down-after, or [somewhat sooner](super::latency) |
 //! | `host-answers` | its host takes connections for it, or for its agent | twice down-after later, two seconds at most |
-//! | `busy` | it says that a script is running | down-after behind the last time, and at the ceiling |
+//! | `busy` | it says that a script is running, or its agent that it is computing | down-after behind the last time, and at the ceiling |
 //! | `streams-advance` | all its replicas get more and more from it | the same |
 
 use std::time::Duration;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use duke_resp::{Bytes, Frame};
 
-use super::{Change, Effect, FULL, Role, Server, UNKNOWN};
+use super::{Change, Effect, FULL, Persistence, Server, UNKNOWN};
 use crate::{history::History, network::ConnectionId, options::Group, queue::Micros};
 
 impl Server {
@@ -21,6 +21,7 @@ impl Server {
         {
             return Effect::plain(reply);
         }
+        self.finish_save(now);
         let first: &[u8] = words.first().map_or(b"", |word| word);
         let queue = self.queued.iter().position(|(id, _)| *id == from);
         if let Some(queue) = queue
@@ -33,11 +34,11 @@ impl Server {
             b"PING" if self.loading => {
                 Effect::plain(Frame::error("LOADING the dataset is in memory soon"))
             }
-            b"PING" if self.is_full && self.role == Role::Master => {
-                Effect::plain(Frame::error(FULL))
-            }
+            b"PING" if self.denies_ping => Effect::plain(Frame::error("NOPERM no PING")),
+            b"PING" if self.is_full => Effect::plain(Frame::error(FULL)),
             b"PING" => Effect::plain(Frame::simple("PONG")),
             b"INFO" => Effect::plain(Frame::Bulk(self.info(now, history))),
+            b"BGSAVE" => Effect::plain(self.begin_save(now)),
             b"MULTI" => {
                 self.queued.push((from, Vec::new()));
                 Effect::plain(Frame::ok())
@@ -54,6 +55,27 @@ impl Server {
             b"AUTH" => Effect::plain(Frame::ok()),
             _ if self.open.group == Group::Open => self.take_open(now, from, words, history),
             _ => Effect::plain(Frame::error(UNKNOWN)),
+        }
+    }
+
+    fn begin_save(&mut self, now: Micros) -> Frame {
+        let Some(time) = self.save_time else {
+            return Frame::error("NOPERM no BGSAVE");
+        };
+        if self.saving_until.is_some() {
+            return Frame::error("ERR Background save already in progress");
+        }
+        self.saving_until = Some(now + time);
+        self.changed();
+        Frame::simple("Background saving started")
+    }
+
+    fn finish_save(&mut self, now: Micros) {
+        if self.saving_until.take_if(|end| *end <= now).is_some() {
+            if self.persistence == Persistence::Snapshot && !self.is_full {
+                self.store();
+            }
+            self.changed();
         }
     }
 

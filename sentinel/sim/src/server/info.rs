@@ -49,6 +49,9 @@ impl Server {
             u8::from(self.loading),
             u8::from(self.persistence == Persistence::Log && !self.loading)
         );
+        if self.saving_until.is_some() {
+            text.push_str("rdb_bgsave_in_progress:1\r\n");
+        }
         // How many there are Dukes do not mind, and a server that still loads does not tell.
         if !self.loading && history.has_writes(self.place) {
             let _ok = write!(text, "# Keyspace\r\ndb0:keys=1,expires=0\r\n");

@@ -61,7 +61,7 @@ impl World {
         let host = server.host;
         let leads = server.alive
             && !server.loading
-            && !server.is_full
+            && !server.denies_ping
             && server.role == Role::Master
             && server.access == Access::Ours;
         let near = self.network.lag[watcher] == 0 && self.network.lag[host] == 0;

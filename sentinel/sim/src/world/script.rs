@@ -52,6 +52,10 @@ impl World {
         };
         let mut world = Self::new(options, true);
         world.queue.extract(|event| matches!(event, Event::Operate));
+        // A story decides which snapshots there are.
+        for server in &mut world.nodes {
+            server.save_time = None;
+        }
         world
     }
 
@@ -212,6 +216,19 @@ impl World {
         self.examine(false, None);
     }
 
+    /// A node refuses the Dukes' PING, and answers their other commands.
+    pub(crate) fn deny_ping(&mut self, host: Host) {
+        let node = self.node(host);
+        self.nodes[node].denies_ping = true;
+        self.examine(false, None);
+    }
+
+    /// The Dukes may request a snapshot of a node, which takes so long.
+    pub(crate) fn allow_save(&mut self, host: Host, time: Micros) {
+        let node = self.node(host);
+        self.nodes[node].save_time = Some(time);
+    }
+
     /// A node is at `maxclients` and rejects the Dukes' new connections, or accepts them again.
     pub(crate) fn saturate(&mut self, host: Host, rejection: Option<Rejection>) {
         let node = self.node(host);
@@ -255,7 +272,7 @@ impl World {
         };
         let orders = words
             .iter()
-            .any(|word| matches!(*word, "FAILOVER" | "HANDOVER" | "SWITCHOVER"));
+            .any(|word| matches!(*word, "DISKFULL" | "FAILOVER" | "HANDOVER" | "SWITCHOVER"));
         if orders && (user.is_some() || self.is_open()) {
             self.oracle.ordered_failover(duke);
         }

@@ -11,6 +11,7 @@ use crate::{
     closed::{
         Closed,
         durable::Durable,
+        reason::AWAITS_REQUEST,
         session::Right,
         settings::{Durability, Encryption, WITNESSES},
     },
@@ -33,7 +34,7 @@ impl Closed {
         let sub = words.lower(1);
         let needed = match sub.as_str() {
             "challenge" | "prove" => Right::Discover,
-            "exited" | "group" | "handover" => Right::Agent,
+            "busy" | "diskfull" | "exited" | "group" | "handover" => Right::Agent,
             "recover" => Right::Peer,
             _ => Right::Admin,
         };
@@ -41,7 +42,12 @@ impl Closed {
             return no_permission(&format!("duke|{sub}"));
         }
         match (sub.as_str(), words.len()) {
+            ("busy", 3) => {
+                self.process_computes(words.text(2));
+                Frame::ok()
+            }
             ("challenge", 5) => self.take_challenge(client, words),
+            ("diskfull", 6) => self.order_move_from_full_disk(words),
             ("exited", 3) => {
                 self.process_exited(words.text(2));
                 Frame::ok()
@@ -59,8 +65,8 @@ impl Closed {
             ("status", 2) => self.status(),
             ("switchover", 2 | 4) => self.order_switchover(words),
             (
-                "challenge" | "exited" | "forget" | "group" | "handover" | "nodes" | "prove"
-                | "recover" | "roster" | "seed" | "status" | "switchover",
+                "busy" | "challenge" | "diskfull" | "exited" | "forget" | "group" | "handover"
+                | "nodes" | "prove" | "recover" | "roster" | "seed" | "status" | "switchover",
                 _,
             ) => wrong_arity(&format!("duke|{sub}")),
             (_, _) => Frame::error(format!(
@@ -304,7 +310,9 @@ impl Closed {
         fields.add("master-port", port);
         fields.add("flags", self.master_flags());
         fields.add("failover-state", self.succession.word());
-        fields.add("reason", self.reason());
+        let reason = self.reason();
+        fields.add("awaits-request", u8::from(reason == AWAITS_REQUEST));
+        fields.add("reason", reason);
         fields.add("roster", roster.version());
         fields.add("roster-in-force", yes_no(roster.is_in_force()));
         fields.add("nodes-version", roster.nodes_version());

@@ -44,6 +44,19 @@ impl Closed {
         }
     }
 
+    /// `DUKE DISKFULL ip port ip port`: a handover that no person has requested, from a master that cannot write to its disk.
+    pub(super) fn order_move_from_full_disk(&mut self, words: Words<'_>) -> Frame {
+        if !self.settings.automatic_failover {
+            return Frame::error("ERR automatic failover is off: request a switchover");
+        }
+        if let Ok(Some(to)) = node_at(words, 4)
+            && self.nodes.get(&to).is_some_and(|node| node.is_full)
+        {
+            return Frame::error(format!("NOGOODSLAVE {to} cannot write to its disk"));
+        }
+        self.order_handover(words)
+    }
+
     fn order_move(&mut self, from: Option<SocketAddr>, to: Option<SocketAddr>) -> Frame {
         let Some(master) = self.durable.master.filter(|_| self.durable.memory) else {
             return Frame::error(

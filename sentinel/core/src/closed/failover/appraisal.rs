@@ -90,13 +90,14 @@ impl Closed {
             Some(_) | None => whole,
         };
         let is_displaced = self.has_displaced_master(node);
+        let is_passed_over = self.is_passed_over(node, master);
         let said = NodeView {
             info,
             is_fresh: node.is_known() && !is_displaced,
             is_linked: node.link.reached().is_some(),
             is_down: node.down.is_some(),
             is_absent: is_displaced || node.is_absent(self.now, self.patience()),
-            is_spared: self.is_spared(node),
+            is_spared: self.is_spared(node) || is_passed_over,
             kept: self.kept(node, master, whole),
             position,
             departure: self.history.departure(info),
@@ -112,7 +113,31 @@ impl Closed {
         let is_reached = said.is_fresh && !said.is_down;
         let silent = node.link.silent_since();
         let since = if is_reached { down } else { silent };
-        said.weighed(is_reached, self.is_in_time(since))
+        let said = said.weighed(is_reached, self.is_in_time(since));
+        if is_passed_over && is_reached && !matches!(said.data, Data::Useless(_)) {
+            let data = Data::Withheld("cannot write to its disk");
+            return NodeView { data, ..said };
+        }
+        said
+    }
+
+    /// Whether a replica with a full disk leaves the master's role to a server that can write. It is still promoted when the choice
+    /// is between its data and theirs.
+    fn is_passed_over(&self, node: &Node, master: SocketAddr) -> bool {
+        let is_better = |other: &Node| {
+            if other.is_full || other.is_away() || other.info.loading || other.info.priority == 0 {
+                return false;
+            }
+            if other.address == master {
+                return other.is_master();
+            }
+            let worth = self.worth(other, master);
+            let lag = self.lag(other, self.history.part_worth(&other.info, worth), master);
+            let may_lack_a_moment = self.master_settings().witnesses == 0 && lag == Lag::Slight;
+            matches!(worth, Data::Sure(_))
+                && (other.info.offset >= node.info.offset || may_lack_a_moment)
+        };
+        node.is_full && node.address != master && self.nodes.values().any(is_better)
     }
 
     /// Whether `failover-timeout` has not passed yet for a node that has been missing `since` then, if at all.

@@ -57,6 +57,8 @@ impl Closed {
         }
         let name = client_name(&self.durable.id, "cmd");
         links.say(outbox, id, SendOrder::Behind, &["CLIENT", "SETNAME", &name]);
+        // Exempts the connection from `maxmemory-clients`. A server that refuses this is watched all the same.
+        links.say(outbox, id, SendOrder::Behind, &["CLIENT", "NO-EVICT", "ON"]);
         // It may be another process than the one that answered before.
         self.invalidate_info(address);
     }

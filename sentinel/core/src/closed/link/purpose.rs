@@ -30,6 +30,8 @@ pub(crate) enum Purpose {
     Role(u64),
     /// The EXEC that points a node at the master.
     Pointing,
+    /// BGSAVE on the last copy of the data.
+    Snapshot,
     /// Whether the peer finds the master down, and its vote, asked for in this epoch or not at all.
     Opinion(Option<u64>),
     /// `DUKE RECOVER`.
@@ -43,9 +45,12 @@ impl Purpose {
             Self::Nothing | Self::Pointing => SendOrder::Hold,
             // What a node says of itself must be asked behind the orders that change it.
             // Whoever leads a succession goes by a vote that is durable, and there is no master meanwhile.
-            Self::Info(_) | Self::News | Self::Part | Self::Hold(_) | Self::Role(_) => {
-                SendOrder::Behind
-            }
+            Self::Info(_)
+            | Self::News
+            | Self::Part
+            | Self::Hold(_)
+            | Self::Role(_)
+            | Self::Snapshot => SendOrder::Behind,
             Self::Challenge(_)
             | Self::Login
             | Self::Opinion(_)

@@ -67,7 +67,7 @@ impl Node {
             .as_error()
             .is_some_and(|text| text.starts_with(b"BUSY"));
         let waited = now.since(self.link.silent_since().unwrap_or(now));
-        if self.link.ponged(now, reply) {
+        if self.record_pong(now, reply) {
             if self.vetoes.is_any() {
                 // It stood still, and the other answers are right behind this one: without the veto they would be overdue.
                 self.link.redate_pings(now);
@@ -143,6 +143,16 @@ impl Closed {
         }
         if let Some(veto) = news {
             self.publish_master("+veto", veto.remark());
+        }
+    }
+
+    /// An agent reports that the process with this run id is computing. For the master, that counts like a `BUSY` reply.
+    pub(crate) fn process_computes(&mut self, run_id: &str) {
+        let master = self.durable.master.and_then(|at| self.nodes.get_mut(&at));
+        if let Some(master) = master.filter(|it| !run_id.is_empty() && it.info.run_id == run_id)
+            && let Some(since) = master.suspected()
+        {
+            master.vetoes.note_work(self.now.since(since), Veto::Busy);
         }
     }
 

@@ -142,6 +142,7 @@ impl Closed {
             self.refresh_master();
         }
         self.refresh_witness(address);
+        self.follow_snapshot(address);
         if is_master {
             self.accounts.forget_hang_up();
             self.master_informed(address, update.process);

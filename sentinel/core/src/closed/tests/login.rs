@@ -74,8 +74,9 @@ fn greeted(duke: &mut Closed, at: u64) -> (LinkId, RequestId, [RequestId; 2]) {
     let said = said(&drain(duke), link);
     let words: Vec<&str> = said.iter().map(|(_, words)| words.as_str()).collect();
     let name = "CLIENT SETNAME sentinel-aaaaaaaa-cmd";
-    assert_eq!(words, ["AUTH duke open sesame", name, "PING", "INFO"]);
-    (link, said[0].0, [said[2].0, said[3].0])
+    let (login, no_evict) = ("AUTH duke open sesame", "CLIENT NO-EVICT ON");
+    assert_eq!(words, [login, name, no_evict, "PING", "INFO"]);
+    (link, said[0].0, [said[3].0, said[4].0])
 }
 
 /// The answers to PING and INFO of somebody who is well.
