@@ -216,9 +216,18 @@ impl Dukes {
     /// Tells them that the server's process with this run id has ended; returns how many took that, unless one is given up.
     /// They find out by themselves, too: only later, where somebody else takes the server's connections.
     pub(crate) async fn report_exit(&self, run_id: &str) -> Option<usize> {
+        self.report("EXITED", run_id).await
+    }
+
+    /// Reports that the process with this run id is computing, and therefore silent. Older Dukes refuse the report.
+    pub(crate) async fn report_busy(&self, run_id: &str) {
+        self.report("BUSY", run_id).await;
+    }
+
+    async fn report(&self, subcommand: &'static str, run_id: &str) -> Option<usize> {
         let tell = |duke: String| {
             let (dukes, run_id) = (self.clone(), run_id.to_owned());
-            async move { dukes.ask(duke, &[&["DUKE", "EXITED", &run_id]]).await }
+            async move { dukes.ask(duke, &[&["DUKE", subcommand, &run_id]]).await }
         };
         let all: JoinSet<_> = self.addresses().into_iter().map(tell).collect();
         let replies = timeout(PATIENCE, all.join_all()).await.ok()?;

@@ -154,7 +154,7 @@ impl Endpoints {
     /// Whether the server may be counted on, by an answer that is no older than `age`, if one comes in time.
     async fn look(&self, age: Duration, patience: Duration) -> Result<&'static str, String> {
         let knowledge = self.monitor.look(age, patience).await;
-        knowledge.readiness(Instant::now())
+        self.monitor.readiness(&knowledge, Instant::now())
     }
 }
 

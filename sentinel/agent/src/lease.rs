@@ -19,7 +19,7 @@
 //! A renewal dates from the first of the answers that make it: whoever gave that may be out of reach when the last one comes.
 //! The last span is counted only while the agent runs and its server answers: a stall of either is no cut.
 
-mod followers;
+pub(crate) mod followers;
 mod mandate;
 #[cfg(test)]
 mod tests;
@@ -179,8 +179,16 @@ impl Lease {
     /// Sees that the server is connected to before it is full, and stays so although it may end idle connections.
     async fn keep_link(&self) -> ! {
         loop {
-            let is_connected = self.link.order(&["PING"]).await.is_ok();
+            let is_connected = self.answers_ping().await;
             sleep(if is_connected { KEEP_ALIVE } else { PATIENCE }).await;
+        }
+    }
+
+    /// A master with a full disk counts as answering: it accepts writes again as soon as there is space.
+    async fn answers_ping(&self) -> bool {
+        match self.link.order(&["PING"]).await {
+            Ok(_) => true,
+            Err(error) => matches!(error, LinkError::Refused(text) if text.starts_with("MISCONF")),
         }
     }
 
@@ -256,7 +264,7 @@ impl Lease {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for _ in 0..TICKS {
             // A server that does not answer is most likely stalled for its clients, too, and cannot tell who follows it.
-            while self.link.order(&["PING"]).await.is_err() {
+            while !self.answers_ping().await {
                 sleep(TICK).await;
             }
             ticks.tick().await;

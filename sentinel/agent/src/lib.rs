@@ -17,6 +17,7 @@ pub mod lineage;
 mod link;
 pub mod metrics;
 pub mod monitor;
+mod peers;
 pub mod readiness;
 mod recovery;
 pub mod relay;

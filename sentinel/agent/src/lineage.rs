@@ -22,6 +22,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 pub(crate) use self::keeper::EarlierSnapshot;
@@ -37,6 +38,10 @@ pub(crate) mod snapshot;
 
 /// The file beside the data.
 pub(crate) const NOTE: &str = "lineage";
+/// The errors of a full disk.
+const FULL: [io::ErrorKind; 2] = [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded];
+/// The unit of `st_blocks`.
+const BLOCK_BYTES: u64 = 512;
 /// How many streams are remembered: each failover begins one.
 const STREAMS_MAX: usize = 100;
 
@@ -71,10 +76,17 @@ impl Lineage {
         }
         let path = folder.join(NOTE);
         let draft = path.with_extension("draft");
-        let mut file = File::create(&draft)?;
-        file.write_all(self.text().as_bytes())?;
-        file.sync_all()?;
-        fs::rename(draft, path)
+        let text = self.text();
+        let replace = || {
+            let mut file = File::create(&draft)?;
+            file.write_all(text.as_bytes())?;
+            file.sync_all()?;
+            fs::rename(&draft, &path)
+        };
+        match replace() {
+            Err(error) if FULL.contains(&error.kind()) => overwrite(&path, &text).or(Err(error)),
+            result => result,
+        }
     }
 
     /// Reads `master` or `replica`, `log` or `snapshots`, and the streams.
@@ -227,6 +239,23 @@ impl Lineage {
             has_ended: false,
         })
     }
+}
+
+/// Rewrites a file within the blocks that it has, which a full disk allows. This is not atomic, but an outdated lineage could make
+/// older data pass for the newest.
+fn overwrite(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = File::options().write(true).open(path)?;
+    let (metadata, length) = (file.metadata()?, text.len() as u64);
+    if length > metadata.blocks() * BLOCK_BYTES {
+        return Err(io::ErrorKind::StorageFull.into());
+    }
+    // The padding keeps the end of a longer text from being read before the file is truncated.
+    let width = usize::try_from(metadata.len()).map_err(io::Error::other)?;
+    let mut bytes = text.as_bytes().to_vec();
+    bytes.resize(width.max(bytes.len()), b' ');
+    file.write_all(&bytes)?;
+    file.set_len(length)?;
+    file.sync_all()
 }
 
 /// Whether the log in a folder may have been written to after the note.

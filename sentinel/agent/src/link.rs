@@ -135,7 +135,11 @@ impl Link {
         // A server that was started with files of another time may know only one of them.
         for password in passwords(users)? {
             match link.order(&["AUTH", USER, &password]).await {
-                Ok(_) => return Ok(link),
+                Ok(_) => {
+                    // Exempts the connection from `maxmemory-clients`. An older ACL refuses this, which is harmless.
+                    link.ask_one(&["CLIENT", "NO-EVICT", "ON"]).await?;
+                    return Ok(link);
+                }
                 Err(error @ LinkError::Refused(_)) if !error.is_full() => refusal = error,
                 Err(error) => return Err(error),
             }
@@ -193,6 +197,12 @@ impl Link {
     /// Sends all requests at once; returns as many replies, in order. Replies that were given up on are waited out first.
     pub(crate) async fn ask(&mut self, requests: &[&[&str]]) -> Result<Vec<Frame>, LinkError> {
         self.replies().await?;
+        self.send(requests).await?;
+        self.replies().await
+    }
+
+    /// Sends requests without waiting for their replies, or for earlier ones.
+    pub(crate) async fn send(&mut self, requests: &[&[&str]]) -> Result<(), LinkError> {
         let mut bytes = BytesMut::new();
         for words in requests {
             let words = words
@@ -201,12 +211,12 @@ impl Link {
             encode(&Frame::command(words), Protocol::Resp2, &mut bytes);
         }
         self.stream.write_all(&bytes).await?;
-        self.owed = requests.len();
-        self.stream.flush().await?;
-        self.replies().await
+        self.owed += requests.len();
+        Ok(self.stream.flush().await?)
     }
 
-    async fn replies(&mut self) -> Result<Vec<Frame>, LinkError> {
+    /// Waits for all replies that are still to come.
+    pub(crate) async fn replies(&mut self) -> Result<Vec<Frame>, LinkError> {
         let mut replies = Vec::with_capacity(self.owed);
         while self.owed > 0 {
             match self.decoder.decode(&mut self.buffer)? {

@@ -8,6 +8,8 @@ pub(crate) mod upstream;
 
 use std::convert::Infallible;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use duke_resp::Frame;
@@ -21,7 +23,7 @@ use crate::settings::Server;
 
 /// From one question to the next, if nobody needs an answer sooner.
 const PERIOD: Duration = Duration::from_secs(1);
-/// The same for a replica without a master. One that is seeded or gets its role back becomes master without an end of its
+/// The same for a server that is neither master nor in sync. One that is seeded or gets its role back becomes master without an end of its
 /// connections, and has no lease until that is noticed.
 const PERIOD_UNATTACHED: Duration = Duration::from_millis(50);
 /// From one attempt to connect to the next.
@@ -44,6 +46,10 @@ pub struct Monitor {
     knowledge: watch::Sender<Knowledge>,
     /// Somebody needs a newer answer.
     wanted: Notify,
+    /// When the server last showed activity without answering.
+    active: Mutex<Option<Instant>>,
+    /// Whether its last answer was `MISCONF`.
+    is_full: AtomicBool,
 }
 
 /// Why a session with the server ended.
@@ -62,6 +68,8 @@ impl Monitor {
             users,
             knowledge: watch::Sender::new(Knowledge::default()),
             wanted: Notify::new(),
+            active: Mutex::default(),
+            is_full: AtomicBool::new(false),
         }
     }
 
@@ -98,6 +106,32 @@ impl Monitor {
         drop(self.knowledge.subscribe().wait_for(is_like).await);
     }
 
+    /// Waits until the server is a master that cannot write to its disk.
+    pub(crate) async fn wait_for_full_master(&self) {
+        self.wait_until(|it| it.is_master() && self.is_full.load(Ordering::Relaxed))
+            .await;
+    }
+
+    /// The server does not answer, but is working: it is computing, or at `maxclients`.
+    pub(crate) fn note_activity(&self) {
+        *self.active() = Some(Instant::now());
+    }
+
+    /// [`Knowledge::readiness`], where such activity counts like a `BUSY` reply.
+    pub(crate) fn readiness(
+        &self,
+        known: &Knowledge,
+        now: Instant,
+    ) -> Result<&'static str, String> {
+        let mut known = known.clone();
+        known.heard = known.heard.max(*self.active());
+        known.readiness(now)
+    }
+
+    fn active(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.active.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Takes in what speaks against the server's own word, or that nothing does.
     fn find_astray(&self, astray: Option<Astray>) {
         self.tell(|knowledge| knowledge.astray = astray);
@@ -125,7 +159,13 @@ impl Monitor {
     async fn session(&self, begun: Instant) -> Result<Infallible, Ended> {
         let entered = timeout(LOGIN_PATIENCE, Link::enter(&self.server, &self.users));
         let mut link = match entered.await {
-            Ok(entered) => entered.map_err(|error| ended(&error))?,
+            Ok(Ok(link)) => link,
+            Ok(Err(error)) => {
+                if error.is_full() {
+                    self.note_activity();
+                }
+                return Err(ended(&error));
+            }
             Err(_) => return Err(lost("connecting to the server timed out")),
         };
         let (mut asked, mut has_run_id) = (begun, false);
@@ -141,6 +181,8 @@ impl Monitor {
             if let Answer::Refused(reason) = answer {
                 return Err(refused(reason));
             }
+            let is_full = matches!(answer, Answer::Unsaved(..));
+            self.is_full.store(is_full, Ordering::Relaxed);
             self.tell(|knowledge| knowledge.learn(asked, answer));
             // Only a master's end is reported.
             if !has_run_id && self.knowledge.borrow().is_master() {
@@ -149,8 +191,8 @@ impl Monitor {
                 self.tell(|knowledge| knowledge.run_id = run_id);
             }
             let period = match self.knowledge.borrow().role() {
-                Some(Role::Replica(Replication::Nobody | Replication::Down)) => PERIOD_UNATTACHED,
-                Some(_) | None => PERIOD,
+                Some(Role::Master { .. } | Role::Replica(Replication::InSync)) => PERIOD,
+                Some(Role::Replica(_)) | None => PERIOD_UNATTACHED,
             };
             tokio::select! {
                 biased;
@@ -175,9 +217,9 @@ impl Monitor {
     fn tell(&self, change: impl FnOnce(&mut Knowledge)) {
         self.knowledge.send_modify(|knowledge| {
             let now = Instant::now();
-            let before = knowledge.readiness(now);
+            let before = self.readiness(knowledge, now);
             change(knowledge);
-            match (before, knowledge.readiness(now)) {
+            match (before, self.readiness(knowledge, now)) {
                 (before, Ok(role)) if before != Ok(role) => info!(role, "the server is ready"),
                 (before, Err(reason)) if before.as_ref() != Err(&reason) => {
                     info!(reason, "the server is not ready");

@@ -20,6 +20,8 @@ pub const REPLICA_PATIENCE: Duration = Duration::from_secs(2);
 /// How long a master may say nothing. A script holds a server for five seconds before the server
 /// says that it is busy (`busy-reply-threshold`); one second more is for the answer to come.
 pub const MASTER_PATIENCE: Duration = Duration::from_secs(6);
+/// What `/ready` returns for a replica.
+pub(crate) const IN_SYNC: &str = "replica in sync";
 /// Where a server looks for its master before it was given a role, and while it is to follow nobody: at its own host, at
 /// ports no higher than this. Some of these addresses tell Dukes more (`aside.rs` in their engine).
 const NOBODY: (&[u8], i64) = (b"127.", 2);
@@ -204,7 +206,10 @@ impl Knowledge {
             }
             Answer::Unsaved(role, words) => {
                 self.learn(asked, Answer::Role(role));
-                self.contact = Contact::Refused(words);
+                // A master still serves reads. A replica's copy would not survive a restart, so no eviction may count on it.
+                if !self.is_master() {
+                    self.contact = Contact::Refused(words);
+                }
                 return;
             }
             Answer::Loading => Said::Loading,
@@ -275,7 +280,7 @@ impl Knowledge {
         let (since, patience, ready) = match role {
             // Busy is alive, and a busy server does not change its role.
             Role::Master { .. } => (self.heard.unwrap_or(asked), MASTER_PATIENCE, "master"),
-            Role::Replica(Replication::InSync) => (asked, REPLICA_PATIENCE, "replica in sync"),
+            Role::Replica(Replication::InSync) => (asked, REPLICA_PATIENCE, IN_SYNC),
             Role::Replica(Replication::Copying) => {
                 return Err("a full sync is in progress".to_owned());
             }

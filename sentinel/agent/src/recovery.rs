@@ -8,21 +8,15 @@ mod ephemeral;
 mod resume;
 mod stuck;
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-use duke_http::StatusCode;
-use duke_proof::ticket;
 use thiserror::Error;
-use tokio::net::TcpStream;
 
 use crate::dukes::Dukes;
 use crate::lineage::{Keeper, Lineage};
-use crate::link::passwords;
+use crate::peers::Peers;
 use crate::status::Status;
-
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why this server's data may be the last or newest copy.
 #[derive(Debug, Error)]
@@ -37,12 +31,11 @@ enum Doubt {
     NotCovered(IpAddr),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Recovery {
     pub(crate) dukes: Dukes,
     pub(crate) keeper: Arc<Keeper>,
-    /// The HTTP port of all agents in the group.
-    pub(crate) port: u16,
+    pub(crate) peers: Peers,
     pub(crate) status: Arc<Status>,
 }
 
@@ -58,33 +51,14 @@ impl Recovery {
             .on_disk(|folder| Ok(Lineage::of_files(folder)))
             .await;
         let own = own.ok().flatten().ok_or(Doubt::UnknownOrigin)?;
-        let theirs = self
-            .master_lineage(master)
-            .await
+        let page = self.peers.page_of(master, "master", "/lineage").await;
+        let theirs = page
+            .as_deref()
+            .and_then(Lineage::parse)
             .ok_or(Doubt::NotReady(master))?;
         theirs
             .covers(&own)
             .then_some(master)
             .ok_or(Doubt::NotCovered(master))
-    }
-
-    async fn master_lineage(&self, host: IpAddr) -> Option<Lineage> {
-        self.get(host, "/ready")
-            .await
-            .filter(|role| role.trim() == "master")?;
-        let ticket = ticket::query(host, &passwords(&self.dukes.users).ok()?);
-        Lineage::parse(&self.get(host, &format!("/lineage?{ticket}")).await?)
-    }
-
-    async fn get(&self, host: IpAddr, path: &str) -> Option<String> {
-        let agent = SocketAddr::new(host, self.port);
-        let answer = if let Some(tls) = self.dukes.required_tls() {
-            let connect = async { tls.handshake(TcpStream::connect(agent).await?).await };
-            Box::pin(duke_http::get_by(connect, agent, path, REQUEST_TIMEOUT)).await
-        } else {
-            duke_http::get(agent, path, REQUEST_TIMEOUT).await
-        };
-        let (status, body) = answer.ok()?;
-        (status == StatusCode::OK).then_some(body)
     }
 }

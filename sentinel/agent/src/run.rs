@@ -13,10 +13,13 @@ use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tracing::{info, warn};
 
+use self::full_disk::FullDisk;
 use self::pre_stop::PreStop;
+use self::stall::Stalls;
 use self::users::Users;
 use crate::dukes::Dukes;
 use crate::handover::{Handover, Outcome};
@@ -27,14 +30,20 @@ use crate::link::LinkError;
 use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
 use crate::monitor::{Monitor, upstream::Upstream};
+use crate::peers::Peers;
 use crate::readiness::{Knowledge, Replication, Role};
 use crate::recovery::Recovery;
 use crate::relay::{self, LateClients, Relay};
 use crate::settings::{Environment, Settings};
+use crate::status::Status;
 use crate::supervisor::Supervisor;
 
 mod early_exit;
+mod full_disk;
 pub(crate) mod pre_stop;
+mod script_cache;
+mod stale_reads;
+mod stall;
 mod users;
 
 /// How long the last look at the server may take.
@@ -84,6 +93,7 @@ struct Agent {
     lineage: Option<Arc<Keeper>>,
     recovery: Option<Recovery>,
     relay: Option<Arc<Relay>>,
+    status: Arc<Status>,
     is_ephemeral: bool,
 }
 
@@ -96,6 +106,7 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     let mut signals = Signals::hear()?;
     let pre_stop = PreStop::listen(settings.pre_stop.as_deref());
     let agent = Agent::start(settings, Environment::read())?;
+    let guards = agent.start_guards();
     let hook = tokio::select! {
         biased;
         () = signals.next() => None,
@@ -132,6 +143,8 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
         never = agent.follow_snapshots(&mut earlier) => never,
         () = preparation => {}
     }
+    // A server that saves at shutdown is neither busy nor stuck.
+    drop(guards);
     let code = agent.stop_server(earlier).await;
     Ok(agent.end(code).await)
 }
@@ -196,9 +209,10 @@ impl Agent {
         let recovery = lineage.clone().map(|keeper| Recovery {
             dukes: dukes.clone(),
             keeper,
-            port: settings.port,
+            peers: Peers::new(dukes.clone(), settings.port),
             status: Arc::clone(&metrics.status),
         });
+        let status = Arc::clone(&metrics.status);
         let lease = Lease::new(&settings, dukes.clone(), metrics);
         let asking = Arc::clone(&monitor);
         tokio::spawn(async move { lease.run(&asking).await });
@@ -211,8 +225,41 @@ impl Agent {
             lineage,
             recovery,
             relay,
+            status,
             is_ephemeral: environment.is_ephemeral,
         })
+    }
+
+    /// Starts the tasks that guard against overload, and against reads from an empty server. Dropping the result ends them.
+    fn start_guards(&self) -> JoinSet<()> {
+        let Settings { server, users, .. } = &self.settings;
+        let (monitor, supervisor) = (Arc::clone(&self.monitor), Arc::clone(&self.supervisor));
+        let stalls = Stalls {
+            server: server.clone(),
+            monitor: Arc::clone(&monitor),
+            supervisor: Arc::clone(&supervisor),
+            dukes: self.dukes.clone(),
+            recovery: self.recovery.clone(),
+        };
+        // The script cache's polling keeps this connection open for the others, which may need it at `maxclients`.
+        let link = Arc::new(KeptLink::new(server.clone(), users.clone()));
+        let status = Arc::clone(&self.status);
+        let full_disk = FullDisk {
+            server: Arc::clone(&link),
+            dukes: self.dukes.clone(),
+            peers: Peers::new(self.dukes.clone(), self.settings.port),
+            status: Arc::clone(&status),
+        };
+        let mut guards = JoinSet::new();
+        guards.spawn(async move { Box::pin(stalls.run()).await });
+        guards.spawn(async move {
+            tokio::select! {
+                never = Box::pin(full_disk.run(&monitor)) => never,
+                never = script_cache::run(&link, &status) => never,
+                never = stale_reads::run(&link, &monitor, &supervisor) => never,
+            }
+        });
+        guards
     }
 
     /// Runs the server until it is given up, and says how it ended last. If this is dropped the server goes on.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use duke_http::{Page, StatusCode};
 use prometheus_client::metrics::{counter::Counter, family::Family};
-use serde_json::json;
+use serde_json::{Value, json};
 use tracing::warn;
 
 const DISK_PERIOD: Duration = Duration::from_secs(2);
@@ -17,25 +17,29 @@ const DISK_PERIOD: Duration = Duration::from_secs(2);
 /// The kind of an incident. The variant names are the wire format and the metric's label values.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Kind {
+    ClientDisconnected,
     DataSetAside,
     DiskFull,
     ForkStopped,
     MasterAtMaxClients,
     OutOfMemory,
     OutputBufferOverrun,
+    ScriptsFlushed,
     StuckRestart,
     SyncFailed,
     UnreadableFormat,
 }
 
 impl Kind {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 11] = [
+        Self::ClientDisconnected,
         Self::DataSetAside,
         Self::DiskFull,
         Self::ForkStopped,
         Self::MasterAtMaxClients,
         Self::OutOfMemory,
         Self::OutputBufferOverrun,
+        Self::ScriptsFlushed,
         Self::StuckRestart,
         Self::SyncFailed,
         Self::UnreadableFormat,
@@ -52,7 +56,7 @@ type Labels = [(&'static str, String); 1];
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Disk {
     pub(crate) available: u64,
-    total: u64,
+    pub(crate) total: u64,
 }
 
 impl Disk {
@@ -61,6 +65,16 @@ impl Disk {
         Ok(Self {
             available: found.f_bavail.saturating_mul(found.f_frsize),
             total: found.f_blocks.saturating_mul(found.f_frsize),
+        })
+    }
+
+    /// Reads another agent's `/status`.
+    pub(crate) fn from_page(body: &str) -> Option<Self> {
+        let page: Value = serde_json::from_str(body).ok()?;
+        let bytes = |name| page.get("disk")?.get(name)?.as_u64();
+        Some(Self {
+            available: bytes("availableBytes")?,
+            total: bytes("totalBytes")?,
         })
     }
 }
@@ -111,6 +125,10 @@ impl Status {
             self.latest().disk = disk;
             thread::sleep(DISK_PERIOD);
         }
+    }
+
+    pub(crate) fn disk(&self) -> Option<Disk> {
+        self.latest().disk
     }
 
     pub(crate) fn page(&self) -> Page {

@@ -11,6 +11,7 @@
 
 mod backoff;
 mod child;
+mod configuration;
 mod diagnosis;
 pub(crate) mod install;
 mod leftovers;
@@ -40,7 +41,7 @@ pub(crate) use self::diagnosis::Fault;
 use self::diagnosis::Finding;
 use self::memory::Memory;
 use self::output::Output;
-use self::process::Process;
+pub(crate) use self::process::Process;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::readiness::{Contact, Knowledge};
@@ -50,6 +51,7 @@ use crate::settings::Settings;
 const INSIST: Duration = Duration::from_secs(5);
 /// The exit code after SIGKILL.
 const KILLED: ExitCode = 137;
+pub(crate) const SERVE_STALE_DATA: &str = "replica-serve-stale-data";
 
 /// Keeps one server running.
 #[derive(Debug)]
@@ -116,6 +118,13 @@ impl Supervisor {
     /// Whether the server's command lets the agent choose between the AOF and the RDB file.
     pub(crate) fn selects_files(&self) -> bool {
         takes_options(&self.command)
+    }
+
+    /// Whether the agent sets [`SERVE_STALE_DATA`]: the server takes options, and its configuration is known to leave that open.
+    pub(crate) fn controls_stale_reads(&self) -> bool {
+        let names = [SERVE_STALE_DATA, "slave-serve-stale-data"];
+        server_arguments(&self.command)
+            .is_some_and(|arguments| matches!(configuration::sets(arguments, &names), Ok(false)))
     }
 
     /// Keeps the server from being started for as long as the result lives.
@@ -215,6 +224,9 @@ impl Supervisor {
         if let Some(value) = self.appendonly().await {
             command.args(["--appendonly", value]);
         }
+        if self.controls_stale_reads() {
+            command.arg(format!("--{SERVE_STALE_DATA}")).arg("no");
+        }
         let (log, writer) = io::pipe()?;
         command.stdout(writer);
         let server = self.reaper.spawn(&mut command).map_err(|error| {
@@ -268,14 +280,19 @@ impl Supervisor {
     }
 }
 
-/// Whether what stands behind a command is for the server, and says nothing of its log. A shell makes something else of it.
+/// Whether what stands behind a command is for the server, and says nothing of its log.
 fn takes_options(command: &[OsString]) -> bool {
+    let is_appendonly = |word: &OsString| word.eq_ignore_ascii_case("--appendonly");
+    server_arguments(command).is_some_and(|arguments| !arguments.iter().any(is_appendonly))
+}
+
+/// The arguments of the server in a command. `None` for a script, which would interpret further arguments itself.
+fn server_arguments(command: &[OsString]) -> Option<&[OsString]> {
     let words = || command.iter().map(|word| word.to_string_lossy());
     let mut from_shell = words().skip_while(|word| !word.ends_with("sh"));
     let is_shell = from_shell.any(|word| word == "-c");
-    !is_shell
-        && words().any(|word| word.ends_with("-server"))
-        && !words().any(|word| word.eq_ignore_ascii_case("--appendonly"))
+    let server = words().position(|word| word.ends_with("-server"))?;
+    command.get(server + 1..).filter(|_| !is_shell)
 }
 
 #[cfg(test)]

@@ -196,3 +196,19 @@ fn a_snapshot_of_a_stream_that_nobody_noted_is_the_newest() {
     }
     fs::remove_dir_all(&folder).unwrap();
 }
+
+#[test]
+fn the_lineage_file_is_updated_on_a_full_disk() {
+    let folder = env::temp_dir().join(format!("agent-full-disk-{}", std::process::id()));
+    fs::create_dir_all(&folder).unwrap();
+    let path = folder.join(NOTE);
+    lineage("replica snapshots b:70 a:5")
+        .write(&folder)
+        .unwrap();
+    std::os::unix::fs::symlink("/dev/full", path.with_extension("draft")).unwrap();
+    for text in ["master snapshots c:90 b:70 a:5", "replica snapshots d:1"] {
+        lineage(text).write(&folder).unwrap();
+        assert_eq!(fs::read_to_string(&path).unwrap(), lineage(text).text());
+    }
+    fs::remove_dir_all(&folder).unwrap();
+}

@@ -174,20 +174,16 @@ fn loading_is_not_ready_whatever_it_was_before() {
 }
 
 #[test]
-fn a_master_that_cannot_save_is_not_ready_and_is_seen_to_make_way() {
+fn a_server_that_cannot_save_is_ready_only_as_master() {
     let full = Frame::error("MISCONF Errors writing to the AOF file: No space left on device");
     let (now, mut knowledge) = (Instant::now(), Knowledge::default());
     knowledge.learn(now, Answer::read(&full, &master(2)));
-    assert!(knowledge.is_master());
-    assert!(
-        knowledge
-            .readiness(now)
-            .unwrap_err()
-            .contains("No space left")
-    );
+    assert_eq!(knowledge.readiness(now), Ok("master"));
     knowledge.learn(
         now,
         Answer::read(&full, &replica("10.0.0.2", 6379, "connected")),
     );
-    assert!(knowledge.is_deposed() && knowledge.readiness(now).is_err());
+    assert!(knowledge.is_deposed());
+    let reason = knowledge.readiness(now).unwrap_err();
+    assert!(reason.contains("No space left"), "{reason}");
 }

@@ -1,6 +1,6 @@
 //! Kills a server that the Dukes have replaced as master but cannot demote. The supervisor restarts it as a replica.
 //!
-//! A server that is running a script is killed at once: when the script ended, it would acknowledge writes that the new master
+//! A server that is stalled or running a script is killed at once: on resuming, it would acknowledge writes that the new master
 //! does not have. A master that has not been replaced is never killed, however long it is busy.
 
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use super::Recovery;
 use crate::monitor::Monitor;
 use crate::readiness::{Contact, Knowledge};
 use crate::status::Kind;
-use crate::supervisor::Supervisor;
+use crate::supervisor::{Process, Supervisor};
 
 /// How long a replaced master that runs no script gets to recover and follow the new one.
 const GRACE: Duration = Duration::from_secs(30);
@@ -28,12 +28,33 @@ impl Recovery {
                 () = monitor.wait_until(|it| !may_be_stuck(it)) => continue,
                 found = self.confirm_stuck(monitor) => found,
             };
-            supervisor.kill();
-            let detail =
-                format!("restarted the former master, which {state} after {master} replaced it");
-            self.status.record(Kind::StuckRestart, detail);
+            self.kill(supervisor, master, state);
             monitor.wait_until(|it| !may_be_stuck(it)).await;
         }
+    }
+
+    /// Kills a stalled `server` as soon as another master has its data, and checks for that once per `period`.
+    pub(crate) async fn kill_replaced(
+        &self,
+        supervisor: &Supervisor,
+        server: &Process,
+        period: Duration,
+    ) {
+        while server.is_alive() {
+            match self.healthy_master().await {
+                Ok(master) if server.is_alive() => {
+                    return self.kill(supervisor, master, "was still unresponsive");
+                }
+                Ok(_) | Err(_) => sleep(period).await,
+            }
+        }
+    }
+
+    fn kill(&self, supervisor: &Supervisor, master: IpAddr, state: &str) {
+        supervisor.kill();
+        let detail =
+            format!("restarted the former master, which {state} after {master} replaced it");
+        self.status.record(Kind::StuckRestart, detail);
     }
 
     async fn confirm_stuck(&self, monitor: &Monitor) -> (IpAddr, &'static str) {

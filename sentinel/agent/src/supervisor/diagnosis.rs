@@ -103,7 +103,18 @@ impl Diagnosis {
         } else if line.contains("terminated by signal 9") {
             Some(Finding::ForkKilled)
         } else if line.contains("for overcoming of output buffer limits") {
-            incident(Kind::OutputBufferOverrun, &overrun(line)?)
+            match overrun(line) {
+                Some(detail) => incident(Kind::OutputBufferOverrun, &detail),
+                None => incident(
+                    Kind::ClientDisconnected,
+                    "a client exceeded its output buffer limit",
+                ),
+            }
+        } else if line.contains("Evicting client") {
+            incident(
+                Kind::ClientDisconnected,
+                "a client was evicted because of maxmemory-clients",
+            )
         } else if has_any(DISK_FULL) {
             incident(
                 Kind::DiskFull,
@@ -186,7 +197,11 @@ mod tests {
             ),
             (
                 format!("addr=10.0.0.2:5 name=flags=S flags=P {overrun}"),
-                &[],
+                &[Kind::ClientDisconnected],
+            ),
+            (
+                "Evicting client: id=7 addr=10.0.0.2:5".to_owned(),
+                &[Kind::ClientDisconnected],
             ),
             (
                 "Error condition on socket for SYNC: Connection refused".to_owned(),

@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use rustix::fs::OFlags;
 use rustix::param::page_size;
-use rustix::process::{Pid, PidfdFlags, pidfd_open};
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 use tokio::net::unix::pipe::Receiver;
 use tokio::time::sleep;
+use tracing::debug;
 
 const PF_EXITING: u32 = 0x4;
 const PF_FORKNOEXEC: u32 = 0x40;
@@ -21,6 +22,8 @@ const PIDFD_THREAD: PidfdFlags = PidfdFlags::from_bits_retain(OFlags::EXCL.bits(
 const LARGE_BYTES: usize = 64 << 20;
 const SIZE_PERIOD: Duration = Duration::from_secs(1);
 const POLL_PERIOD: Duration = Duration::from_millis(10);
+/// The clock ticks between two samples that count as computing. Rounding alone can add one each to user and system time.
+const TICKS_MIN: u64 = 3;
 
 #[derive(Debug)]
 pub(crate) struct Process {
@@ -31,8 +34,11 @@ pub(crate) struct Process {
 
 #[derive(Debug, Eq, PartialEq)]
 struct Stat {
+    state: char,
     group: i32,
     flags: u32,
+    /// User and system time.
+    ticks: u64,
     resident_pages: usize,
 }
 
@@ -41,11 +47,24 @@ impl Stat {
         // The command name can contain spaces and parentheses. Fields are numbered as in proc_pid_stat(5).
         let (_, rest) = text.rsplit_once(") ")?;
         let field = |number: usize| rest.split(' ').nth(number - 3);
+        let ticks = |number| field(number)?.parse::<u64>().ok();
         Some(Self {
+            state: field(3)?.parse().ok()?,
+            ticks: ticks(14)?.saturating_add(ticks(15)?),
             group: field(5)?.parse().ok()?,
             flags: field(9)?.parse().ok()?,
             resident_pages: field(24)?.parse().ok()?,
         })
+    }
+}
+
+/// Keeps a process stopped until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Suspension<'a>(&'a Process);
+
+impl Drop for Suspension<'_> {
+    fn drop(&mut self) {
+        self.0.signal(Signal::CONT);
     }
 }
 
@@ -62,6 +81,35 @@ impl Process {
     pub(super) fn is_running_fork(&self) -> bool {
         self.stat()
             .is_some_and(|it| it.flags & (PF_FORKNOEXEC | PF_EXITING) == PF_FORKNOEXEC)
+    }
+
+    pub(crate) fn is_alive(&self) -> bool {
+        self.stat().is_some_and(|it| it.flags & PF_EXITING == 0)
+    }
+
+    /// Whether the main thread is runnable, as it also is under CPU throttling, or has run since the sample that stored `ticks`.
+    /// A thread that is stopped, frozen or waiting for a disk is neither.
+    pub(crate) fn is_computing(&self, ticks: &mut Option<u64>) -> bool {
+        let Some(stat) = self.stat().filter(|it| it.flags & PF_EXITING == 0) else {
+            return false;
+        };
+        let earlier = ticks.replace(stat.ticks);
+        stat.state == 'R' || earlier.is_some_and(|it| stat.ticks.saturating_sub(it) >= TICKS_MIN)
+    }
+
+    /// Stops the process. `None` if it is gone, or was stopped already and is not the agent's to continue.
+    pub(crate) fn suspend(&self) -> Option<Suspension<'_>> {
+        self.stat().filter(|it| it.state != 'T')?;
+        self.signal(Signal::STOP);
+        Some(Suspension(self))
+    }
+
+    fn signal(&self, signal: Signal) {
+        if self.is_alive()
+            && let Err(error) = kill_process(self.pid, signal)
+        {
+            debug!(%error, "cannot signal the server");
+        }
     }
 
     /// Waits until the process is large enough for [`Self::exiting`] to pay off. `None` if it is gone first.
@@ -113,7 +161,7 @@ impl Process {
 mod tests {
     use std::process::Command;
 
-    use rustix::process::{Signal, getpgrp, kill_process};
+    use rustix::process::getpgrp;
     use tokio::time::timeout;
 
     use super::*;
@@ -122,6 +170,8 @@ mod tests {
     fn a_command_name_does_not_shift_the_fields() {
         let text = "7 (a) b) S 1 6 1 0 -1 4194308 9 0 0 0 1 1 0 0 20 0 5 0 100 5000 321 0";
         let expected = Stat {
+            state: 'S',
+            ticks: 2,
             group: 6,
             flags: 4_194_308,
             resident_pages: 321,

@@ -1,5 +1,7 @@
 //! Two pods: how one rejoins after damage, a hang or a restart, and when its data must stay untouched.
 
+mod overload;
+
 use std::fs;
 use std::io::Write as _;
 use std::net::{Ipv4Addr, TcpStream};
@@ -99,8 +101,14 @@ impl Group {
     }
 
     fn has_keys(&self, keys: u32) {
+        // A server that has not synced refuses DBSIZE.
         wait_for("the keys", || {
-            self.agent.ask_directly(&["DBSIZE"]) == Some(Frame::Integer(keys.into()))
+            let info = self.agent.info();
+            let count = info
+                .split_once("db0:keys=")
+                .and_then(|(_, rest)| rest.split_once(','));
+            info.contains("\nloading:0")
+                && count.map_or("0", |(count, _)| count) == keys.to_string()
         });
     }
 
@@ -288,12 +296,7 @@ fn a_replaced_master_that_stays_frozen_is_restarted() {
     group.switch(&group.peer, &group.agent);
     send("STOP", group.agent.children()[0]);
     group.promote(&group.peer);
-    assert!(
-        group
-            .agent
-            .reports("StuckRestart")
-            .contains("did not step down")
-    );
+    assert!(group.agent.reports("StuckRestart").contains("unresponsive"));
     group.rejoin();
     group.has_keys(KEYS);
 }

@@ -463,9 +463,7 @@ fn a_server_is_intact_after_any_number_of_stops_and_not_after_a_crash() {
     pod.lines = &alone;
     let is_intact = |agent: &Process| {
         agent.becomes(503, "the replica has no connection to its master");
-        wait_for("its data", || {
-            agent.ask(&["DBSIZE"]) == Some(Frame::Integer(100))
-        });
+        agent.waits_for_info("db0:keys=100,");
         let lineage = agent.with_ticket("/lineage");
         wait_for("its note", || agent.get(&lineage).0 == 200);
         let (_, page) = agent.get(&lineage);

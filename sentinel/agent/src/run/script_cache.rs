@@ -1,0 +1,62 @@
+//! Flushes the script cache before it displaces the data.
+//!
+//! Before 7.4, Redis keeps every script that `EVAL` has run, and every version keeps those of `SCRIPT LOAD`. An application that puts
+//! values into a script's text fills `maxmemory` for good, and as much again outside it. Clients already have to handle `NOSCRIPT`,
+//! because a failover empties the cache too.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+use tracing::warn;
+
+use crate::link::{LinkError, field, kept::KeptLink};
+use crate::status::{Kind, Status};
+
+const PERIOD: Duration = Duration::from_millis(250);
+/// The interval for a server without `maxmemory`, or one that does not answer.
+const IDLE_PERIOD: Duration = Duration::from_secs(2);
+const REFUSED_RETRY: Duration = Duration::from_mins(1);
+/// A smaller cache is never flushed.
+const LIMIT_MIN: u64 = 4 << 20;
+
+pub(super) async fn run(server: &KeptLink, status: &Status) -> ! {
+    loop {
+        let reply = server.order(&["INFO", "memory"]).await.ok();
+        let info = reply
+            .as_ref()
+            .and_then(|it| str::from_utf8(it.as_text()?).ok());
+        let pause = match info.and_then(size_and_limit) {
+            Some((size, limit)) if size > limit => flush(server, status, size).await,
+            Some(_) => PERIOD,
+            None => IDLE_PERIOD,
+        };
+        sleep(pause).await;
+    }
+}
+
+/// Returns the time until the next check.
+async fn flush(server: &KeptLink, status: &Status, size: u64) -> Duration {
+    match server.order(&["SCRIPT", "FLUSH", "ASYNC"]).await {
+        Ok(_) => {
+            let detail = format!(
+                "flushed {} MiB of cached Lua scripts; pass values as KEYS and ARGV, not in a script's text",
+                size >> 20
+            );
+            status.record(Kind::ScriptsFlushed, detail);
+            PERIOD
+        }
+        Err(LinkError::Refused(error)) if error.starts_with("NOPERM") => {
+            warn!(error, "cannot flush the oversized script cache");
+            REFUSED_RETRY
+        }
+        Err(_) => PERIOD,
+    }
+}
+
+/// The bytes that scripts occupy, and a quarter of `maxmemory`. `None` without `maxmemory`.
+fn size_and_limit(info: &str) -> Option<(u64, u64)> {
+    let bytes = |name| field(info, name)?.parse::<u64>().ok();
+    let maxmemory = bytes("maxmemory").filter(|it| *it > 0)?;
+    let size = bytes("used_memory_scripts_eval")?.saturating_add(bytes("used_memory_vm_eval")?);
+    Some((size, (maxmemory / 4).max(LIMIT_MIN)))
+}
