@@ -196,3 +196,19 @@ fn data_near_the_size_limit_of_an_empty_dir_raises_a_warning() {
         assert_eq!(scene.said(ConditionType::ResourcesAvailable).0, expected);
     }
 }
+
+#[test]
+fn no_data_loss_is_offered_while_the_last_copy_is_being_saved() {
+    let mut scene = Scene::settled(3, 3);
+    scene.crash(0);
+    for index in 0..3 {
+        let duke = scene.report(index);
+        (duke.flags, duke.reason) = (vec!["o_down".into()], "a replica is saving".into());
+    }
+    scene.plan();
+    scene.wait(Duration::from_hours(1));
+    for (progress, expected) in [(Some(40), "FailingOver"), (None, "NeedsDecision")] {
+        server(&mut scene, 1).usage.fork_percent = progress;
+        assert_eq!(scene.said(ConditionType::MasterAvailable).0, expected);
+    }
+}
