@@ -44,7 +44,7 @@ async fn a_snapshot_read_back_names_the_history_and_how_far_it_went() {
     replica.save().await;
     // The master's snapshot is older than its replica's.
     for server in [&mut master, &mut replica] {
-        server.kill();
+        server.process.kill();
         server.start_again().await;
     }
     let (old, new) = (master.look().await.unwrap(), replica.look().await.unwrap());
@@ -72,7 +72,7 @@ async fn a_first_copy_has_a_place_and_what_its_master_saved_before_has_none() {
     replica.follow(&master).await;
     replica.catch_up(&master).await;
     for server in [&mut master, &mut replica] {
-        server.kill();
+        server.process.kill();
         server.start_again().await;
     }
     let (old, new) = (master.look().await.unwrap(), replica.look().await.unwrap());
@@ -86,7 +86,7 @@ async fn an_append_only_file_read_back_begins_a_history_of_its_own() {
     let (mut master, replica) = pair("appended", &persistence).await;
     master.write(5).await;
     let before = replica.catch_up(&master).await;
-    master.kill();
+    master.process.kill();
     master.start_again().await;
     let after = master.look().await.unwrap();
     assert_eq!(after.keys, 5);
@@ -109,7 +109,7 @@ async fn a_promoted_replica_goes_on_from_the_history_of_its_lost_master() {
     );
 
     let was = master.look().await.unwrap();
-    master.kill();
+    master.process.kill();
     let is_down = |report: &NodeReport| matches!(report.role, Role::Replica { link_up: false, .. });
     let orphan = replica.until("its link is down", is_down).await;
     assert!(orphan.was_in_touch && !orphan.is_blank());
@@ -131,7 +131,7 @@ async fn a_server_that_is_not_what_was_chosen_is_left_alone() {
         ..chosen.clone()
     };
     assert_eq!(server.promote(&more).await.unwrap_err().reason(), "Changed");
-    server.kill();
+    server.process.kill();
     server.start_again().await;
     let refused = server.promote(&chosen).await.unwrap_err();
     assert!(refused.to_string().contains("restarted"), "{refused}");

@@ -3,13 +3,13 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
     path::Path,
-    process::{Command, Stdio},
+    process::Command,
     time::{Duration, Instant},
 };
 
 use duke_core::settings::Encryption;
+use duke_testkit::{Folder, Server, address::unique_ip, poll::PATIENCE, server::CONFIG};
 use jiff::Timestamp;
 use pipeline_operator::{
     api::{ClientAuth, Pipeline, PipelineSpec, access::ClientAccess, names::Names},
@@ -24,18 +24,11 @@ use pipeline_operator::{
 use redis::cmd;
 
 use crate::{
-    running::{Running, operator, passwords},
-    server::{self, MISSING, PROGRAM},
+    login::{operator, passwords},
+    server,
 };
 
 const ANSWER: Duration = Duration::from_secs(5);
-const PATIENCE: Duration = Duration::from_mins(1);
-
-/// A server, and the folder that stands for the mounted Secret.
-struct Server {
-    ip: IpAddr,
-    running: Running,
-}
 
 fn hosts() -> Vec<String> {
     Names::new("oolong").hosts("tea")
@@ -68,42 +61,28 @@ fn mount(folder: &Path, bundle: &Bundle) {
     }
 }
 
-impl Server {
-    fn start(bundle: &Bundle) -> Self {
-        let [.., high, low] = std::process::id().to_be_bytes();
-        let ip = IpAddr::V4(Ipv4Addr::new(127, 212, high, low.max(1)));
-        let folder = std::env::temp_dir().join(format!("encryption-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("the folder can be made");
-        let users = render::user::users_acl(&passwords(), &ClientAccess::Open, &BTreeMap::new());
-        fs::write(folder.join("users.acl"), users).expect("the users can be written");
-        let home = folder.display();
-        let conf = format!(
-            "port 6379\nbind {ip}\ndir {home}\naclfile {home}/users.acl\nsave \"\"\n\
-             include {home}/server*.conf\n"
-        );
-        fs::write(folder.join("redis.conf"), conf).expect("the configuration can be written");
-        mount(&folder, bundle);
-        let mut command = Command::new(PROGRAM);
-        command.arg(folder.join("redis.conf")).stdout(Stdio::null());
-        let process = command.spawn().expect(MISSING);
-        Self {
-            ip,
-            running: Running { folder, process },
-        }
-    }
+/// Starts a server whose folder stands for the mounted Secret.
+fn start(bundle: &Bundle) -> Server {
+    let folder = Folder::new("encryption");
+    let users = render::user::users_acl(&passwords(), &ClientAccess::Open, &BTreeMap::new());
+    folder.write("users.acl", users);
+    mount(&folder, bundle);
+    let home = folder.display();
+    let config = format!("aclfile {home}/users.acl\nsave \"\"\ninclude {home}/server*.conf");
+    Server::start(
+        Command::new("redis-server").arg(CONFIG),
+        folder,
+        (unique_ip(), 6379),
+        &config,
+    )
+}
 
-    /// By the name that it has everywhere.
-    fn address(&self) -> SocketAddr {
-        SocketAddr::new(self.ip, 6379)
-    }
-
-    fn files(&self, bundle: &Bundle) -> Vec<(String, String)> {
-        let home = self.running.folder.display().to_string();
-        let files = bundle.files().into_iter();
-        files
-            .map(|(name, path)| (name.to_owned(), path.replace(FOLDER, &home)))
-            .collect()
-    }
+fn files(server: &Server, bundle: &Bundle) -> Vec<(String, String)> {
+    let home = server.process.folder.display().to_string();
+    let files = bundle.files().into_iter();
+    files
+        .map(|(name, path)| (name.to_owned(), path.replace(FOLDER, &home)))
+        .collect()
 }
 
 /// The operator, trusting whom `bundle` says.
@@ -121,7 +100,7 @@ async fn a_server_is_asked_by_tls_and_takes_another_authoritys_certificate_while
     let [old, new] =
         [(), ()].map(|()| Authority::new("pipeline-oolong", Timestamp::now()).expect("it is made"));
     let first = issue(&old, &[&old]);
-    let server = Server::start(&first);
+    let server = start(&first);
     let (address, known) = (server.address(), trusting(&first));
     let keys = BTreeSet::from(["tls-cert-file", "port"].map(str::to_owned));
     let begin = Instant::now();
@@ -148,13 +127,13 @@ async fn a_server_is_asked_by_tls_and_takes_another_authoritys_certificate_while
         .await
         .expect("it lets us in");
     let next = issue(&new, &[&old, &new]);
-    let files = server.files(&next);
+    let files = files(&server, &next);
     let early = node::set_together(address, &known, &files, ANSWER).await;
     assert!(
         early.is_err_and(|error| error.answer().is_some()),
         "the files are not there yet"
     );
-    mount(&server.running.folder, &next);
+    mount(&server.process.folder, &next);
     node::set_together(address, &known, &files, ANSWER)
         .await
         .expect("the server reads them");

@@ -3,6 +3,6 @@
 
 mod data;
 mod encryption;
-mod running;
+mod login;
 mod server;
 mod users;

@@ -2,13 +2,17 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
-    process::{Child, Command, Stdio},
-    sync::atomic::{AtomicU16, Ordering},
+    net::SocketAddr,
+    process::Command,
     time::{Duration, Instant},
 };
 
+use duke_testkit::{
+    Folder, Process,
+    address::{free_port, unique_ip},
+    poll::PATIENCE,
+    server::CONFIG,
+};
 use pipeline_operator::{
     api::access::ClientAccess,
     redis_client::{
@@ -19,20 +23,15 @@ use pipeline_operator::{
 };
 use redis::cmd;
 
-use crate::running::{Running, operator, passwords};
+use crate::login::{operator, passwords};
 
-pub(crate) const PROGRAM: &str = "redis-server";
-pub(crate) const MISSING: &str = "redis-server is not on PATH: run `apt-get install redis-server`";
 /// Longest wait for one answer.
 pub(crate) const ANSWER: Duration = Duration::from_secs(30);
-/// Longest wait for a condition; far beyond what is needed even on a busy machine.
-const PATIENCE: Duration = Duration::from_mins(1);
 
 /// A server with the product's users, started as the product starts it: as a replica of nothing.
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
-    pub(crate) arguments: Vec<String>,
-    pub(crate) running: Running,
+    pub(crate) process: Process,
 }
 
 /// Somebody who may write, and order what Dukes order.
@@ -46,61 +45,29 @@ fn anybody() -> Credentials {
 
 impl Server {
     pub(crate) async fn start(name: &str, persistence: &[&str]) -> Self {
-        static SERVERS: AtomicU16 = AtomicU16::new(0);
-        Command::new(PROGRAM)
-            .arg("--version")
-            .output()
-            .expect(MISSING);
-        let port = SERVERS
-            .fetch_add(1, Ordering::Relaxed)
-            .saturating_add(7_000);
-        let [.., high, low] = std::process::id().to_be_bytes();
-        let address = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 211, high, low.max(1))), port);
-        let folder =
-            std::env::temp_dir().join(format!("servers-{}-{name}-{port}", std::process::id()));
-        fs::create_dir_all(&folder).expect("the folder can be made");
-        let replica = Identity::Replica;
+        let (folder, replica) = (Folder::new(name), Identity::Replica);
         let users = render::user::users_acl(&passwords(), &ClientAccess::Open, &BTreeMap::new());
         let users = format!("{users}user anybody on >anybody ~* &* +@all\n");
-        fs::write(folder.join("users.acl"), users).expect("the users can be written");
-        let mut arguments: Vec<String> = [
-            ("port", port.to_string()),
-            ("bind", address.ip().to_string()),
-            ("dir", folder.display().to_string()),
-            ("replicaof", "127.0.0.1 1".to_owned()),
-            ("aclfile", folder.join("users.acl").display().to_string()),
-            ("masteruser", replica.key().to_owned()),
-            ("masterauth", passwords().of(replica).to_owned()),
-            ("repl-diskless-sync-delay", "0".to_owned()),
-            ("repl-ping-replica-period", "1".to_owned()),
-        ]
-        .into_iter()
-        .flat_map(|(key, value)| {
-            [
-                vec![format!("--{key}")],
-                value.split(' ').map(str::to_owned).collect(),
-            ]
-        })
-        .flatten()
-        .collect();
-        arguments.extend(persistence.iter().map(|word| (*word).to_owned()));
-        let process = spawn(&arguments);
+        let config = format!(
+            "replicaof 127.0.0.1 1\naclfile {}\nmasteruser {}\nmasterauth {}\nrepl-diskless-sync-delay 0\nrepl-ping-replica-period 1",
+            folder.write("users.acl", users).display(),
+            replica.key(),
+            passwords().of(replica)
+        );
+        let mut command = Command::new("redis-server");
+        command.arg(CONFIG).args(persistence);
+        let started =
+            duke_testkit::Server::start(&command, folder, (unique_ip(), free_port()), &config);
         let server = Self {
-            address,
-            arguments,
-            running: Running { folder, process },
+            address: started.address(),
+            process: started.process,
         };
         server.until("it answers", |report| !report.loading).await;
         server
     }
 
-    pub(crate) fn kill(&mut self) {
-        self.running.process.kill().expect("it runs");
-        self.running.process.wait().expect("it is ours");
-    }
-
     pub(crate) async fn start_again(&mut self) {
-        self.running.process = spawn(&self.arguments);
+        self.process.restart();
         self.until("it answers again", |report| !report.loading)
             .await;
     }
@@ -177,17 +144,6 @@ impl Server {
     pub(crate) async fn promote(&self, expected: &Expected) -> Result<(), Error> {
         node::promote(self.address, &operator(), expected, ANSWER).await
     }
-}
-
-fn spawn(arguments: &[String]) -> Child {
-    Command::new("setpriv")
-        .args(["--pdeathsig", "KILL", PROGRAM])
-        .args(arguments)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .expect("setpriv (Debian package util-linux) must be installed to run this test")
 }
 
 /// What a server tells the operator on a new connection, with the values of these directives.

@@ -16,7 +16,7 @@ use redis::cmd;
 use serde_json::json;
 
 use crate::{
-    running::{operator, passwords},
+    login::{operator, passwords},
     server::{ANSWER, Server},
 };
 
@@ -200,10 +200,10 @@ async fn applications_users_come_and_go_under_a_running_server() {
     assert_eq!(said(&mut worker, "SET app:1 x").await, "OK");
 
     // A server starts with the same users from its file.
-    let file = server.running.folder.join("users.acl");
+    let file = server.process.folder.join("users.acl");
     let acl = render::user::users_acl(&passwords(), &ClientAccess::Open, &users);
     fs::write(file, acl).unwrap();
-    server.kill();
+    server.process.kill();
     server.start_again().await;
     let known = server.look().await.unwrap().logins.unwrap().users;
     assert_eq!(known, held(&users));

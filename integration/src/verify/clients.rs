@@ -24,7 +24,6 @@ use crate::{debian::package, image, progress};
 mod group;
 mod language;
 mod library;
-mod member;
 mod program;
 mod protection;
 mod record;
@@ -202,7 +201,7 @@ impl Trial {
     /// Starts a client program and waits until it writes.
     async fn start(&mut self, library: Library, program: &Program) -> Result<Client> {
         self.lives += 1;
-        let log = self.group.folder.join(format!("{}.log", library.name));
+        let log = self.group.folder().join(format!("{}.log", library.name));
         let mut env = Command::new("env");
         env.envs(self.group.protection.environment());
         let sentinel = self.group.service.address.to_string();
@@ -278,7 +277,7 @@ impl Trial {
         }
         let word = if failed == 0 { "ok" } else { "FAILED" };
         if failed > 0 {
-            let folder = self.group.folder.display();
+            let folder = self.group.folder().display();
             progress::print(&format!(
                 "what clients, servers and Dukes said is in {folder}"
             ));

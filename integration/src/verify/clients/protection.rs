@@ -11,15 +11,14 @@ use std::{
 };
 
 use anyhow::{Context, Result};
+use duke_testkit::managed::{OPERATOR_PASSWORD, Options};
 use jiff::Timestamp;
 use pipeline_operator::{
-    api::{REDIS_PORT, REDIS_TLS_PORT, names::Names},
+    api::{REDIS_TLS_PORT, names::Names},
     certificate::Authority,
     redis_client::{Credentials, Tls},
 };
 
-/// What the Dukes, the operator and the replicas log in with.
-pub(super) const PASSWORD: &str = "secret";
 /// What clients log in with where they have to.
 const CLIENT_PASSWORD: &str = "greeting";
 /// The name that the certificate is made for.
@@ -77,34 +76,22 @@ impl Protection {
         })
     }
 
-    /// How a data server lets clients in: the beginning of its user `default`.
-    pub(super) fn login(&self) -> String {
-        match self.certificates {
-            None => "nopass".to_owned(),
-            Some(_) => format!(">{CLIENT_PASSWORD}"),
+    /// The settings of a group that runs this Duke.
+    pub(super) fn options(&self, duke: PathBuf) -> Options {
+        let mut options = Options::new(duke);
+        if let Some(folder) = &self.certificates {
+            let file = folder.join("duke.conf");
+            let file = file.display();
+            let server =
+                format!("port 0\ntls-port {REDIS_TLS_PORT}\ntls-replication yes\ninclude {file}\n");
+            let duke = format!(
+                "duke tls {file} {REDIS_TLS_PORT}\nsentinel encryption mymaster required\n"
+            );
+            options.client_password = Some(CLIENT_PASSWORD);
+            options.server_config.push_str(&server);
+            options.duke_config.push_str(&duke);
         }
-    }
-
-    /// Where a data server listens, and what it shows there.
-    pub(super) fn server_conf(&self) -> String {
-        let Some(folder) = &self.certificates else {
-            return format!("port {REDIS_PORT}\n");
-        };
-        format!(
-            "port 0\ntls-port {REDIS_TLS_PORT}\ntls-replication yes\ninclude {}\n",
-            folder.join("duke.conf").display()
-        )
-    }
-
-    /// What a Duke is told of it.
-    pub(super) fn duke_conf(&self) -> String {
-        let Some(folder) = &self.certificates else {
-            return String::new();
-        };
-        format!(
-            "duke tls {} {REDIS_TLS_PORT}\nsentinel encryption mymaster required\n",
-            folder.join("duke.conf").display()
-        )
+        options
     }
 
     /// What a client program is told of it.
@@ -123,7 +110,7 @@ impl Protection {
 fn operator(tls: Option<Tls>) -> Credentials {
     Credentials {
         user: "operator".to_owned(),
-        password: PASSWORD.to_owned(),
+        password: OPERATOR_PASSWORD.to_owned(),
         tls,
         ..Credentials::default()
     }
