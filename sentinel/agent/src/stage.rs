@@ -2,8 +2,6 @@
 
 mod cable;
 mod electorate;
-pub(crate) mod hello;
-mod responder;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -15,13 +13,13 @@ use std::time::Duration;
 use std::{fs, io};
 
 use duke_resp::{Bytes, BytesMut, Frame, Protocol, RequestDecoder, RequestLimit, encode};
+use duke_testkit::responder::Responder;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 pub(crate) use self::cable::{Cable, dial};
 pub(crate) use self::electorate::Electorate;
-use self::responder::Responder;
 use crate::settings;
 
 /// One end of a connection in memory.

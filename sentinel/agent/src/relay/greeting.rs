@@ -136,8 +136,9 @@ fn read(said: &[u8]) -> First {
 
 #[cfg(test)]
 mod tests {
+    use duke_testkit::hello::hello;
+
     use super::*;
-    use crate::stage::hello::hello;
 
     #[test]
     fn the_groups_own_are_told_by_their_login() {

@@ -3,11 +3,10 @@
 use std::fs;
 use std::net::Ipv4Addr;
 
-use self::authority::{Authority, NAME};
-use super::*;
+use duke_testkit::Folder;
+use duke_testkit::authority::{Authority, NAME};
 
-#[path = "../../../tests/secure/authority.rs"]
-mod authority;
+use super::*;
 
 /// Whether a Duke believes one that has the same files.
 async fn believes(tls: &Tls) -> bool {
@@ -28,17 +27,10 @@ async fn believes(tls: &Tls) -> bool {
 
 #[tokio::test]
 async fn who_has_none_of_the_names_in_the_file_is_not_believed() {
-    let folder = std::env::temp_dir().join(format!("duke-names-{}", std::process::id()));
+    let folder = Folder::new("names");
     let own = Authority::new(&folder);
-    let identity = own.identity("everybody");
-    let file = folder.join("duke.conf");
-    let directives = format!(
-        "tls-cert-file {}\ntls-key-file {}\ntls-ca-cert-file {}\ntls-auth-clients no\n",
-        identity.certificate.display(),
-        identity.key.display(),
-        own.certificate().display()
-    );
-    fs::write(&file, directives).unwrap();
+    let directives = own.directives(&own.identity("everybody")) + "tls-auth-clients no\n";
+    let file = folder.write("duke.conf", directives);
     let names = file.with_extension("names");
     let source = Source::Own { file, port: 1 };
     let (tls, _watch) = Watch::start(source.clone()).unwrap();
@@ -60,5 +52,4 @@ async fn who_has_none_of_the_names_in_the_file_is_not_believed() {
         assert!(error.contains("host names"), "{error}");
         assert!(believes(&tls).await, "what is wrong changes nothing");
     }
-    fs::remove_dir_all(folder).unwrap();
 }
