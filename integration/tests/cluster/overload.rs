@@ -1,4 +1,5 @@
-//! Applications that exhaust or block a server.
+//! Applications that exhaust or block a server, and routine mistakes with a Pipeline's objects.
 
+mod applications;
 mod busy_master;
 mod memory;
