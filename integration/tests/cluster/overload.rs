@@ -2,4 +2,5 @@
 
 mod applications;
 mod busy_master;
+mod gitops;
 mod memory;
