@@ -6,6 +6,7 @@ use clap::CommandFactory as _;
 use duke_core::{Engine, Secrets, Time, settings};
 use jiff::Timestamp;
 use kube::ResourceExt as _;
+use pipeline_mover_api::Cause;
 use pipeline_operator::{
     api::{
         PipelineStatus, VERSION,
@@ -26,48 +27,99 @@ use pipeline_operator::{
 use serde_json::{Value, json};
 
 use crate::{
-    RELEASES, examples, read, resolved,
+    RELEASES, agent, examples, plugin_output, read, resolved,
     surface::{Surface, fields, items, word},
 };
 
 /// The released condition reasons. Extend this list and the next before recording a release.
 const REASONS: &[Reason] = &[
+    Reason::AboveRequest,
     Reason::Accepted,
+    Reason::AddressPending,
+    Reason::ArchiveLagging,
     Reason::AsWanted,
+    Reason::AwaitingBackup,
+    Reason::BackupFailed,
+    Reason::BackupOverdue,
     Reason::Blocked,
     Reason::CertificateUnusable,
+    Reason::ConnectionsExhausted,
     Reason::Contested,
     Reason::CredentialsRefused,
+    Reason::DataSetAside,
     Reason::DirectiveRefused,
     Reason::Disagreement,
+    Reason::DiskFull,
+    Reason::Diverged,
+    Reason::ExistingData,
+    Reason::ExpandingVolumes,
     Reason::FailingOver,
     Reason::ForeignObject,
+    Reason::Hibernated,
+    Reason::Hibernating,
+    Reason::IncompatibleImage,
     Reason::InvalidSpec,
     Reason::MasterUnreachable,
+    Reason::MemoryFull,
+    Reason::MemoryLimitTooLow,
+    Reason::MixedVersions,
     Reason::NeedsDecision,
+    Reason::NoHeadroom,
     Reason::NoMajority,
     Reason::NoMaster,
+    Reason::NoMaxMemory,
     Reason::NoMemory,
     Reason::NodeCrowded,
     Reason::NotYet,
+    Reason::OomKilled,
     Reason::PasswordOverwritten,
     Reason::PasswordUnusable,
+    Reason::Paused,
     Reason::PodsStarting,
     Reason::PodsStuck,
+    Reason::Promoting,
+    Reason::PruneFailed,
     Reason::PutBack,
+    Reason::ReadOnly,
+    Reason::Resizing,
     Reason::RestartNeeded,
     Reason::RestartPending,
+    Reason::Restoring,
     Reason::RollingUpdate,
     Reason::Scaling,
     Reason::SecretChanged,
     Reason::SecretLost,
     Reason::SeededWithLess,
     Reason::Seeding,
+    Reason::SingleNode,
+    Reason::SingleZone,
+    Reason::SourceChanged,
+    Reason::SourceUnavailable,
+    Reason::SourceWarning,
+    Reason::SwitchoverRequired,
+    Reason::SyncFailing,
     Reason::Syncing,
     Reason::TooFewReplicas,
     Reason::Unobserved,
+    Reason::UnsupportedImage,
     Reason::UpdateAvailable,
     Reason::UserRefused,
+    Reason::Mover(Cause::BackupNotFound),
+    Reason::Mover(Cause::BucketNotFound),
+    Reason::Mover(Cause::Interrupted),
+    Reason::Mover(Cause::InvalidConfiguration),
+    Reason::Mover(Cause::LoadFailed),
+    Reason::Mover(Cause::NoReplica),
+    Reason::Mover(Cause::ObjectDamaged),
+    Reason::Mover(Cause::ServerUnavailable),
+    Reason::Mover(Cause::StoreAccessDenied),
+    Reason::Mover(Cause::StoreFull),
+    Reason::Mover(Cause::StoreOwnedByOther),
+    Reason::Mover(Cause::StoreUnavailable),
+    Reason::Mover(Cause::TargetNotRecoverable),
+    Reason::Mover(Cause::Unknown),
+    Reason::Mover(Cause::UnsupportedFormat),
+    Reason::Mover(Cause::VerificationFailed),
 ];
 
 /// The released label keys, role values and annotation keys.
@@ -76,6 +128,9 @@ const LABELS: &[&str] = &[
     label::CANDIDATE,
     label::CLOSED_BECAUSE,
     label::COMPONENT,
+    label::DEFAULT_IMAGE,
+    label::EXTERNAL,
+    label::EXTERNAL_HOST,
     label::FILES_REQUESTED,
     label::HASH,
     label::LIVE_DIRECTIVES,
@@ -98,6 +153,9 @@ pub(crate) fn surface() -> Surface {
     add_crd(&mut surface);
     add_objects(&mut surface);
     add_template_hashes(&mut surface);
+    add_resolved_defaults(&mut surface);
+    agent::add_command_line(&mut surface);
+    plugin_output::add(&mut surface);
     surface.add("labels and annotations", LABELS);
     surface.add("conditions", condition_types());
     surface.add("condition reasons", REASONS.iter().map(|it| it.as_str()));
@@ -107,7 +165,28 @@ pub(crate) fn surface() -> Surface {
     surface.add_command("command kubectl pipeline", &plugin::Arguments::command());
     let chart = serde_json::from_str(&read("charts/pipelineoperator/values.schema.json"));
     surface.add_schema("chart values", &chart.expect("the schema is JSON"));
+    let values = serde_saphyr::from_str(&read("charts/pipelineoperator/values.yaml"));
+    for (name, value) in fields(&values.expect("the values are YAML")) {
+        surface.add_values("chart defaults", name, value);
+    }
     surface
+}
+
+/// Adds the defaults that the operator applies, which the CRD does not show.
+fn add_resolved_defaults(surface: &mut Surface) {
+    for (name, spec) in [
+        ("an empty spec", json!({})),
+        ("two data pods", json!({ "pipeline": { "replicas": 2 } })),
+    ] {
+        let pipeline = resolved(&json!({ "metadata": { "name": "demo" }, "spec": spec }));
+        let (data, duke) = (&pipeline.data, &pipeline.duke);
+        let defaults = json!({
+            "binding": pipeline.binding, "discovery": pipeline.discovery, "durability": pipeline.durability,
+            "pipeline": { "budget": data.has_budget, "gracePeriod": data.grace_period, "pullPolicy": data.container.pull_policy },
+            "duke": { "budget": duke.has_budget, "quorum": duke.quorum, "settings": duke.settings },
+        });
+        surface.add_values(&format!("defaults for {name}"), "spec", &defaults);
+    }
 }
 
 /// The served version of the CRD.
@@ -215,7 +294,7 @@ fn add_template_hashes(surface: &mut Surface) {
 
 fn condition_types() -> impl Iterator<Item = &'static str> {
     let all = ConditionType::ALL.into_iter();
-    all.chain([ConditionType::DataLost])
+    all.chain([ConditionType::DataLost, ConditionType::SwitchingOver])
         .map(ConditionType::as_str)
 }
 
@@ -229,6 +308,7 @@ fn status(phase: &str, (kind, holds, reason): (&str, &str, Reason)) -> PipelineS
             "to": pod, "epoch": 2, "kind": "Outage", "time": time, "timings": { "election": 5, "selection": 2, "promotion": 3 },
         }],
         "nodes": [{ "pod": pod, "lagBytes": 0, "revision": "" }],
+        "backup": { "store": "", "backups": [{ "id": "", "time": time, "sizeBytes": 1 }] },
     });
     serde_json::from_value(status).expect("the status loads")
 }
@@ -256,11 +336,25 @@ fn event_reasons() -> impl Iterator<Item = String> {
         Reason::NoMaster,
         Reason::TooFewReplicas,
     ];
+    for phase in ["Hibernating", "Hibernated"] {
+        let stopping = status(phase, ("Ready", "False", Reason::Hibernating));
+        events.extend(event::of_change(&PipelineStatus::default(), &stopping));
+    }
+    let of_backups = [
+        Reason::ArchiveLagging,
+        Reason::BackupFailed,
+        Reason::BackupOverdue,
+        Reason::PruneFailed,
+    ];
     for kind in condition_types() {
-        let is_master = kind == ConditionType::MasterAvailable.as_str();
+        let reasons: &[Reason] = match kind {
+            "MasterAvailable" => &masterless,
+            "Archiving" | "BackedUp" => &of_backups,
+            _ => REASONS,
+        };
         let healthy = status("Ready", (kind, "True", Reason::AsWanted));
         events.extend(event::of_change(&PipelineStatus::default(), &healthy));
-        for reason in if is_master { &masterless } else { REASONS } {
+        for reason in reasons {
             let mut failing = status("Degraded", (kind, "False", *reason));
             failing.master = None;
             events.extend(event::of_change(&healthy, &failing));
@@ -281,6 +375,8 @@ pub(crate) fn metrics() -> String {
     operator.announced(Duration::ZERO);
     let figures = Figures {
         certificate_expiry: Some(Timestamp::UNIX_EPOCH),
+        archive_lag_millis: Some(0),
+        standby_lag_millis: Some(0),
         ..Figures::default()
     };
     let status = status("Ready", ("Ready", "True", Reason::AsWanted));

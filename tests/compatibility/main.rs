@@ -5,11 +5,16 @@
 //! | File | Content |
 //! |---|---|
 //! | `surface.txt` | Public names; see [`surface`] for the format |
+//! | `rust.txt` | Public Rust items, in the same format; see [`rust`] |
+//! | `program.rs` | A program that uses its libraries |
 //! | `examples.yaml` | The Pipelines in its `example/` folder |
 //! | `stored.json` | A Pipeline and its Secrets, read after a failover from a test cluster; the keys protect nothing |
 //!
-//! This test writes the current surface to `target/tmp/surface.txt`. To record a release, copy that file to a new folder,
-//! add the other two, and extend [`RELEASES`].
+//! `accepted.txt` lists the differences that are allowed, each by name. The tests named `released` in `sentinel/tests` and
+//! `src/mover/tests/backup` cover Duke's command line, and the mover's command line and store.
+//!
+//! With `--include-ignored`, this test writes the current `surface.txt` and `rust.txt` to `target/tmp`. To record a release,
+//! copy them to a new folder, add the other files, and extend [`RELEASES`] and [`programs`].
 
 use std::{fs, path::Path};
 
@@ -21,11 +26,15 @@ use serde_json::Value;
 
 use self::surface::Surface;
 
+mod agent;
 mod current;
+mod plugin_output;
+mod programs;
+mod rust;
 mod stored;
 mod surface;
 
-const RELEASES: [&str; 2] = ["33a9d1b", "a6b0c5f1"];
+const RELEASES: [&str; 3] = ["33a9d1b", "a6b0c5f1", "85a70445"];
 
 fn read(file: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
@@ -67,19 +76,53 @@ fn lost_fields(written: &Value) -> Vec<String> {
     compare("", written, &serde_json::json!(read))
 }
 
-#[test]
-fn nothing_released_is_removed() {
-    let current = current::surface();
-    let copy = Path::new(env!("CARGO_TARGET_TMPDIR")).join("surface.txt");
-    fs::write(copy, current.to_string()).unwrap();
-    for release in RELEASES {
-        let breaks = current.breaks(&Surface::parse(&recorded(release, "surface.txt")));
+/// Compares `current` with the record `file` of each release, and saves it as that file in `target/tmp`.
+#[track_caller]
+fn assert_compatible(current: &Surface, file: &str, releases: &[&str], remedy: &str) {
+    let copy = Path::new(env!("CARGO_TARGET_TMPDIR")).join(file);
+    fs::write(copy, current.to_string()).expect("the copy is written");
+    let accepted = read("tests/compatibility/accepted.txt");
+    for release in releases {
+        let mut breaks = current.breaks(&Surface::parse(&recorded(release, file)));
+        breaks.retain(|found| !accepted.lines().any(|line| accepts(line, found)));
         assert!(
             breaks.is_empty(),
-            "incompatible with release {release}; keep the old name and add the new one:\n{}",
+            "incompatible with release {release}; {remedy}:\n{}",
             breaks.join("\n")
         );
     }
+}
+
+/// Whether a line of `accepted.txt` names this break. It may omit the start of a Rust path, since an item can have several.
+fn accepts(line: &str, found: &str) -> bool {
+    found
+        .strip_suffix(line)
+        .is_some_and(|start| start.is_empty() || start.ends_with("::"))
+}
+
+#[test]
+fn nothing_released_is_removed() {
+    let remedy = "keep the old name or value and add the new one. If a changed rule accepts all that it did before, \
+        copy its lines to tests/compatibility/accepted.txt";
+    assert_compatible(&current::surface(), "surface.txt", &RELEASES, remedy);
+}
+
+#[test]
+fn an_accepted_break_covers_only_what_it_names() {
+    let line = "Phase now requires Paused";
+    assert!(accepts(
+        line,
+        "full match of operator::api::Phase now requires Paused"
+    ));
+    assert!(!accepts(
+        line,
+        "full match of operator::api::PodPhase now requires Paused"
+    ));
+    assert!(!accepts(
+        line,
+        "full match of operator::api::Phase now requires PausedLong"
+    ));
+    assert!(!accepts("", "operator::api::Phase was removed"));
 }
 
 #[test]

@@ -14,7 +14,10 @@ use pipeline_operator::{
 };
 use serde_json::Value;
 
-use crate::{RELEASES, lost_fields, recorded, resolved};
+use crate::{lost_fields, recorded, resolved};
+
+/// The releases that have a `stored.json`.
+const RELEASES: [&str; 2] = ["33a9d1b", "a6b0c5f1"];
 
 fn stored(release: &str, name: &str) -> Value {
     let objects = serde_json::from_str::<Vec<Value>>(&recorded(release, "stored.json"));

@@ -1,7 +1,7 @@
 //! A set of public names, and the comparison of two such sets.
 //!
 //! The text form has one line for each subject, `subject: word word`. Words may be added but not removed. The opposite holds
-//! for a word that ends in `!`, which marks a field or an argument as required.
+//! for a word that ends in `!`, which marks a field or an argument as required. Limits and CEL rules may be added only for new fields.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,6 +10,19 @@ use std::{
 
 use clap::Command;
 use serde_json::Value;
+
+/// The keywords of a JSON schema that refuse values.
+const LIMITS: [&str; 9] = [
+    "maxItems",
+    "maxLength",
+    "maxProperties",
+    "maximum",
+    "minItems",
+    "minLength",
+    "minProperties",
+    "minimum",
+    "pattern",
+];
 
 #[derive(Debug, Default)]
 pub(crate) struct Surface(BTreeMap<String, BTreeSet<String>>);
@@ -33,7 +46,10 @@ impl Surface {
     pub(crate) fn parse(text: &str) -> Self {
         let mut surface = Self::default();
         for line in text.lines().filter(|line| !line.starts_with('#')) {
-            let (subject, words) = line.split_once(':').expect("a line has a subject");
+            let parts = line
+                .split_once(": ")
+                .or_else(|| Some((line.strip_suffix(':')?, "")));
+            let (subject, words) = parts.expect("a line has a subject");
             surface.add(subject, words.split_whitespace());
         }
         surface
@@ -44,9 +60,13 @@ impl Surface {
         known.extend(words.into_iter().map(|it| it.as_ref().replace(' ', "_")));
     }
 
-    /// Adds the fields of a JSON schema as `name:type`, `name=EnumValue` and `name!`.
+    /// Adds the fields of a JSON schema as `name:type`, `name=EnumValue` and `name!`, with their defaults and limits.
     pub(crate) fn add_schema(&mut self, path: &str, schema: &Value) {
+        self.add_limits(path, schema);
         for (name, field) in fields(&schema["properties"]) {
+            if let Some(default) = field.get("default") {
+                self.add_values(&format!("{path} defaults"), name, default);
+            }
             self.add_field(path, name, field);
         }
         for name in items(&schema["required"]) {
@@ -57,6 +77,7 @@ impl Surface {
     fn add_field(&mut self, path: &str, name: &str, field: &Value) {
         for (key, suffix) in [("items", "[]"), ("additionalProperties", "{}")] {
             if field[key].is_object() {
+                self.add_limits(&format!("{path}.{name}"), field);
                 return self.add_field(path, &format!("{name}{suffix}"), &field[key]);
             }
         }
@@ -65,6 +86,49 @@ impl Surface {
         let values = items(&field["enum"]).filter_map(Value::as_str);
         self.add(path, values.map(|value| format!("{name}={value}")));
         self.add_schema(&format!("{path}.{name}"), field);
+    }
+
+    fn add_limits(&mut self, path: &str, schema: &Value) {
+        let limits = LIMITS
+            .iter()
+            .filter_map(|key| Some(format!("{key}={}", word(schema.get(key)?))));
+        let rules = items(&schema["x-kubernetes-validations"]).filter_map(|it| it["rule"].as_str());
+        let rules = rules.map(|rule| format!("rule={}", rule.replace(char::is_whitespace, "")));
+        for limit in limits.chain(rules) {
+            self.add(&format!("{path} limits"), [limit]);
+        }
+    }
+
+    /// Adds a value as `name=value`. Each field of an object is a word of its own, so that the object may gain fields.
+    pub(crate) fn add_values(&mut self, subject: &str, name: &str, value: &Value) {
+        let shown = if value.is_object() {
+            "{}".to_owned()
+        } else {
+            word(value)
+        };
+        self.add(subject, [format!("{name}={shown}")]);
+        for (key, inner) in fields(value) {
+            self.add_values(subject, &format!("{name}.{key}"), inner);
+        }
+    }
+
+    /// Adds the shape of a JSON document as `.path:type`.
+    pub(crate) fn add_shape(&mut self, subject: &str, path: &str, value: &Value) {
+        let kind = match value {
+            Value::Null => return,
+            Value::Bool(_) => "boolean",
+            Value::Number(_) => "number",
+            Value::String(_) => "string",
+            Value::Array(_) => "array",
+            Value::Object(_) => "object",
+        };
+        self.add(subject, [format!("{path}:{kind}")]);
+        for (key, inner) in fields(value) {
+            self.add_shape(subject, &format!("{path}.{key}"), inner);
+        }
+        for inner in items(value) {
+            self.add_shape(subject, &format!("{path}[]"), inner);
+        }
     }
 
     /// Adds the series of a Prometheus page with their label names.
@@ -76,7 +140,7 @@ impl Surface {
         }
     }
 
-    /// Adds a command line: flags, environment variables, positional arguments and subcommands.
+    /// Adds a command line: flags, environment variables, defaults, positional arguments and subcommands.
     pub(crate) fn add_command(&mut self, path: &str, command: &Command) {
         let mut words = Vec::new();
         let positional = command.get_positionals().zip(1..);
@@ -94,6 +158,13 @@ impl Surface {
             if argument.get_action().takes_values() {
                 let values = argument.get_possible_values().into_iter();
                 words.extend(values.map(|value| format!("{name}={}", value.get_name())));
+                // Each release has its own default images.
+                if !argument.get_id().as_str().ends_with("_image") {
+                    let defaults = argument.get_default_values().iter();
+                    words.extend(
+                        defaults.map(|value| format!("{name}(default={})", value.display())),
+                    );
+                }
             }
             words.extend(argument.is_required_set().then(|| format!("{name}!")));
             words.push(name);
@@ -119,7 +190,54 @@ impl Surface {
             let required = now.difference(before).filter_map(|it| it.strip_suffix('!'));
             breaks.extend(required.map(|word| format!("{subject} now requires {word}")));
         }
+        breaks.extend(self.new_limits(released));
         breaks
+    }
+
+    /// The limits and rules that were added to released fields, except for rules that name a new field or value.
+    fn new_limits(&self, released: &Self) -> Vec<String> {
+        if !released.0.keys().any(|it| it.ends_with(" limits")) {
+            // That release was recorded without limits.
+            return Vec::new();
+        }
+        let added = |subject: &str| {
+            let before = released.0.get(subject);
+            let now = self.0.get(subject).into_iter().flatten();
+            now.filter(|word| before.is_none_or(|it| !it.contains(*word)))
+                .collect::<Vec<_>>()
+        };
+        let objects = released
+            .0
+            .keys()
+            .filter(|it| it.starts_with("Pipeline") && !it.contains(' '));
+        let new_names: BTreeSet<&str> = objects
+            .flat_map(|subject| added(subject))
+            .filter_map(|word| word.rsplit('=').next()?.split([':', '[', '{']).next())
+            .collect();
+        let mut breaks = Vec::new();
+        for subject in self.0.keys() {
+            if subject
+                .strip_suffix(" limits")
+                .is_some_and(|path| released.has_field(path))
+            {
+                let names_nothing_new = |limit: &&String| {
+                    let mut names = limit.split(|it: char| !it.is_alphanumeric());
+                    !names.any(|name| new_names.contains(name))
+                };
+                let limits = added(subject).into_iter().filter(names_nothing_new);
+                breaks.extend(limits.map(|limit| format!("{subject} gained {limit}")));
+            }
+        }
+        breaks
+    }
+
+    fn has_field(&self, path: &str) -> bool {
+        let Some((parent, name)) = path.rsplit_once('.') else {
+            return self.0.contains_key(path);
+        };
+        let words = self.0.get(parent).into_iter().flatten();
+        let mut rests = words.filter_map(|word| word.strip_prefix(name));
+        rests.any(|rest| rest.starts_with([':', '[', '{']))
     }
 }
 
@@ -181,6 +299,68 @@ mod tests {
             "Pipeline.spec.duke lost image:string",
         ];
         assert_eq!(narrowed, expected);
+    }
+
+    /// Compares an edited `spec.duke` with today's.
+    fn breaks_with_duke(edit: impl FnOnce(&mut Value)) -> Vec<String> {
+        let mut schema = current::crd_version()["schema"]["openAPIV3Schema"].take();
+        let (mut before, mut after) = (Surface::default(), Surface::default());
+        before.add_schema("Pipeline", &schema);
+        edit(&mut schema["properties"]["spec"]["properties"]["duke"]);
+        after.add_schema("Pipeline", &schema);
+        after.breaks(&Surface::parse(&before.to_string()))
+    }
+
+    fn add_rule(schema: &mut Value, rule: &str) {
+        let rules = schema["x-kubernetes-validations"].as_array_mut();
+        rules.unwrap().push(json!({ "rule": rule }));
+    }
+
+    #[test]
+    fn a_new_field_may_have_defaults_limits_and_rules() {
+        let breaks = breaks_with_duke(|duke| {
+            duke["properties"]["extra"] = json!({ "type": "integer", "default": 1, "maximum": 5 });
+            duke["default"]["extra"] = json!(1);
+            add_rule(duke, "!has(self.extra) || self.extra <= self.replicas");
+        });
+        assert_eq!(breaks, [""; 0]);
+    }
+
+    #[test]
+    fn a_released_field_keeps_its_default_limits_and_rules() {
+        let breaks = breaks_with_duke(|duke| {
+            duke["properties"]["replicas"]["default"] = json!(5);
+            duke["properties"]["replicas"]["x-kubernetes-validations"] =
+                json!([{ "rule": "self >= 3" }]);
+            duke["properties"]["quorum"]["maximum"] = json!(7);
+            add_rule(duke, "has(self.quorum)");
+        });
+        let expected = [
+            "Pipeline.spec.duke defaults lost replicas=3",
+            "Pipeline.spec.duke.replicas limits lost rule=self>=1&&self<=9&&self!=2",
+            "Pipeline.spec.duke limits gained rule=has(self.quorum)",
+            "Pipeline.spec.duke.quorum limits gained maximum=7",
+            "Pipeline.spec.duke.replicas limits gained rule=self>=3",
+        ];
+        assert_eq!(breaks, expected);
+    }
+
+    #[test]
+    fn a_json_field_may_be_added_but_not_removed_or_retyped() {
+        let shape = |value: Value| {
+            let mut surface = Surface::default();
+            surface.add_shape("output", "", &value);
+            surface
+        };
+        let released = shape(json!({ "pods": [{ "name": "a", "ready": true }] }));
+        let extended = shape(json!({ "pods": [{ "name": "b", "ready": false, "zone": "c" }] }));
+        assert_eq!(extended.breaks(&released), [""; 0]);
+        let changed = shape(json!({ "pods": [{ "ready": "yes" }] }));
+        let expected = [
+            "output lost .pods[].name:string",
+            "output lost .pods[].ready:boolean",
+        ];
+        assert_eq!(changed.breaks(&released), expected);
     }
 
     #[test]

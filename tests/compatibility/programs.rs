@@ -1,0 +1,8 @@
+//! For each release, a program that uses its libraries from outside. Each must still compile and pass.
+
+#[path = "releases/33a9d1b/program.rs"]
+mod first;
+#[path = "releases/a6b0c5f1/program.rs"]
+mod second;
+#[path = "releases/85a70445/program.rs"]
+mod third;
