@@ -37,6 +37,13 @@ pub const SECOND: Release = Release {
     programs: &["pipeline-operator", "duke", "duke-agent"],
 };
 
+/// The third release, and the first with backups.
+pub const THIRD: Release = Release {
+    commit: "85a70445146af59986f7247970eb9b6667ca364e",
+    version: "0.1.0",
+    programs: &["pipeline-operator", "pipeline-mover", "duke", "duke-agent"],
+};
+
 /// Runs rustc for the release's own crates. `RUSTFLAGS` would also rebuild every dependency.
 ///
 /// Cargo hashes the wrapper's path into the file names of these crates, so they never replace those of the working tree.

@@ -21,6 +21,8 @@ use crate::{
     },
 };
 
+mod archive;
+
 const FILL: &str = "for i = 1, ARGV[1] do redis.call('SET', 'kept:' .. i, i) end return 'OK'";
 const COUNT: &str = "local n = 0 for i = 1, ARGV[1] do if redis.call('GET', 'kept:' .. i) == tostring(i) then n = n + 1 end end return n";
 
@@ -40,8 +42,8 @@ async fn from_a6b0c5f1_with_password_and_tls() -> Result<()> {
     upgrade_from(SECOND, &spec, "pipeline-demo").await
 }
 
-/// `service` is a Service that leads to the master in that release.
-async fn upgrade_from(release: Release, spec: &Value, service: &str) -> Result<()> {
+/// Replaces the cluster's operator with that of `release`, and runs `test`, which upgrades it.
+async fn under_release(release: Release, test: impl AsyncFnOnce(&Bed) -> Result<()>) -> Result<()> {
     let bed = Bed::alone().await?;
     bed.cluster().load_images(&[release.image().await?]).await?;
     Box::pin(bed.without_operator(async |bed| {
@@ -49,6 +51,14 @@ async fn upgrade_from(release: Release, spec: &Value, service: &str) -> Result<(
         apply.args(["apply", "--server-side", "-f", "-"]);
         process::feed(&mut apply, &release.manifest().await?).await?;
         bed.operator_leads().await?;
+        test(bed).await
+    }))
+    .await
+}
+
+/// `service` is a Service that leads to the master in that release.
+async fn upgrade_from(release: Release, spec: &Value, service: &str) -> Result<()> {
+    Box::pin(under_release(release, async |bed| {
         let group = Group::begin(bed, "released", spec).await?;
         let test = Upgrade::fill(&group, spec.get("auth").is_some()).await?;
         progress::step("failover before the upgrade", test.fail_over()).await?;
