@@ -1,8 +1,7 @@
-//! `cargo testbed bench`: how fast it is on a real cluster, stock Sentinel beside ours in one run.
+//! `cargo testbed bench`: how fast the operator is on a real cluster.
 //!
-//! Measures three things: a new Pipeline until it is Ready, beside as many bare pods; the time without writes after the master's
-//! process is killed, with stock Sentinel in pods of the same images on the same nodes, turn by turn;
-//! and how long after Duke's `+switch-master` the new master stands in labels, slices and status. Besides, what agents take at rest.
+//! Measures the time until a new Pipeline is Ready, compared with as many bare pods; how long after `+switch-master` the labels,
+//! slices and status name the new master; and what agents use at rest. [`load`] compares write gaps with Redis Sentinel's.
 //! Prints tables, which `cargo verify --record` keeps in `docs/measurements.md`.
 
 pub mod fleet;
@@ -36,8 +35,6 @@ use crate::{
 
 /// How long a group may take to become Ready, or whole again.
 const PATIENCE: Duration = Duration::from_mins(2);
-/// The namespaces of the groups that lose their masters.
-const NAMESPACES: [&str; 2] = ["bench-duke", "bench-stock"];
 
 /// How much is measured, and of what.
 #[derive(Debug, Clone, Args)]
@@ -45,7 +42,7 @@ pub struct Plan {
     /// How many Pipelines are created, one after the other.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
-    /// How often the master of either group is killed.
+    /// How often the master is killed.
     #[arg(long, default_value_t = 20)]
     kills: usize,
     /// Freeze masters instead of killing them. Nothing is started anew meanwhile, so that of two versions is compared how
@@ -66,8 +63,7 @@ pub struct Plan {
 /// Brings the cluster `name` up, measures, and prints a table.
 ///
 /// # Errors
-/// When something does not come about at all; a group of stock Sentinel that does not recover is a
-/// finding, not an error.
+/// When a Pipeline does not become Ready, or does not recover.
 pub async fn run(name: &str, plan: &Plan) -> Result<()> {
     let cluster = Cluster::up(&Settings::new(name)?).await?;
     if let Some(commit) = &plan.before {
@@ -147,20 +143,11 @@ async fn creation(cluster: &Cluster, storage: Option<&Value>) -> Result<[Duratio
 struct Findings {
     /// Without volumes, and with them; each of Pipelines, and of bare pods.
     created: [[Sample; 2]; 2],
-    duke: Outages,
-    stock: Outages,
+    /// The write gap of each failover, for comparing commits with `--before`.
+    gaps: Sample,
     record: Recorded,
     /// What agents took before the last series of kills, as lines of a table.
     agents: Vec<String>,
-}
-
-/// The outages of one kind of group.
-struct Outages {
-    gaps: Sample,
-    lost: u64,
-    acknowledged: u64,
-    failovers: usize,
-    stuck: usize,
 }
 
 /// From the first `+switch-master` on any Duke until the new master is to be seen.
@@ -168,39 +155,6 @@ struct Recorded {
     label: Sample,
     slice: Sample,
     status: Sample,
-}
-
-impl Outages {
-    fn new(name: &str) -> Self {
-        Self {
-            gaps: Sample::new(name),
-            lost: 0,
-            acknowledged: 0,
-            failovers: 0,
-            stuck: 0,
-        }
-    }
-
-    fn add(&mut self, report: &Report) -> Result<()> {
-        let [from, to] = &report.masters;
-        self.gaps.add(Duration::from_millis(report.gap_ms))?;
-        self.lost = self.lost.saturating_add(report.lost);
-        self.acknowledged = self.acknowledged.saturating_add(report.acknowledged);
-        self.failovers = self.failovers.saturating_add(usize::from(from != to));
-        Ok(())
-    }
-
-    /// Prints its line of the table of losses.
-    fn print(&self, name: &str) {
-        progress::print(&format!(
-            "| {name} | {} of {} | {} of {} | {} |",
-            self.failovers,
-            self.gaps.count(),
-            self.lost,
-            self.acknowledged,
-            self.stuck
-        ));
-    }
 }
 
 impl Findings {
@@ -215,8 +169,7 @@ impl Findings {
                 ]
                 .map(Sample::new),
             ],
-            duke: Outages::new(&format!("{strike} of the master → next write, Duke")),
-            stock: Outages::new("the same, stock Sentinel at down-after 1 s"),
+            gaps: Sample::new(&format!("{strike} of the master → next write")),
             record: Recorded {
                 label: Sample::new("+switch-master → label"),
                 slice: Sample::new("+switch-master → slice"),
@@ -232,13 +185,7 @@ impl Findings {
         for sample in [&self.record.label, &self.record.slice, &self.record.status] {
             sample.print();
         }
-        self.duke.gaps.print();
-        self.stock.gaps.print();
-        progress::print(
-            "\n| | blows that moved the master | acknowledged writes lost | groups that needed help |\n|---|---|---|---|",
-        );
-        self.duke.print("Duke");
-        self.stock.print("stock");
+        self.gaps.print();
         progress::print(footprint::HEAD);
         for agent in &self.agents {
             progress::print(agent);
@@ -246,62 +193,38 @@ impl Findings {
     }
 }
 
-/// Strikes the master's process of ours and of stock's group in turn.
+/// Kills or freezes the master repeatedly, and times how the operator records each failover.
 async fn kills(cluster: &Cluster, plan: &Plan, found: &mut Findings) -> Result<()> {
-    let Plan {
-        kills: rounds,
-        freeze,
-        ..
-    } = *plan;
-    let [ours, stock] = NAMESPACES;
-    let duke = Group::duke(Scene::open(cluster, ours).await?).await?;
-    let mut rival = Group::stock(Scene::open(cluster, stock).await?).await?;
-    let master = duke.settled(PATIENCE).await?;
-    found.agents = footprint::of_agents(cluster, &duke.scene, &master).await?;
-    for round in 1..=rounds {
-        let master = duke.settled(PATIENCE).await?;
-        let recorder = Recorder::start(cluster, &duke.scene).await?;
-        let report = outage(cluster, &duke, &master, freeze).await?;
-        found.duke.add(&report)?;
-        let after = duke.settled(PATIENCE).await?;
-        let seen = recorder.finish(&after)?;
+    let scene = Scene::open(cluster, "bench-duke").await?;
+    scene.pipeline("demo", json!({})).await?;
+    let mut master = scene.settled("demo", 3, PATIENCE).await?.name;
+    found.agents = footprint::of_agents(cluster, &scene, &master).await?;
+    for round in 1..=plan.kills {
+        let recorder = Recorder::start(cluster, &scene).await?;
+        let gap = outage(cluster, &scene, &master, plan.freeze).await?.gap_ms;
+        found.gaps.add(Duration::from_millis(gap))?;
+        master = scene.settled("demo", 3, PATIENCE).await?.name;
+        let seen = recorder.finish(&master)?;
         found.record.label.add(seen.label)?;
         found.record.slice.add(seen.slice)?;
         found.record.status.add(seen.status)?;
-
-        let theirs = match rival.settled(PATIENCE).await {
-            Ok(master) => outage(cluster, &rival, &master, freeze).await,
-            Err(error) => Err(error),
-        };
-        let said = match theirs {
-            Ok(report) => {
-                found.stock.add(&report)?;
-                format!("{} ms", report.gap_ms)
-            }
-            Err(error) => {
-                found.stock.stuck = found.stock.stuck.saturating_add(1);
-                rival = Group::stock(Scene::open(cluster, stock).await?).await?;
-                format!("{error:#}")
-            }
-        };
         progress::say(&format!(
-            "kill {round} of {rounds}: Duke {} ms, {seen}; stock {said}",
-            report.gap_ms
+            "kill {round} of {}: write gap {gap} ms, {seen}",
+            plan.kills
         ));
     }
-    duke.scene.removed().await?;
-    rival.scene.removed().await?;
-    Ok(())
+    scene.removed().await
 }
 
 /// Writes all the time, kills or freezes the master's process, and says what the writer saw.
-async fn outage(cluster: &Cluster, group: &Group, master: &str, freeze: bool) -> Result<Report> {
+async fn outage(cluster: &Cluster, scene: &Scene, master: &str, freeze: bool) -> Result<Report> {
+    let namespace = &scene.namespace;
+    let dukes = format!("duke-demo.{namespace}.svc.cluster.local:26379");
     let mut command = cluster.command_in_node("node-1", place::program()?)?;
     command
-        .args(["probe", "--sentinel", &group.sentinel])
+        .args(["probe", "--sentinel", &dukes])
         .args(["--settled-ms", "500", "--seconds", "60"]);
     let writer = Writer::start(command).await?;
-    let namespace = &group.scene.namespace;
     if !freeze {
         cluster.kill_server(namespace, master).await?;
         return writer.ended().await;

@@ -89,9 +89,9 @@ enum Verb {
         #[arg(long)]
         record: Option<PathBuf>,
     },
-    /// Measures on a cluster, stock Sentinel beside Duke, and prints a table.
+    /// Measures how fast the operator creates Pipelines and records failovers.
     Bench(bench::Plan),
-    /// Compares a Pipeline with Redis Sentinel, with up to 2 GB of data under constant writes.
+    /// Compares the write gaps of a Pipeline and Redis Sentinel, with up to 2 GB of data under constant writes.
     BenchLoad(bench::load::Plan),
     /// Measures the operator with thousands of Pipelines, on a real API server with modelled pods.
     Fleet(bench::fleet::Plan),

@@ -1,14 +1,13 @@
-//! The two kinds of group that lose their masters: a Pipeline, and stock Redis with stock Sentinel.
+//! Starts Redis with Redis Sentinel, and waits until the group is healthy.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::json;
 
 use super::stock;
 use crate::scene::{Scene, patiently};
 
-/// How many data pods either has.
+/// How many data pods it has.
 const DATA_PODS: usize = 3;
 
 /// A group in a namespace of its own.
@@ -18,21 +17,9 @@ pub struct Group {
     pub scene: Scene,
     /// Where clients ask for the master.
     pub sentinel: String,
-    is_stock: bool,
 }
 
 impl Group {
-    /// A Pipeline with nothing in its spec.
-    pub(super) async fn duke(scene: Scene) -> Result<Self> {
-        scene.pipeline("demo", json!({})).await?;
-        let sentinel = format!("duke-demo.{}.svc.cluster.local:26379", scene.namespace);
-        Ok(Self {
-            scene,
-            sentinel,
-            is_stock: false,
-        })
-    }
-
     /// Stock servers and Sentinels of the same image.
     ///
     /// # Errors
@@ -40,11 +27,7 @@ impl Group {
     pub async fn stock(scene: Scene) -> Result<Self> {
         scene.apply(&stock::group()).await?;
         let sentinel = format!("sentinel.{}.svc.cluster.local:26379", scene.namespace);
-        Ok(Self {
-            scene,
-            sentinel,
-            is_stock: true,
-        })
+        Ok(Self { scene, sentinel })
     }
 
     /// Waits until there is one master that all others follow, and returns its pod's name.
@@ -52,9 +35,6 @@ impl Group {
     /// # Errors
     /// When that does not come about in time.
     pub async fn settled(&self, within: Duration) -> Result<String> {
-        if !self.is_stock {
-            return Ok(self.scene.settled("demo", DATA_PODS, within).await?.name);
-        }
         patiently("stock's group is whole", within, async || {
             self.whole().await
         })

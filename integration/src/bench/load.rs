@@ -5,7 +5,7 @@
 mod deployment;
 mod monitor;
 
-use std::time::Duration;
+use std::{num::NonZeroUsize, time::Duration};
 
 use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
@@ -13,12 +13,15 @@ use tokio::time::sleep;
 
 use self::{deployment::Deployment, monitor::Monitor};
 use crate::{
+    bench::cell,
     cluster::{Cluster, Settings, operator},
     progress,
 };
 
 const HEAD: &str = "\n| Case | Write gap, ms | Lost writes | Full syncs | Redundant after, s | Peak memory, MB | Writes/s |\n\
                     |---|--:|--:|--:|--:|--:|--:|";
+const SUMMARY_HEAD: &str =
+    "\n| Case | n | Not recovered | p50 | max | Lost |\n|---|--:|--:|--:|--:|--:|";
 /// How long the load runs before an event.
 const WARM_UP: Duration = Duration::from_secs(2);
 
@@ -38,6 +41,9 @@ pub struct Plan {
         default_value = "kill,switchover,deletion,rolling-update,full-sync"
     )]
     event: Vec<Event>,
+    /// How often to measure each case. With more than one, each row summarises the write gaps and losses of a case.
+    #[arg(long, default_value_t = NonZeroUsize::MIN)]
+    rounds: NonZeroUsize,
     /// Writes of 1 KB per second.
     #[arg(long, default_value_t = 10_000)]
     rate: u32,
@@ -67,6 +73,12 @@ enum Event {
     Switchover,
     /// Delete the master's pod.
     Deletion,
+    /// Delete the master's pod without a grace period.
+    ForcedDeletion,
+    /// Evict the master's pod.
+    Eviction,
+    /// Drain the master's node.
+    Drain,
     /// Replace all data pods, the master last.
     RollingUpdate,
     /// Attach an empty replica to the tuned servers.
@@ -79,9 +91,17 @@ impl Event {
             Self::Kill => "kill",
             Self::Switchover => "switchover",
             Self::Deletion => "pod deletion",
+            Self::ForcedDeletion => "forced deletion",
+            Self::Eviction => "eviction",
+            Self::Drain => "node drain",
             Self::RollingUpdate => "rolling update",
             Self::FullSync => "full sync",
         }
+    }
+
+    /// Whether the master has time to hand over, so that a Pipeline must lose no write.
+    const fn is_planned(self) -> bool {
+        !matches!(self, Self::Kill | Self::ForcedDeletion)
     }
 
     fn applies_to(self, subject: Side, size: usize) -> bool {
@@ -96,7 +116,21 @@ struct Row {
     notes: Vec<String>,
     /// Whether the deployment recovered under load with all its keys, and so can be used again.
     recovered: bool,
-    lost_writes: bool,
+    /// In milliseconds; `None` if the event was not measured.
+    gap: Option<u64>,
+    lost_writes: u32,
+}
+
+/// The cells that follow the name of a case.
+fn cells(rows: &[Row]) -> String {
+    if let [row] = rows {
+        return row.cells.join(" | ");
+    }
+    let gaps: Vec<u64> = rows.iter().filter_map(|row| row.gap).collect();
+    let stuck = rows.iter().filter(|row| !row.recovered).count();
+    let lost: u32 = rows.iter().map(|row| row.lost_writes).sum();
+    let (median, longest) = (cell(&gaps, 50), cell(&gaps, 100));
+    format!("{} | {stuck} | {median} | {longest} | {lost}", rows.len())
 }
 
 /// Brings the cluster `name` up and prints each row as soon as it is measured.
@@ -109,34 +143,47 @@ pub async fn run(name: &str, plan: &Plan) -> Result<()> {
         operator::install(&Cluster::up(&Settings::new(name)?).await?).await?;
     }
     let cluster = Cluster::open(name).await?;
-    progress::print(HEAD);
+    progress::print(if plan.rounds.get() == 1 {
+        HEAD
+    } else {
+        SUMMARY_HEAD
+    });
     let (mut notes, mut failed) = (Vec::new(), Vec::new());
     for &size in &plan.size {
         for &side in &plan.side {
             let mut reusable = None;
             for &event in plan.event.iter().filter(|it| it.applies_to(side, size)) {
                 let case = format!("{side:?}, {size} MB, {}", event.name());
-                let deployment = match reusable.take() {
-                    Some(deployment) => deployment,
-                    None => Deployment::create(&cluster, side, size).await?,
-                };
-                let row = Box::pin(measure(&deployment, plan, event)).await;
-                let row = row.unwrap_or_else(|error| Row {
-                    cells: ["–"; 6].map(str::to_owned),
-                    notes: vec![format!("not measured: {error:#}")],
-                    recovered: false,
-                    lost_writes: false,
-                });
-                progress::print(&format!("| {case} | {} |", row.cells.join(" | ")));
-                notes.extend(row.notes.iter().map(|note| format!("- {case}: {note}")));
-                let passed = row.recovered && (event == Event::Kill || !row.lost_writes);
-                if side == Side::Pipeline && !passed {
-                    failed.push(case);
+                let mut rows = Vec::new();
+                for _ in 0..plan.rounds.get() {
+                    let deployment = match reusable.take() {
+                        Some(deployment) => deployment,
+                        None => Deployment::create(&cluster, side, size).await?,
+                    };
+                    let row = Box::pin(measure(&deployment, plan, event)).await;
+                    let row = row.unwrap_or_else(|error| Row {
+                        cells: ["–"; 6].map(str::to_owned),
+                        notes: vec![format!("not measured: {error:#}")],
+                        recovered: false,
+                        gap: None,
+                        lost_writes: 0,
+                    });
+                    notes.extend(row.notes.iter().map(|note| format!("- {case}: {note}")));
+                    // Sentinels never forget a Sentinel pod that a drain replaced, and would soon lack a majority.
+                    let is_spent =
+                        side == Side::Tuned || (side, event) == (Side::Sentinel, Event::Drain);
+                    if row.recovered && !is_spent {
+                        reusable = Some(deployment);
+                    } else {
+                        deployment.scene.close().await?;
+                    }
+                    rows.push(row);
                 }
-                if row.recovered && side != Side::Tuned {
-                    reusable = Some(deployment);
-                } else {
-                    deployment.scene.close().await?;
+                progress::print(&format!("| {case} | {} |", cells(&rows)));
+                let passed =
+                    |row: &Row| row.recovered && (row.lost_writes == 0 || !event.is_planned());
+                if side == Side::Pipeline && !rows.iter().all(passed) {
+                    failed.push(case);
                 }
             }
             if let Some(deployment) = reusable {
@@ -184,6 +231,7 @@ async fn measure(deployment: &Deployment<'_>, plan: &Plan, event: Event) -> Resu
         ],
         notes,
         recovered: recovery.is_ok() && kept >= deployment.keys,
-        lost_writes: report.lost > 0,
+        gap: Some(report.gap.as_millis().try_into()?),
+        lost_writes: report.lost,
     })
 }

@@ -46,11 +46,6 @@ impl Sample {
         Ok(())
     }
 
-    /// How many times there are.
-    pub(super) fn count(&self) -> usize {
-        self.milliseconds.len()
-    }
-
     /// Prints the table's line.
     pub(super) fn print(&self) {
         let cells = [0, 50, 95, 100].map(|percent| cell(&self.milliseconds, percent));

@@ -213,6 +213,14 @@ const fn cluster_bench(name: &'static str, longest_minutes: u64, arguments: &'st
     }
 }
 
+/// A comparison of write gaps on a real cluster.
+const fn load_bench(name: &'static str, longest_minutes: u64, arguments: &'static str) -> Suite {
+    Suite {
+        runner: LOAD_BENCH,
+        ..check(name, longest_minutes, arguments).long()
+    }
+}
+
 /// A measurement on loopback.
 const fn bench(name: &'static str, longest_minutes: u64, arguments: &'static str) -> Suite {
     Suite {
@@ -430,13 +438,20 @@ pub(super) const SUITES: &[Suite] = &[
         90,
         "--test-threads=1 --include-ignored strikes::deletions::",
     ),
-    long_stories("beside-stock", 45, "--include-ignored strikes::stock::"),
     cluster("nemesis-pods", 90, "--include-ignored strikes::nemesis::")
         .long()
         .with(&[("NEMESIS_SEED", "200"), ("NEMESIS_RUNS", "28")]),
     cluster_bench("bench", 40, "--rounds 8 --kills 20"),
-    Suite {
-        runner: LOAD_BENCH,
-        ..check("bench-load", 180, "").long()
-    },
+    load_bench(
+        "kills",
+        60,
+        "--size 0 --side pipeline,sentinel --rate 1000 --no-subscribe --rounds 20 --event kill",
+    ),
+    load_bench(
+        "beside-stock",
+        90,
+        "--size 1 --side pipeline,sentinel --rate 500 --no-subscribe --rounds 5 \
+         --event switchover,deletion,eviction,drain,rolling-update,forced-deletion",
+    ),
+    load_bench("bench-load", 180, ""),
 ];

@@ -2,8 +2,12 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use kube::api::{Patch, PatchParams};
+use anyhow::{Context, Result, bail, ensure};
+use k8s_openapi::api::core::v1::Pod;
+use kube::{
+    Api,
+    api::{EvictParams, Patch, PatchParams},
+};
 use pipeline_operator::api::{MASTER_NAME, label};
 use serde_json::json;
 use tokio::process::Command;
@@ -99,20 +103,16 @@ impl<'a> Deployment<'a> {
         let mut replicas = monitor.servers.clone();
         replicas.retain(|server| server.pod != master.pod);
         let time = match event {
-            Event::Kill => {
-                self.cluster
-                    .kill_server(&self.scene.namespace, &master.pod)
-                    .await?;
-                monitor
-                    .redundant(timeout, |now| !now.is_running(&master))
-                    .await?
-            }
+            Event::Kill
+            | Event::Deletion
+            | Event::ForcedDeletion
+            | Event::Eviction
+            | Event::Drain => self.replace(event, &master, monitor, timeout).await?,
             Event::Switchover => {
                 self.switch_over(&replicas[0]).await?;
                 let moved = |now: &Monitor<'_>| now.master().is_some_and(|it| it.pod != master.pod);
                 monitor.redundant(timeout, moved).await?
             }
-            Event::Deletion => self.replace(&master, monitor, timeout).await?,
             Event::RollingUpdate if self.side == Side::Pipeline => {
                 let old = monitor.servers.clone();
                 self.annotate(label::RESTARTED_AT, &jiff::Timestamp::now().to_string())
@@ -123,10 +123,12 @@ impl<'a> Deployment<'a> {
             // The StatefulSet controller would not wait for a replica's sync, and would lose all data.
             Event::RollingUpdate => {
                 for replica in &replicas {
-                    self.replace(replica, monitor, timeout).await?;
+                    self.replace(Event::Deletion, replica, monitor, timeout)
+                        .await?;
                 }
                 self.ready(monitor, timeout).await?;
-                self.replace(&master, monitor, timeout).await?
+                self.replace(Event::Deletion, &master, monitor, timeout)
+                    .await?
             }
             Event::FullSync => {
                 self.attach("stock-2").await?;
@@ -137,16 +139,46 @@ impl<'a> Deployment<'a> {
         Ok(time)
     }
 
+    /// Ends a server in the way of `event`, and waits for its successor.
     async fn replace(
         &self,
+        event: Event,
         server: &Server,
         monitor: &mut Monitor<'_>,
         timeout: Duration,
     ) -> Result<Duration> {
-        self.scene.delete_pod(&server.pod, false).await?;
+        let (scene, pod) = (&self.scene, &server.pod);
+        match event {
+            Event::Kill => self.cluster.kill_server(&scene.namespace, pod).await?,
+            Event::Deletion => scene.delete_pod(pod, false).await?,
+            Event::ForcedDeletion => scene.delete_pod(pod, true).await?,
+            Event::Eviction => {
+                let pods: Api<Pod> = Api::namespaced(scene.client.clone(), &scene.namespace);
+                let evict = async || Ok(pods.evict(pod, &EvictParams::default()).await?);
+                patiently("the disruption budget allows the eviction", timeout, evict).await?;
+            }
+            Event::Drain => self.drain(&scene.pod(pod).await?.node, timeout).await?,
+            Event::Switchover | Event::RollingUpdate | Event::FullSync => {
+                bail!("a {} is no event on one server", event.name())
+            }
+        }
         monitor
             .redundant(timeout, |now| !now.is_running(server))
             .await
+    }
+
+    async fn drain(&self, node: &str, timeout: Duration) -> Result<()> {
+        let mut drain = self.cluster.kubectl();
+        drain.args([
+            "drain",
+            node,
+            "--ignore-daemonsets",
+            "--delete-emptydir-data",
+            "--force",
+        ]);
+        let drained = process::run(drain.arg(format!("--timeout={}s", timeout.as_secs()))).await;
+        process::run(self.cluster.kubectl().args(["uncordon", node])).await?;
+        drained.map(drop)
     }
 
     async fn switch_over(&self, target: &Server) -> Result<()> {

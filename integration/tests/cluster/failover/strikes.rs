@@ -20,7 +20,6 @@ mod forked;
 mod kills;
 mod moves;
 mod nemesis;
-mod stock;
 
 /// The first lines of the table.
 const HEAD: &str = "| of the master | so many | client of | acknowledged writes | lost | gap min, ms | p50 | p95 | p99 | max |\n\

@@ -1,14 +1,14 @@
 //! What can happen to one pod.
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use futures::future::try_join_all;
-use integration::scene::{Scene, patiently};
+use integration::scene::patiently;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, api::EvictParams};
 use rustix::process::Signal;
 
 use super::Group;
-use crate::bed::{Bed, SETTLE};
+use crate::bed::SETTLE;
 
 /// What happens to a pod, mostly to the master's.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -82,21 +82,6 @@ impl Blow {
                 let both = [pod, &other.name].map(|pod| scene.delete_pod(pod, false));
                 try_join_all(both).await.map(drop)
             }
-            Self::Deletion
-            | Self::Eviction
-            | Self::Drain
-            | Self::ForcedDeletion
-            | Self::Kill
-            | Self::Loss
-            | Self::KillOfAgent
-            | Self::KillOfContainer => self.strike_pod(bed, scene, pod).await,
-        }
-    }
-
-    /// The same where it takes no Pipeline.
-    pub(crate) async fn strike_pod(self, bed: &Bed, scene: &Scene, pod: &str) -> Result<()> {
-        match self {
-            Self::Order | Self::Roll | Self::DeletionOfTwo => bail!("{self:?} takes a group"),
             Self::Eviction => {
                 let pods: Api<Pod> = Api::namespaced(scene.client.clone(), &scene.namespace);
                 let evict = async || Ok(pods.evict(pod, &EvictParams::default()).await?);
