@@ -137,8 +137,11 @@ impl Group {
             folder.write("users.acl", users).display(),
             options.server_config
         );
+        // Dukes distinguish servers that swapped addresses by the names of their configuration files, which must share a folder.
+        let include = format!("include {}\n", folder.join(CONFIG).display());
+        let entry = self.folder.write(&format!("server-{ip}.conf"), include);
         let mut node = Server::start(
-            Command::new(&options.server).arg(CONFIG),
+            Command::new(&options.server).arg(entry),
             folder,
             (ip, DATA_PORT),
             &config,
