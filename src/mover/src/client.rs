@@ -103,7 +103,11 @@ impl Client {
         if !access.password_files.is_empty() {
             client.log_in(access).await?;
         }
-        Ok(client)
+        // Applications that exhaust `maxmemory-clients` must not cost the mover its connection.
+        match client.call(&["CLIENT", "NO-EVICT", "ON"]).await {
+            Ok(_) | Err(Error::Refused { .. } | Error::Login(_)) => Ok(client),
+            Err(error) => Err(error),
+        }
     }
 
     async fn log_in(&mut self, access: &Access) -> Result<(), Error> {

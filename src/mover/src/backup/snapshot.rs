@@ -111,6 +111,7 @@ impl Body {
     /// The next chunk. Chunks fill their allocations, so an upload can hold them without copying.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
         let Client { stream, buffer } = &mut self.client;
+        let mut has_failed = false;
         let length = loop {
             let is_full = buffer.len() >= CHUNK_BYTES;
             match &mut self.end {
@@ -126,8 +127,15 @@ impl Body {
                 End::Marker(_) if is_full => break buffer.len() - MARKER_BYTES,
                 End::After(_) | End::Marker(_) => {
                     let read = timeout(REPLICATION_TIMEOUT, stream.read_buf(buffer)).await;
-                    if read.map_err(|_| broken("timed out"))?.map_err(broken)? == 0 {
-                        return Err(broken("the connection was closed during the snapshot"));
+                    match read.map_err(|_| broken("timed out"))? {
+                        Ok(0) => {
+                            return Err(broken("the connection was closed during the snapshot"));
+                        }
+                        Ok(_) => has_failed = false,
+                        // Redis 8 ends a TLS transfer with a record that cannot be decrypted. rustls reports that before
+                        // the plaintext that arrived with it, and returns the plaintext on the next read.
+                        Err(_) if !has_failed => has_failed = true,
+                        Err(error) => return Err(broken(error)),
                     }
                 }
             }
@@ -142,12 +150,22 @@ impl Body {
 #[cfg(test)]
 mod tests {
     use std::io::Cursor;
+    use std::sync::Arc;
+
+    use rustls::{ClientConfig, RootCertStore, ServerConfig};
+    use tokio::io::AsyncWriteExt as _;
+    use tokio_rustls::{TlsAcceptor, TlsConnector};
 
     use super::*;
+    use crate::tls::Stream;
 
     async fn read(wire: &[u8]) -> Result<Vec<u8>, Failure> {
+        read_from(Box::new(Cursor::new(wire.to_vec()))).await
+    }
+
+    async fn read_from(stream: Stream) -> Result<Vec<u8>, Failure> {
         let client = Client {
-            stream: Box::new(Cursor::new(wire.to_vec())),
+            stream,
             buffer: BytesMut::new(),
         };
         let (mut body, mut file) = (Body::open(client).await?, Vec::new());
@@ -155,6 +173,40 @@ mod tests {
             file.extend_from_slice(&chunk);
         }
         Ok(file)
+    }
+
+    /// A TLS connection on which `wire` and then a record with a wrong MAC are waiting.
+    async fn with_bad_record(wire: &str) -> Stream {
+        let issued = rcgen::generate_simple_self_signed(["shop".to_owned()]).unwrap();
+        let mut roots = RootCertStore::empty();
+        roots.add(issued.cert.der().clone()).unwrap();
+        let client = ClientConfig::builder()
+            .with_root_certificates(roots)
+            .with_no_client_auth();
+        let server = ServerConfig::builder()
+            .with_no_client_auth()
+            .with_single_cert(vec![issued.cert.der().clone()], issued.signing_key.into());
+        let (near, far) = tokio::io::duplex(1 << 20);
+        let (client, mut server) = tokio::try_join!(
+            TlsConnector::from(Arc::new(client)).connect("shop".try_into().unwrap(), near),
+            TlsAcceptor::from(Arc::new(server.unwrap())).accept(far),
+        )
+        .unwrap();
+        server.write_all(wire.as_bytes()).await.unwrap();
+        server.flush().await.unwrap();
+        let record = [&[0x17, 3, 3, 0, 19][..], &[0; 19]].concat();
+        server.get_mut().0.write_all(&record).await.unwrap();
+        Box::new(client)
+    }
+
+    #[tokio::test]
+    async fn a_bad_tls_record_is_an_error_only_before_the_end() {
+        let (marker, file) = ("m".repeat(MARKER_BYTES), "x".repeat(50_000));
+        let wire = format!("$EOF:{marker}\r\n{file}{marker}");
+        let complete = read_from(Box::pin(with_bad_record(&wire)).await).await;
+        assert!(complete.unwrap() == file.as_bytes());
+        let cut = read_from(Box::pin(with_bad_record(&wire[..wire.len() - 1])).await).await;
+        assert_eq!(cut.unwrap_err().cause, Cause::ServerUnavailable);
     }
 
     #[tokio::test]
