@@ -3,10 +3,13 @@
 mod error;
 mod open;
 mod prefetch;
+#[cfg(test)]
+mod tests;
 
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fs, io};
 
 use bytes::Bytes;
@@ -16,6 +19,8 @@ use object_store::{
 };
 use pipeline_mover_api::{Cause, Failure};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use tokio::time::timeout;
+use tracing::warn;
 
 pub(crate) use self::error::{damaged, failure, newer_layout};
 pub(crate) use self::prefetch::Prefetch;
@@ -23,6 +28,10 @@ pub(crate) use self::prefetch::Prefetch;
 /// The version of the layout, which every JSON object and segment carries.
 pub(crate) const VERSION: u32 = 1;
 const JSON_BYTES_MAX: u64 = 64 * 1024;
+/// How long the first attempt to create an empty object may take.
+const FIRST_ATTEMPT: Duration = Duration::from_secs(5);
+/// Each multiple of this size adds a second.
+const SLOW_BYTES_PER_SECOND: u64 = 128 * 1024;
 
 #[derive(Clone)]
 pub(crate) struct Store {
@@ -30,6 +39,8 @@ pub(crate) struct Store {
     prefix: Path,
     /// The prefix as a path, if the store is a folder.
     folder: Option<PathBuf>,
+    /// Whether a folder may be an object of its own, as in Azure accounts with a hierarchical namespace.
+    has_directories: bool,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -46,6 +57,7 @@ impl Store {
             objects: Arc::new(object_store::memory::InMemory::new()),
             prefix: Path::default(),
             folder: None,
+            has_directories: false,
         }
     }
 
@@ -99,6 +111,16 @@ impl Store {
     /// Creates an object and never overwrites one. Returns whether the object now has this content, so that repeating a
     /// request whose response was lost succeeds.
     pub(crate) async fn create(&self, key: &str, bytes: Bytes) -> Result<bool, Failure> {
+        // `object_store` never repeats a conditional write, and gives a small one as much time as a large one.
+        let limit = FIRST_ATTEMPT + Duration::from_secs(bytes.len() as u64 / SLOW_BYTES_PER_SECOND);
+        match timeout(limit, self.try_create(key, bytes.clone())).await {
+            Ok(Ok(created)) => Ok(created),
+            Ok(Err(failure)) if failure.cause != Cause::StoreUnavailable => Err(failure),
+            Ok(Err(_)) | Err(_) => self.try_create(key, bytes).await,
+        }
+    }
+
+    async fn try_create(&self, key: &str, bytes: Bytes) -> Result<bool, Failure> {
         let (path, size) = (self.path(key)?, bytes.len() as u64);
         match self
             .objects
@@ -119,13 +141,40 @@ impl Store {
         key: &str,
         content: &(impl Serialize + Sync),
     ) -> Result<bool, Failure> {
-        let stored = Versioned {
-            version: VERSION,
-            content,
-        };
-        let mut bytes = serde_json::to_vec_pretty(&stored).map_err(|error| damaged(key, error))?;
-        bytes.push(b'\n');
-        self.create(key, bytes.into()).await
+        self.create(key, to_json(key, content)?).await
+    }
+
+    /// Overwrites an object.
+    pub(crate) async fn replace_json(
+        &self,
+        key: &str,
+        content: &(impl Serialize + Sync),
+    ) -> Result<(), Failure> {
+        let (path, bytes) = (self.path(key)?, to_json(key, content)?);
+        let written = self.objects.put(&path, bytes.into()).await;
+        written
+            .map(drop)
+            .map_err(|error| failure("write", key, &error))
+    }
+
+    /// Fails if the store lets a conditional write overwrite the small object `key`, which it leaves unchanged.
+    pub(crate) async fn check_conditional_writes(&self, key: &str) -> Result<(), Failure> {
+        let bytes = self.read(key, JSON_BYTES_MAX).await?;
+        let bytes = bytes.ok_or_else(|| damaged(key, "it was deleted"))?;
+        let path = self.path(key)?;
+        match self
+            .objects
+            .put_opts(&path, bytes.into(), PutMode::Create.into())
+            .await
+        {
+            Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(()),
+            Err(error) => Err(failure("write", key, &error)),
+            Ok(_) => Err(Failure::new(
+                Cause::InvalidConfiguration,
+                "The store ignores If-None-Match, so two archivers could overwrite each other's segments. \
+                 Use another store, or remove spec.backup.continuous",
+            )),
+        }
     }
 
     pub(crate) async fn upload(&self, key: &str) -> Result<Box<dyn MultipartUpload>, Failure> {
@@ -186,6 +235,12 @@ impl Store {
             .map(|(name, _)| name)
             .collect();
         self.delete(folder, names).await?;
+        if self.has_directories
+            && let Some((parent, name)) = folder.rsplit_once('/')
+            && let Err(failure) = self.delete(parent, vec![name.to_owned()]).await
+        {
+            warn!(folder, "an empty directory remains: {}", failure.message);
+        }
         match self
             .folder
             .as_ref()
@@ -199,28 +254,20 @@ impl Store {
     }
 }
 
+fn to_json(key: &str, content: &impl Serialize) -> Result<Bytes, Failure> {
+    let stored = Versioned {
+        version: VERSION,
+        content,
+    };
+    let mut bytes = serde_json::to_vec_pretty(&stored).map_err(|error| damaged(key, error))?;
+    bytes.push(b'\n');
+    Ok(bytes.into())
+}
+
 fn optional<T>(key: &str, result: Result<T, Error>) -> Result<Option<T>, Failure> {
     match result {
         Ok(found) => Ok(Some(found)),
         Err(Error::NotFound { .. }) => Ok(None),
         Err(error) => Err(failure("read", key, &error)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn create_is_repeatable_and_never_overwrites() {
-        let store = Store::in_memory();
-        for (content, created) in [("one", true), ("one", true), ("two", false), ("1", false)] {
-            assert_eq!(store.create("key", content.into()).await, Ok(created));
-        }
-        assert_eq!(store.read("key", 3).await, Ok(Some("one".into())));
-        assert_eq!(
-            store.read("key", 2).await.unwrap_err().cause,
-            Cause::ObjectDamaged
-        );
     }
 }

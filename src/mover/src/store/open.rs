@@ -1,13 +1,13 @@
 //! Builds the client for a store's URL and mounted credentials. This makes no request.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{env, fs};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::local::LocalFileSystem;
@@ -46,6 +46,7 @@ fn open(config: &api::Store) -> Result<Store> {
         objects,
         prefix: Path::parse(prefix)?,
         folder: (scheme == "file").then(|| rest.into()),
+        has_directories: scheme == "az",
     })
 }
 
@@ -70,6 +71,18 @@ fn s3(config: &api::Store) -> Result<AmazonS3Builder> {
     }
     if let Some(region) = &config.region {
         builder = builder.with_region(region);
+    }
+    // A bucket with Object Lock refuses writes without a checksum. Some compatible services refuse those with one.
+    let keys = [
+        AmazonS3ConfigKey::Endpoint,
+        AmazonS3ConfigKey::S3Endpoint,
+        AmazonS3ConfigKey::Checksum,
+    ];
+    if keys
+        .iter()
+        .all(|key| builder.get_config_value(key).is_none())
+    {
+        builder = builder.with_checksum_algorithm(Checksum::SHA256);
     }
     Ok(builder)
 }
@@ -158,10 +171,46 @@ fn settings<Key: FromStr>(
             format!("The store's Secret must contain {}", sets.join(" or "))
         ));
     }
+    if !has_keys {
+        check_identity(prefix, |name| env::var_os(name).is_some())?;
+    }
     let known = found
         .into_iter()
         .filter_map(|(name, value)| Some((name.to_ascii_lowercase().parse().ok()?, value)));
     Ok(known.collect())
+}
+
+/// Fails unless the pod was given an identity. Without one, the client would fall back to the node's. GKE injects nothing,
+/// because its metadata server answers for the pod.
+fn check_identity(prefix: &str, is_set: impl Fn(&str) -> bool) -> Result<(), Failure> {
+    let (variables, remedy): (&[&str], _) = match prefix {
+        "AWS_" => (
+            &[
+                "AWS_WEB_IDENTITY_TOKEN_FILE",
+                "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+                "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+                "AWS_ACCESS_KEY_ID",
+                "AWS_METADATA_ENDPOINT",
+            ],
+            "annotate it with eks.amazonaws.com/role-arn, or create an EKS Pod Identity association",
+        ),
+        "AZURE_" => (
+            &[
+                "AZURE_FEDERATED_TOKEN_FILE",
+                "AZURE_CLIENT_SECRET",
+                "AZURE_STORAGE_ACCOUNT_KEY",
+                "AZURE_STORAGE_SAS_TOKEN",
+                "AZURE_MSI_ENDPOINT",
+            ],
+            "annotate it with azure.workload.identity/client-id, and label the pod azure.workload.identity/use=true",
+        ),
+        _ => return Ok(()),
+    };
+    if variables.iter().any(|name| is_set(name)) {
+        return Ok(());
+    }
+    let message = format!("The store's ServiceAccount is bound to no cloud identity; {remedy}");
+    Err(Failure::new(Cause::StoreAccessDenied, message))
 }
 
 fn client(config: &api::Store) -> Result<ClientOptions> {
@@ -201,6 +250,37 @@ fn retry() -> RetryConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unbound_service_account_does_not_fall_back_to_the_node() {
+        for (prefix, variable) in [
+            ("AWS_", "AWS_WEB_IDENTITY_TOKEN_FILE"),
+            ("AZURE_", "AZURE_FEDERATED_TOKEN_FILE"),
+        ] {
+            assert_eq!(check_identity(prefix, |name| name == variable), Ok(()));
+            let failure = check_identity(prefix, |_| false).unwrap_err();
+            assert!(failure.message.contains("annotate it"), "{failure}");
+        }
+    }
+
+    #[test]
+    fn only_aws_itself_gets_checksums_by_default() {
+        let keys = tempfile::tempdir().unwrap();
+        for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] {
+            fs::write(keys.path().join(name), "example").unwrap();
+        }
+        for endpoint in [None, Some("http://127.0.0.1:1")] {
+            let config = api::Store {
+                endpoint: endpoint.map(str::to_owned),
+                credentials_folder: Some(keys.path().into()),
+                ..api::Store::default()
+            };
+            let checksum = s3(&config)
+                .unwrap()
+                .get_config_value(&AmazonS3ConfigKey::Checksum);
+            assert_eq!(checksum.is_some(), endpoint.is_none());
+        }
+    }
 
     #[test]
     fn bad_settings_are_refused_before_any_request() {
