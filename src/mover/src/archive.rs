@@ -2,28 +2,35 @@
 //!
 //! The receiver and the writer are joined by a short queue. When the store cannot keep up, the receiver disconnects, so that
 //! the replica buffers nothing for it, and later continues from the replica's backlog.
+//!
+//! When a Pipeline or its namespace is deleted, the archiver receives SIGTERM together with the servers, and the master accepts
+//! writes for some seconds more. So after SIGTERM the archiver continues until the servers are gone, another archiver has taken
+//! over, or a replica has stayed healthy for [`LINGER`].
 
-mod attach;
+mod choice;
 mod cutter;
 mod receive;
+mod sources;
 mod state;
 
 use std::time::Duration;
 
 use jiff::Timestamp;
-use pipeline_mover_api::Failure;
-use pipeline_mover_api::archive::{Config, LISTED_MAX};
+use pipeline_mover_api::archive::{Config, LISTED_MAX, Options};
+use pipeline_mover_api::{Extended, Failure};
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
+use self::choice::View;
 use self::cutter::{Cut, Cutter};
+use self::sources::Sources;
 use self::state::Shared;
 use crate::manifest::Manifests;
 use crate::sequence::{self, Sequence};
 use crate::store::Store;
-use crate::{owner, status};
+use crate::{owner, segment, status};
 
 const QUEUED_SEGMENTS_MAX: usize = 6;
 const PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -32,33 +39,42 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 const REFRESH: Duration = Duration::from_secs(1);
 /// Otherwise it is read once in this many periods.
 const REFRESH_PERIODS_IDLE: u32 = 30;
-/// How long queued segments may take to reach the store after SIGTERM.
+/// How much later than the archiver the servers may receive SIGTERM.
+const LINGER: Duration = Duration::from_secs(10);
+/// After SIGTERM, the group counts as gone once no server was usable for this long. It covers a switchover.
+const GONE_AFTER: Duration = Duration::from_secs(3);
+/// How long queued segments may take to reach the store at the end.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> anyhow::Result<()> {
+pub(crate) async fn run(
+    config: &Extended<Config, Options>,
+    stop: &CancellationToken,
+) -> anyhow::Result<()> {
     let state = Shared::new();
     let reader = state.clone();
-    status::spawn(&config.listen, move || reader.lock().status())?;
+    status::spawn(&config.base.listen, move || reader.lock().status())?;
     let archiver = Archiver {
-        config,
+        config: &config.base,
+        options: &config.extra,
         state,
         stop,
-    };
-    let deadline = async {
-        stop.cancelled().await;
-        sleep(DRAIN_TIMEOUT).await;
+        end: CancellationToken::new(),
     };
     tokio::select! {
         () = Box::pin(archiver.run()) => {}
-        () = deadline => warn!("stopping with segments not stored"),
+        () = archiver.deadline() => warn!("stopping with segments not stored"),
     }
     Ok(())
 }
 
 struct Archiver<'a> {
     config: &'a Config,
+    options: &'a Options,
     state: Shared,
+    /// Cancelled by SIGTERM.
     stop: &'a CancellationToken,
+    /// Cancelled when the archiver stops receiving.
+    end: CancellationToken,
 }
 
 /// Another archiver created the next segment first.
@@ -66,7 +82,9 @@ struct Overtaken;
 
 impl Archiver<'_> {
     async fn run(&self) {
-        while let Some((store, manifests)) = self.stop.run_until_cancelled(self.load()).await {
+        while !self.stop.is_cancelled()
+            && let Some((store, manifests)) = self.stop.run_until_cancelled(self.load()).await
+        {
             tokio::select! {
                 result = self.follow(store.clone()) => if result.is_err() {
                     info!("another archiver wrote the next segment; resuming after it");
@@ -75,6 +93,26 @@ impl Archiver<'_> {
             }
             self.state.lock().abandon_queue();
             self.stop.run_until_cancelled(sleep(REFRESH)).await;
+        }
+    }
+
+    /// Ends the archiver of a group that keeps running, and returns when its queue has had time to drain.
+    async fn deadline(&self) {
+        self.stop.cancelled().await;
+        if self.options.master.is_some() {
+            sleep(LINGER).await;
+            while !self.state.lock().follows_replica() {
+                sleep(PAUSE_MIN).await;
+            }
+        }
+        self.end.cancel();
+        sleep(DRAIN_TIMEOUT).await;
+    }
+
+    fn view(&self) -> View {
+        View {
+            timeline: self.state.lock().received_timeline(),
+            is_stopping: self.stop.is_cancelled(),
         }
     }
 
@@ -92,7 +130,12 @@ impl Archiver<'_> {
 
     async fn try_load(&self) -> Result<(Store, Manifests), Failure> {
         let store = Store::open(&self.config.store)?;
-        owner::claim(&store, &self.config.owner).await?;
+        if self.options.inherits {
+            owner::inherit(&store, &self.config.owner).await?;
+        } else {
+            owner::claim(&store, &self.config.owner).await?;
+        }
+        store.check_conditional_writes(owner::KEY).await?;
         let manifests = Manifests::read(&store).await?;
         let sequence = Sequence::open(&store).await?;
         let (timeline, flushes) = (
@@ -105,7 +148,7 @@ impl Archiver<'_> {
         Ok((store, manifests))
     }
 
-    /// Keeps the list of backups current. Returns if another Pipeline has taken the store over.
+    /// Keeps the list of backups current. Returns if the store was emptied, or another Pipeline has taken it over.
     async fn watch(&self, mut store: Store, mut manifests: Manifests) {
         loop {
             for _ in 0..REFRESH_PERIODS_IDLE {
@@ -114,7 +157,7 @@ impl Archiver<'_> {
                     break;
                 }
             }
-            if matches!(owner::read(&store).await, Ok(Some(owner)) if owner.uid != self.config.owner.uid)
+            if matches!(owner::read(&store).await, Ok(owner) if owner.as_ref() != Some(&self.config.owner))
             {
                 return;
             }
@@ -132,33 +175,69 @@ impl Archiver<'_> {
         }
     }
 
-    /// Follows one replica after another, until the process is stopped.
+    /// Follows one server after another, until the process is stopped.
     async fn follow(&self, mut store: Store) -> Result<(), Overtaken> {
-        let mut pause = PAUSE_MIN;
+        let (mut sources, mut pause) = (Sources::new(self), PAUSE_MIN);
+        let (mut left, mut last_attached) = (None, Instant::now());
         loop {
-            let timeline = self.state.lock().timeline.clone();
-            let attach = Box::pin(attach::to_replica(self.config, &timeline));
-            match self.stop.run_until_cancelled(attach).await {
+            let attached = self
+                .end
+                .run_until_cancelled(Box::pin(sources.attach()))
+                .await;
+            // A stopping replica waits for this connection, and the master for that replica.
+            drop(left.take());
+            match attached {
                 None => return Ok(()),
-                Some(Err(failure)) => self.state.lock().disconnected(Some(&failure)),
-                Some(Ok((client, start))) => {
-                    info!(position = %start.position, "following a replica");
+                Some(Err(failure)) => {
+                    self.state.lock().disconnected(Some(&failure));
+                    let is_complete = self.state.lock().has_final_write();
+                    let is_gone = is_complete
+                        || (self.stop.is_cancelled() && last_attached.elapsed() > GONE_AFTER);
+                    if is_gone {
+                        self.seal(&mut store).await?;
+                        if self.stop.is_cancelled() {
+                            return Ok(());
+                        }
+                    }
+                }
+                Some(Ok((client, server, start))) => {
+                    info!(position = %start.position, master = server.info.is_master(), "following a server");
                     let cutter = {
                         let state = self.state.lock();
                         Cutter::new(start, state.tail.as_ref(), state.next, Timestamp::now())
                     };
+                    self.state.lock().connected(&server, cutter.run());
                     let (queue, queued) = mpsc::channel(QUEUED_SEGMENTS_MAX);
                     let receive = async {
-                        receive::run(self, client, cutter, queue).await;
-                        Ok(())
+                        let leave = Box::pin(sources.watch(&server));
+                        let client = receive::run(self, client, cutter, queue, leave).await;
+                        Ok(client.filter(|_| !server.info.is_master()))
                     };
-                    tokio::try_join!(receive, self.write(&mut store, queued))?;
-                    pause = PAUSE_MIN;
+                    left = tokio::try_join!(receive, self.write(&mut store, queued))?.0;
+                    (pause, last_attached) = (PAUSE_MIN, Instant::now());
                 }
             }
             pause = pause.min(REFRESH);
             back_off(&mut pause).await;
         }
+    }
+
+    /// Records that the group has stopped, so that a successor can take the store over at once.
+    async fn seal(&self, store: &mut Store) -> Result<(), Overtaken> {
+        let Some(header) = self.state.lock().seal() else {
+            return Ok(());
+        };
+        info!(seal = ?header.seal, "the group has stopped");
+        let object = segment::encode(&header, &[]);
+        self.append(
+            store,
+            Cut {
+                header,
+                object,
+                first_write: None,
+            },
+        )
+        .await
     }
 
     /// Stores segments strictly in order, so that the archive has no holes.
@@ -168,19 +247,24 @@ impl Archiver<'_> {
         mut queued: mpsc::Receiver<Cut>,
     ) -> Result<(), Overtaken> {
         while let Some(cut) = queued.recv().await {
-            let (key, mut pause) = (sequence::key(cut.header.number()), PAUSE_MIN);
-            loop {
-                let created = store.create(&key, cut.object.clone()).await;
-                self.state.lock().set_store_failure(created.as_ref().err());
-                match created {
-                    Ok(true) => break,
-                    Ok(false) => return Err(Overtaken),
-                    Err(_) => back_off(&mut pause).await,
-                }
-                self.reopen(store);
-            }
-            self.state.lock().stored(cut);
+            self.append(store, cut).await?;
         }
+        Ok(())
+    }
+
+    async fn append(&self, store: &mut Store, cut: Cut) -> Result<(), Overtaken> {
+        let (key, mut pause) = (sequence::key(cut.header.number()), PAUSE_MIN);
+        loop {
+            let created = store.create(&key, cut.object.clone()).await;
+            self.state.lock().set_store_failure(created.as_ref().err());
+            match created {
+                Ok(true) => break,
+                Ok(false) => return Err(Overtaken),
+                Err(_) => back_off(&mut pause).await,
+            }
+            self.reopen(store);
+        }
+        self.state.lock().stored(cut);
         Ok(())
     }
 

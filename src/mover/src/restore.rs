@@ -2,6 +2,7 @@
 //!
 //! The servers are replicas meanwhile, so they expire no keys and replayed commands have their original effect.
 
+mod dump;
 mod feed;
 mod plan;
 mod progress;
@@ -10,13 +11,17 @@ mod replay;
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use pipeline_mover_api::restore::Config;
+use pipeline_mover_api::restore::{Config, Options};
+use pipeline_mover_api::{Cause, Extended, Failure, Owner};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 use tracing::info;
 
 use self::{plan::Plan, progress::Progress};
-use crate::{group, listener, status};
+use crate::segment::{self, Seal};
+use crate::sequence::{self, Sequence};
+use crate::store::Store;
+use crate::{group, listener, owner, status};
 
 /// Further servers wait, which bounds memory.
 const CONCURRENT_FEEDS: usize = 3;
@@ -37,7 +42,12 @@ impl Restore {
     }
 }
 
-pub(crate) async fn run(config: Config) -> anyhow::Result<()> {
+pub(crate) async fn run(config: Extended<Config, Options>) -> anyhow::Result<()> {
+    let Extended {
+        base: config,
+        extra: options,
+        ..
+    } = config;
     let listen = config.listen;
     let restore = Arc::new(Restore {
         config,
@@ -63,10 +73,17 @@ pub(crate) async fn run(config: Config) -> anyhow::Result<()> {
     }
     let reader = Arc::clone(&restore);
     status::spawn(&listen, move || {
-        reader.progress().status(reader.plan.get(), &reader.history)
+        let plan = reader.plan.get();
+        let coverage = plan.map(|plan| plan.coverage.clone()).unwrap_or_default();
+        Extended::new(reader.progress().status(plan, &reader.history), coverage)
     })?;
+    let mut is_fenced = false;
     let plan = loop {
-        match Plan::find(&restore.config.store, &restore.config.target).await {
+        let found = match &options.heir {
+            Some(heir) => Box::pin(inherit(&restore.config, heir, &mut is_fenced)).await,
+            None => Box::pin(Plan::find(&restore.config.store, &restore.config.target)).await,
+        };
+        match found {
             Ok(plan) => break plan,
             Err(failure) => {
                 let pause = restore.progress().fail(failure);
@@ -75,7 +92,8 @@ pub(crate) async fn run(config: Config) -> anyhow::Result<()> {
         }
     };
     info!(
-        snapshot = plan.key,
+        snapshot = plan.dump.key,
+        omitted = plan.coverage.omitted,
         bytes = plan.total_bytes(),
         time = plan.time.map(|time| time.to_string()),
         "found the target"
@@ -83,4 +101,34 @@ pub(crate) async fn run(config: Config) -> anyhow::Result<()> {
     restore.progress().recover();
     restore.plan.get_or_init(|| plan);
     pending().await
+}
+
+async fn inherit(config: &Config, heir: &Owner, is_fenced: &mut bool) -> Result<Plan, Failure> {
+    let store = Store::open(&config.store)?;
+    owner::inherit(&store, heir).await?;
+    if !*is_fenced {
+        fence(&store).await?;
+        *is_fenced = true;
+    }
+    Plan::for_heir(&store).await
+}
+
+/// Takes the number of the next segment, so that no archiver can append writes of the former servers after the restore
+/// has been planned.
+async fn fence(store: &Store) -> Result<(), Failure> {
+    let sequence = Sequence::open(store).await?;
+    sequence.check_tail()?;
+    let Some(tail) = sequence.tail else {
+        return Ok(());
+    };
+    let header = tail.sealed(tail.seal.unwrap_or(Seal::Unconfirmed));
+    let key = sequence::key(header.number());
+    let created = store.create(&key, segment::encode(&header, &[])).await?;
+    let busy = || {
+        Failure::new(
+            Cause::StoreOwnedByOther,
+            "An archiver still writes to the store",
+        )
+    };
+    created.then_some(()).ok_or_else(busy)
 }

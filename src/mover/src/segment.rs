@@ -48,6 +48,20 @@ pub(crate) struct Header {
     pub(crate) flushes: Vec<Flush>,
     /// The nearest earlier segment that has flushes.
     pub(crate) previous_flush: Option<u64>,
+    /// Set on an empty segment that records the end of the group. Later segments belong to its successor.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) seal: Option<Seal>,
+}
+
+/// Whether the archive has the last writes of a group that has stopped.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Seal {
+    /// The master shut down, and the archive has all of its writes.
+    Complete,
+    /// The master's last writes may be missing.
+    #[serde(other)]
+    Unconfirmed,
 }
 
 impl Header {
@@ -61,6 +75,22 @@ impl Header {
             self.previous_flush
         } else {
             Some(self.number())
+        }
+    }
+
+    /// The empty segment that seals the archive after this one.
+    pub(crate) fn sealed(&self, seal: Seal) -> Self {
+        Self {
+            run: Run {
+                last_segment: self.number() + 1,
+                ..self.run.clone()
+            },
+            start: self.end,
+            end: self.end,
+            marks: vec![self.run.to],
+            flushes: Vec::new(),
+            previous_flush: self.last_flush(),
+            seal: Some(seal),
         }
     }
 
@@ -169,6 +199,7 @@ pub(crate) mod tests {
             marks: vec![from, to],
             flushes: Vec::new(),
             previous_flush: None,
+            seal: None,
         }
     }
 

@@ -31,11 +31,23 @@ pub struct Config {
     pub listen: Listen,
 }
 
+/// Further settings, which [extend](crate::Extended) the configuration.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Options {
+    /// The Service of the master. With it, the archiver follows the master while no replica continues the archive, and
+    /// outlasts servers that stop at the same time as it does.
+    pub master: Option<Service>,
+    /// Take the store over from a former Pipeline of the same namespace and name that no longer writes there.
+    pub inherits: bool,
+}
+
 /// The answer at [`crate::STATUS_PATH`]. Lists hold the newest entries, oldest first.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Status {
-    /// Whether the archiver is following a replica.
+    /// Whether the archiver is following a server.
     pub streaming: bool,
     /// The current problem. A failover causes `NoReplica` or `ServerUnavailable` for a few seconds.
     pub failure: Option<Failure>,

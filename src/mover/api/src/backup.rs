@@ -28,6 +28,15 @@ pub struct Config {
     pub report_file: Option<PathBuf>,
 }
 
+/// Further settings, which [extend](crate::Extended) the configuration.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Options {
+    /// Take the store over from a former Pipeline of the same namespace and name that no longer writes there.
+    pub inherits: bool,
+}
+
 /// The termination message, always below 4 KB. The exit code is 0 for `Completed` and 1 for `Failed`.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]

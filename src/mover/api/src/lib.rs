@@ -7,6 +7,7 @@ pub mod archive;
 pub mod backup;
 pub mod catalogue;
 pub mod connection;
+mod extended;
 mod failure;
 mod format;
 mod group;
@@ -18,6 +19,7 @@ pub mod session;
 mod store;
 
 pub use self::{
+    extended::Extended,
     failure::{Cause, Failure},
     format::RdbFormat,
     group::{Group, Listen, Service},

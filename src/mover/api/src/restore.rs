@@ -1,9 +1,11 @@
-//! `pipeline-mover restore` acts as a master that serves stored data, until it is stopped. It never writes to the store.
+//! `pipeline-mover restore` acts as a master that serves stored data, until it is stopped.
+//!
+//! It writes to the store only for [`Options::heir`].
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{Failure, Group, Listen, Position, Store, catalogue::Backup};
+use crate::{Failure, Group, Listen, Owner, Position, Store, catalogue::Backup};
 
 /// The configuration.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -19,6 +21,16 @@ pub struct Config {
     /// Where to accept its servers and serve the status.
     #[serde(default)]
     pub listen: Listen,
+}
+
+/// Further settings, which [extend](crate::Extended) the configuration.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Options {
+    /// The Pipeline that continues to back up to this store. The mover takes the store over for it, and restores the
+    /// newest recoverable state in place of the target.
+    pub heir: Option<Owner>,
 }
 
 /// The state to restore.
@@ -58,8 +70,21 @@ pub struct Status {
     /// How many of them have been sent to the slowest connected server.
     pub sent_bytes: u64,
     /// Set once all data has been verified and sent to a server. A server holds the complete data if and only if its
-    /// `master_replid` is this history and its offset is at least this offset. Each process uses a new history.
+    /// `master_replid` is this history and its offset is at least this offset.
     pub end: Option<Position>,
     /// The number of connected servers that have acknowledged `end`.
     pub servers_done: u32,
+}
+
+/// What the store holds besides the target. It [extends](crate::Extended) the status once the target is found.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Coverage {
+    /// The Pipeline that writes to the store.
+    pub owner: Option<Owner>,
+    /// The newest recoverable time.
+    pub latest: Option<Timestamp>,
+    /// Which writes a restore of the latest state lacks or may lack, as a clause.
+    pub omitted: Option<String>,
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use pipeline_mover_api::{Position, catalogue::Flush};
 
-use super::attach::Start;
+use super::choice::Start;
 use crate::scanner::{Kind, Malformed, Scanner};
 use crate::segment::{self, DATA_BYTES_MAX, Header, Mark, Run, distance};
 
@@ -69,6 +69,7 @@ impl Cutter {
             end: offset,
             flushes: Vec::new(),
             previous_flush: tail.and_then(Header::last_flush),
+            seal: None,
         };
         Self {
             header,
@@ -90,6 +91,11 @@ impl Cutter {
 
     pub(super) fn first_write(&self) -> Option<Timestamp> {
         self.first_write
+    }
+
+    /// The run, up to the last complete command that has arrived.
+    pub(super) fn run(&self) -> &Run {
+        &self.header.run
     }
 
     pub(super) fn begins_run(&self) -> bool {
@@ -167,6 +173,7 @@ impl Cutter {
             marks: vec![self.header.run.to],
             flushes: Vec::new(),
             previous_flush: self.header.last_flush(),
+            seal: None,
         };
         let header = Header {
             end,

@@ -23,33 +23,34 @@ const STALL_MAX: Duration = Duration::from_secs(2);
 /// How often heartbeats alone are stored.
 const IDLE_PERIOD: Duration = Duration::from_mins(1);
 
-/// Returns once the connection has ended and all complete writes are queued.
+/// Returns once the connection has ended or `leave` has completed, and all complete writes are queued. After `leave`, it
+/// returns the connection.
 pub(super) async fn run(
     archiver: &Archiver<'_>,
-    client: Client,
+    mut client: Client,
     cutter: Cutter,
     queue: Sender<Cut>,
-) {
+    leave: impl Future<Output = ()>,
+) -> Option<Client> {
     let mut receiver = Receiver {
         archiver,
         cutter,
         queue: &queue,
         last_cut: Instant::now(),
     };
-    archiver.state.lock().connected();
-    let ended = archiver
-        .stop
-        .run_until_cancelled(receiver.read(client))
-        .await;
-    archiver
-        .state
-        .lock()
-        .disconnected(ended.and_then(Result::err).as_ref());
+    let (failure, has_left) = tokio::select! {
+        result = receiver.read(&mut client) => (result.err(), false),
+        () = leave => (None, true),
+        () = archiver.end.cancelled() => (None, false),
+    };
+    let client = has_left.then_some(client);
+    archiver.state.lock().disconnected(failure.as_ref());
     if receiver.cutter.has_commands()
         && let Ok(permit) = queue.reserve().await
     {
         receiver.enqueue(permit);
     }
+    client
 }
 
 struct Receiver<'a> {
@@ -60,7 +61,7 @@ struct Receiver<'a> {
 }
 
 impl Receiver<'_> {
-    async fn read(&mut self, mut client: Client) -> Result<(), Failure> {
+    async fn read(&mut self, client: &mut Client) -> Result<(), Failure> {
         let mut cuts = interval(Duration::from_millis(
             self.archiver.config.interval_millis.max(1),
         ));
@@ -79,10 +80,7 @@ impl Receiver<'_> {
                     .push(&client.buffer[..length], Timestamp::now())
                     .map_err(broken)?;
                 client.buffer.advance(length);
-                self.archiver
-                    .state
-                    .lock()
-                    .received(self.cutter.first_write());
+                self.archiver.state.lock().received(&self.cutter);
                 if self.cutter.room() == 0 {
                     self.cut().await?;
                 }
@@ -91,7 +89,7 @@ impl Receiver<'_> {
             tokio::select! {
                 read = client.stream.read_buf(&mut client.buffer) => {
                     if read.map_err(broken)? == 0 {
-                        return Err(broken("the replica closed the connection"));
+                        return Err(broken("the server closed the connection"));
                     }
                     heard = Instant::now();
                 }
@@ -100,10 +98,14 @@ impl Receiver<'_> {
                 },
                 _ = acks.tick() => {
                     if heard.elapsed() > SILENCE_MAX {
-                        return Err(broken("the replica stopped sending"));
+                        return Err(broken("the server stopped sending"));
                     }
                     // Offset 0 keeps the connection alive without ever confirming a write.
                     client.send(&["REPLCONF", "ACK", "0"]).await.map_err(broken)?;
+                    // An heir takes a store without recent segments for abandoned, whatever the interval.
+                    if self.last_cut.elapsed() >= IDLE_PERIOD && self.is_due() {
+                        self.cut().await?;
+                    }
                 }
             }
         }

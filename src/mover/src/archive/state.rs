@@ -3,14 +3,18 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use pipeline_mover_api::archive::{LISTED_MAX, Status};
 use pipeline_mover_api::catalogue::{Backup, Flush};
 use pipeline_mover_api::{Failure, Position};
 use tracing::warn;
 
-use super::cutter::Cut;
-use crate::{segment::Header, timeline::Timeline};
+use super::choice::Candidate;
+use super::cutter::{Cut, Cutter};
+use crate::segment::{Header, Run, Seal};
+use crate::timeline::Timeline;
+
+const SILENT_AFTER: SignedDuration = SignedDuration::from_secs(2);
 
 #[derive(Clone)]
 pub(super) struct Shared(Arc<Mutex<State>>);
@@ -37,7 +41,11 @@ pub(super) struct State {
     pub(super) tail: Option<Header>,
     /// The number of the next segment.
     pub(super) next: u64,
-    streaming: bool,
+    /// The run that is arriving, while the archiver follows a server.
+    receiving: Option<Run>,
+    follows_master: bool,
+    /// Where the stream of a master that is shutting down ends.
+    final_position: Option<Position>,
     last_contact: Timestamp,
     /// When the first write of each queued segment arrived.
     queue: VecDeque<Option<Timestamp>>,
@@ -49,13 +57,60 @@ pub(super) struct State {
 }
 
 impl State {
-    pub(super) fn connected(&mut self) {
-        (self.streaming, self.stream_failure) = (true, None);
-        self.received(None);
+    pub(super) fn connected(&mut self, server: &Candidate, run: &Run) {
+        (self.receiving, self.stream_failure) = (Some(run.clone()), None);
+        (self.filling, self.last_contact) = (None, Timestamp::now());
+        self.follows_master = server.info.is_master();
+        self.final_position.take_if(|_| !server.is_stopping());
+    }
+
+    pub(super) fn follows_replica(&self) -> bool {
+        self.receiving.is_some() && !self.follows_master
+    }
+
+    pub(super) fn is_silent(&self) -> bool {
+        Timestamp::now().duration_since(self.last_contact) > SILENT_AFTER
+    }
+
+    /// The stored runs, and what has arrived since.
+    pub(super) fn received_timeline(&self) -> Timeline {
+        let mut timeline = self.timeline.clone();
+        if let Some(run) = &self.receiving {
+            timeline.record(run.clone());
+        }
+        timeline
+    }
+
+    /// Only heartbeats follow the first position that a stopping master reports.
+    pub(super) fn master_stops_at(&mut self, position: Position) {
+        self.final_position
+            .take_if(|known| known.history != position.history);
+        self.final_position.get_or_insert(position);
+    }
+
+    /// Whether the master has shut down, and all of its writes are stored.
+    pub(super) fn has_final_write(&self) -> bool {
+        let both = self.tail.as_ref().zip(self.final_position.as_ref());
+        both.is_some_and(|(tail, last)| {
+            tail.run.history == last.history && tail.run.to.offset >= last.offset
+        })
+    }
+
+    /// The segment that seals the archive, unless it is empty or sealed.
+    pub(super) fn seal(&self) -> Option<Header> {
+        let tail = self
+            .tail
+            .as_ref()
+            .filter(|it| it.seal.is_none() && it.number() + 1 == self.next)?;
+        Some(tail.sealed(if self.has_final_write() {
+            Seal::Complete
+        } else {
+            Seal::Unconfirmed
+        }))
     }
 
     pub(super) fn disconnected(&mut self, failure: Option<&Failure>) {
-        self.streaming = false;
+        self.receiving = None;
         replace(&mut self.stream_failure, failure);
     }
 
@@ -63,8 +118,11 @@ impl State {
         replace(&mut self.store_failure, failure);
     }
 
-    pub(super) fn received(&mut self, first_write: Option<Timestamp>) {
-        (self.filling, self.last_contact) = (first_write, Timestamp::now());
+    pub(super) fn received(&mut self, cutter: &Cutter) {
+        (self.filling, self.last_contact) = (cutter.first_write(), Timestamp::now());
+        if let Some(run) = &mut self.receiving {
+            run.to = cutter.run().to;
+        }
     }
 
     pub(super) fn queued(&mut self, cut: &Cut) {
@@ -73,7 +131,7 @@ impl State {
     }
 
     pub(super) fn abandon_queue(&mut self) {
-        (self.streaming, self.filling) = (false, None);
+        (self.receiving, self.filling) = (None, None);
         self.queue.clear();
     }
 
@@ -100,7 +158,7 @@ impl State {
     pub(super) fn status(&self) -> Status {
         let unstored = self.queue.iter().flatten().copied().chain(self.filling);
         let oldest = unstored
-            .chain((!self.streaming).then_some(self.last_contact))
+            .chain(self.receiving.is_none().then_some(self.last_contact))
             .min();
         let lag = oldest.map_or(0, |time| Timestamp::now().duration_since(time).as_millis());
         let mut ranges = self.timeline.ranges(&self.backups);
@@ -108,7 +166,7 @@ impl State {
         flushes.retain(|flush| ranges.first().is_some_and(|range| flush.time >= range.from));
         keep_newest(&mut ranges);
         Status {
-            streaming: self.streaming,
+            streaming: self.receiving.is_some(),
             failure: self
                 .store_failure
                 .as_ref()

@@ -1,4 +1,8 @@
 //! One server's connection: a full sync, the replayed stream, then pings.
+//!
+//! A group that continues the archive must end up at the archive's last position. Its servers are sent the original offsets.
+//! Once a server has all the data, it is disconnected, and gets the archive's replication ID when it reconnects. To the
+//! archiver, the promotion then looks like a failover, and no new backup is needed.
 
 use std::convert::Infallible;
 use std::io;
@@ -17,7 +21,7 @@ use super::plan::{Plan, Span};
 use super::replay::Replay;
 use crate::listener::{Acks, Replica};
 use crate::segment::{self, distance};
-use crate::store::{Prefetch, Store, damaged};
+use crate::store::{Store, damaged};
 use crate::tls::Stream;
 use crate::{rdb, sequence};
 
@@ -38,6 +42,7 @@ enum Error {
 
 pub(super) async fn serve(restore: Arc<Restore>, replica: Replica) {
     let peer = replica.peer;
+    let is_complete = restore.progress().is_complete(&replica, &restore.history);
     let (reader, writer) = tokio::io::split(replica.stream);
     let mut acks = Acks::new(reader, replica.buffer);
     let mut feed = Feed {
@@ -47,9 +52,6 @@ pub(super) async fn serve(restore: Arc<Restore>, replica: Replica) {
         is_valkey: replica.version.is_some(),
         has_begun: false,
     };
-    let end = restore.progress().end;
-    let is_complete = replica.history == restore.history
-        && end.is_some_and(|end| replica.offset > end.cast_signed());
     let acknowledge = async {
         loop {
             match acks.next().await {
@@ -86,7 +88,9 @@ impl Feed<'_> {
     async fn run(&mut self, is_complete: bool) -> Result<Infallible, Error> {
         let restore = self.restore;
         if is_complete {
-            self.write(format!("+CONTINUE {}\r\n", restore.history).as_bytes())
+            let adopted = restore.progress().adopted.clone();
+            let history = adopted.as_ref().unwrap_or(&restore.history);
+            self.write(format!("+CONTINUE {history}\r\n").as_bytes())
                 .await?;
             self.count(restore.plan.get().map_or(0, Plan::total_bytes));
         } else {
@@ -103,14 +107,20 @@ impl Feed<'_> {
             };
             self.send(plan).await?;
         }
+        let must_reconnect = !is_complete && restore.progress().adopted.is_some();
         loop {
             sleep(PING_PERIOD).await;
+            if must_reconnect && restore.progress().is_done(self.peer) {
+                return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
+            }
             self.write(PING).await?;
         }
     }
 
     async fn send(&mut self, plan: &Plan) -> Result<(), Error> {
-        if RdbFormat::of_header(&plan.format).is_some_and(|it| it.is_foreign_to(self.is_valkey)) {
+        if RdbFormat::of_header(&plan.dump.format)
+            .is_some_and(|it| it.is_foreign_to(self.is_valkey))
+        {
             let family = if self.is_valkey { "Valkey" } else { "Redis" };
             return Err(Failure::new(
                 Cause::UnsupportedFormat,
@@ -122,40 +132,52 @@ impl Feed<'_> {
         self.has_begun = true;
         // Opened for each attempt, to pick up rotated credentials.
         let store = Store::open(&self.restore.config.store)?;
-        self.send_snapshot(&store, plan).await?;
-        let mut end = GETACK.len() as u64;
+        let continued = plan.backup().filter(|_| plan.continues.is_some());
+        let mut end = continued.map_or(0, |backup| backup.position.offset);
+        self.send_snapshot(&store, plan, end).await?;
         for span in &plan.spans {
             end += self.send_span(&store, plan, span).await?;
         }
-        self.restore.progress().end = Some(end);
+        {
+            let mut progress = self.restore.progress();
+            progress.end = Some(end + GETACK.len() as u64);
+            // Rewritten commands shift the offsets. The archive then has a gap until the next backup.
+            let exact = plan.continues.as_ref().filter(|last| last.offset == end);
+            progress.adopted = exact.map(|last| last.history.clone());
+        }
         Ok(self.write(GETACK).await?)
     }
 
     /// Withholds the last chunk until the checksum is verified, so that no server finishes loading a damaged file.
-    async fn send_snapshot(&mut self, store: &Store, plan: &Plan) -> Result<(), Error> {
+    async fn send_snapshot(
+        &mut self,
+        store: &Store,
+        plan: &Plan,
+        offset: u64,
+    ) -> Result<(), Error> {
+        let (dump, history) = (&plan.dump, &self.restore.history);
         let mut withheld = Bytes::from(format!(
-            "+FULLRESYNC {} 0\r\n${}\r\n",
-            self.restore.history, plan.size
+            "+FULLRESYNC {history} {offset}\r\n${}\r\n",
+            dump.size
         ));
-        let (mut chunks, mut checksum) = (
-            Prefetch::chunks(store, &plan.key, plan.size),
-            rdb::Checksum::new(),
-        );
-        while let Some((_, chunk)) = chunks.next().await? {
+        let (mut chunks, mut checksum) = (dump.chunks(store), rdb::Checksum::new());
+        while let Some(chunk) = chunks.next().await? {
             checksum.update(&chunk);
             self.write(&withheld).await?;
             self.count(chunk.len() as u64);
             withheld = chunk;
         }
-        let crc64 = checksum.finish().map_err(|why| damaged(&plan.key, why))?;
-        if plan
-            .manifest
-            .as_ref()
-            .is_some_and(|manifest| manifest.crc64 != crc64)
-        {
-            return Err(
-                damaged(&plan.key, "it is not the file that its manifest describes").into(),
-            );
+        if rdb::has_checksum(&dump.format) {
+            let crc64 = checksum.finish().map_err(|why| damaged(&dump.key, why))?;
+            if plan
+                .manifest
+                .as_ref()
+                .is_some_and(|manifest| manifest.crc64 != crc64)
+            {
+                return Err(
+                    damaged(&dump.key, "it is not the file that its manifest describes").into(),
+                );
+            }
         }
         Ok(self.write(&withheld).await?)
     }

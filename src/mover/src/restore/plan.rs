@@ -4,12 +4,16 @@ use std::fmt::Display;
 
 use jiff::Timestamp;
 use pipeline_mover_api::{
-    self as api, Cause, Failure, Position, catalogue::Backup, restore::Target,
+    self as api, Cause, Failure, Position,
+    catalogue::Backup,
+    restore::{Coverage, Target},
 };
+use tracing::warn;
 
+use super::dump::Dump;
 use crate::manifest::{self, Manifest, Manifests};
-use crate::rdb;
-use crate::segment::Mark;
+use crate::owner;
+use crate::segment::{Mark, Seal};
 use crate::sequence::{self, Sequence, unreadable};
 use crate::store::{Prefetch, Store, damaged};
 use crate::timeline::{Leg, Timeline};
@@ -18,13 +22,13 @@ use crate::timeline::{Leg, Timeline};
 const SUGGESTIONS_MAX: usize = 5;
 
 pub(super) struct Plan {
-    /// The snapshot's key, size and format.
-    pub(super) key: String,
-    pub(super) size: u64,
-    pub(super) format: String,
+    pub(super) dump: Dump,
     pub(super) manifest: Option<Manifest>,
     pub(super) spans: Vec<Span>,
     pub(super) time: Option<Timestamp>,
+    pub(super) coverage: Coverage,
+    /// The end of the archive, if the restored group is to continue it.
+    pub(super) continues: Option<Position>,
 }
 
 /// Consecutive segments, and the offsets between which they are replayed.
@@ -49,44 +53,78 @@ impl Span {
 impl Plan {
     pub(super) async fn find(config: &api::Store, target: &Target) -> Result<Self, Failure> {
         let store = &Store::open(config)?;
-        match target {
-            Target::Rdb(key) => Self::of_file(store, key.trim_start_matches('/'))
-                .await?
-                .ok_or_else(|| {
-                    Failure::new(
-                        Cause::BackupNotFound,
-                        format!("The store has no file {key}"),
-                    )
-                }),
-            Target::Backup(id) => Self::of_backup(store, &Manifests::read(store).await?, id).await,
-            Target::LatestBackup => {
-                Self::of_latest_backup(store, &Manifests::read(store).await?).await
+        let (plan, archive) = match target {
+            Target::Rdb(key) => {
+                return Ok(Self::of_dump(
+                    Dump::of_file(store, key.trim_matches('/')).await?,
+                ));
             }
-            Target::LatestTime => Archive::open(store).await?.latest().await,
-            Target::Time(time) => Archive::open(store).await?.at(*time).await,
-            Target::Before(position) => Archive::open(store).await?.before(position).await,
-            Target::BeforeLastFlush => Archive::open(store).await?.before_last_flush().await,
-        }
+            Target::Backup(_) | Target::LatestBackup => {
+                let manifests = Manifests::read(store).await?;
+                let id = if let Target::Backup(id) = target {
+                    id.clone()
+                } else {
+                    latest_backup(&manifests)?.id
+                };
+                let plan = Self::of_backup(store, &manifests, &id).await?;
+                match Archive::open(store).await {
+                    Ok(archive) => (plan, archive),
+                    // A backup is restorable whatever state the archive is in.
+                    Err(failure) => {
+                        warn!("{}", failure.message);
+                        return Ok(plan);
+                    }
+                }
+            }
+            Target::LatestTime => {
+                let archive = Archive::open(store).await?;
+                (archive.latest().await?, archive)
+            }
+            Target::Time(time) => {
+                let archive = Archive::open(store).await?;
+                (archive.at(*time).await?, archive)
+            }
+            Target::Before(position) => {
+                let archive = Archive::open(store).await?;
+                (archive.before(position).await?, archive)
+            }
+            Target::BeforeLastFlush => {
+                let archive = Archive::open(store).await?;
+                (archive.before_last_flush().await?, archive)
+            }
+        };
+        Ok(Self {
+            coverage: archive.coverage(&plan, target).await?,
+            ..plan
+        })
     }
 
-    async fn of_file(store: &Store, key: &str) -> Result<Option<Self>, Failure> {
-        let Some(size) = store.size(key).await? else {
-            return Ok(None);
-        };
-        let foreign = || damaged(key, "it is not an uncompressed RDB file");
-        if size < rdb::HEADER_BYTES {
-            return Err(foreign());
-        }
-        let header = store.read_range(key, 0..rdb::HEADER_BYTES).await?;
-        let format = rdb::format(&header).ok_or_else(foreign)?.to_owned();
-        Ok(Some(Self {
-            key: key.to_owned(),
-            size,
-            format,
+    /// The newest recoverable state of a store that the restored group goes on writing to.
+    pub(super) async fn for_heir(store: &Store) -> Result<Self, Failure> {
+        let archive = Archive::open(store).await?;
+        let plan = archive.newest_recoverable().await?;
+        // Without a seal at the end, an archiver may still append what the restored group lacks.
+        let tail = archive.sequence.tail.as_ref();
+        let tail = tail.filter(|tail| tail.seal.is_some() && archive.ends_with(&plan));
+        Ok(Self {
+            coverage: archive.coverage(&plan, &Target::LatestTime).await?,
+            continues: tail.map(|tail| Position {
+                history: tail.run.history.clone(),
+                offset: tail.run.to.offset,
+            }),
+            ..plan
+        })
+    }
+
+    fn of_dump(dump: Dump) -> Self {
+        Self {
+            dump,
             manifest: None,
             spans: Vec::new(),
             time: None,
-        }))
+            coverage: Coverage::default(),
+            continues: None,
+        }
     }
 
     async fn of_backup(store: &Store, manifests: &Manifests, id: &str) -> Result<Self, Failure> {
@@ -102,19 +140,13 @@ impl Plan {
                 .unwrap_or_else(|| Failure::new(Cause::BackupNotFound, message)));
         };
         let key = manifest::dump_key(id);
-        let plan = Self::of_file(store, &key)
-            .await?
-            .filter(|plan| plan.size == manifest.backup.bytes);
-        let plan = plan.ok_or_else(|| damaged(&key, "it is missing or has the wrong size"))?;
+        let dump = Dump::of_backup(store, &key, manifest.backup.bytes).await?;
+        let dump = dump.ok_or_else(|| damaged(&key, "it is missing or has the wrong size"))?;
         Ok(Self {
             manifest: Some(manifest.clone()),
             time: Some(manifest.backup.time),
-            ..plan
+            ..Self::of_dump(dump)
         })
-    }
-
-    async fn of_latest_backup(store: &Store, manifests: &Manifests) -> Result<Self, Failure> {
-        Self::of_backup(store, manifests, &latest_backup(manifests)?.id).await
     }
 
     pub(super) fn backup(&self) -> Option<&Backup> {
@@ -122,7 +154,7 @@ impl Plan {
     }
 
     pub(super) fn total_bytes(&self) -> u64 {
-        self.size + self.spans.iter().flat_map(|span| &span.sizes).sum::<u64>()
+        self.dump.size + self.spans.iter().flat_map(|span| &span.sizes).sum::<u64>()
     }
 
     pub(super) fn describe(&self) -> String {
@@ -135,8 +167,8 @@ impl Plan {
         });
         format!(
             "{} (format {}{})",
-            self.key,
-            self.format,
+            self.dump.key,
+            self.dump.format,
             origin.unwrap_or_default()
         )
     }
@@ -203,6 +235,88 @@ impl<'a> Archive<'a> {
             }
             _ => Plan::of_backup(self.store, &self.manifests, &backup.id).await,
         }
+    }
+
+    /// Like [`Self::latest`], but falls back to the time before a gap that no backup follows. An heir has no other choice.
+    async fn newest_recoverable(&self) -> Result<Plan, Failure> {
+        let failure = match self.latest().await {
+            Err(failure) if failure.cause == Cause::TargetNotRecoverable => failure,
+            result => return result,
+        };
+        let backup = latest_backup(&self.manifests)?;
+        match self.timeline.ranges(&self.backups).last() {
+            Some(range) if range.to > backup.time => {
+                let runs = &self.timeline.runs;
+                let index = runs
+                    .iter()
+                    .rposition(|run| run.to.time == range.to)
+                    .ok_or(failure)?;
+                self.replay_to(index, runs[index].to, range.to).await
+            }
+            _ => Plan::of_backup(self.store, &self.manifests, &backup.id).await,
+        }
+    }
+
+    /// Whether a plan restores everything in the archive and nothing more.
+    fn ends_with(&self, plan: &Plan) -> bool {
+        let (Some(run), Some(backup)) = (self.timeline.runs.last(), plan.backup()) else {
+            return false;
+        };
+        let end = plan.spans.last().map_or_else(
+            || backup.position.clone(),
+            |span| Position {
+                history: span.history.clone(),
+                offset: span.to,
+            },
+        );
+        end.offset == run.to.offset && run.contains(&end)
+    }
+
+    async fn coverage(&self, plan: &Plan, target: &Target) -> Result<Coverage, Failure> {
+        let mut coverage = Coverage::default();
+        coverage.owner = owner::read(self.store).await.or_else(|failure| {
+            if failure.cause == Cause::ObjectDamaged {
+                Ok(None)
+            } else {
+                Err(failure)
+            }
+        })?;
+        let archived = self
+            .timeline
+            .ranges(&self.backups)
+            .last()
+            .map(|range| range.to);
+        coverage.latest = archived.max(self.backups.last().map(|backup| backup.time));
+        if matches!(target, Target::LatestBackup | Target::LatestTime) {
+            coverage.omitted = plan
+                .time
+                .and_then(|time| self.omitted(plan, time, coverage.latest));
+        }
+        Ok(coverage)
+    }
+
+    /// What a plan for the latest state lacks, or may lack.
+    fn omitted(&self, plan: &Plan, time: Timestamp, latest: Option<Timestamp>) -> Option<String> {
+        let tail = self.sequence.tail.as_ref();
+        if self.ends_with(plan) {
+            let is_complete = tail.is_some_and(|tail| tail.seal == Some(Seal::Complete));
+            return (!is_complete).then(|| {
+                format!("the archive does not end with the master's shutdown, so writes after {time:.0} may be missing")
+            });
+        }
+        Some(
+            match tail.map(|tail| tail.run.to.time).filter(|end| *end > time) {
+                Some(end) if latest > Some(time) => {
+                    format!(
+                        "the archive continues until {end:.0}, and its writes after {time:.0} are left out"
+                    )
+                }
+                Some(end) => format!(
+                    "writes from {time:.0} to {end:.0} are lost, because no backup follows a gap in the archive"
+                ),
+                None => format!("any writes after the backup of {time:.0} are missing"),
+            },
+        )
     }
 
     async fn at(&self, time: Timestamp) -> Result<Plan, Failure> {

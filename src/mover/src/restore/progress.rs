@@ -1,6 +1,6 @@
 //! How far each server's restore is, and when a failed one may be repeated.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
@@ -8,6 +8,7 @@ use pipeline_mover_api::{Cause, Failure, Position, restore::Status};
 use tracing::{info, warn};
 
 use super::plan::Plan;
+use crate::listener::Replica;
 
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
@@ -18,7 +19,11 @@ const ABORTS_TOLERATED: u32 = 2;
 pub(super) struct Progress {
     /// The offset of a server that has all the data.
     pub(super) end: Option<u64>,
+    /// The archive's history, if the servers adopt it once they have all the data.
+    pub(super) adopted: Option<String>,
     servers: HashMap<SocketAddr, Server>,
+    /// The servers that have had all the data at some time.
+    finished: HashSet<IpAddr>,
     aborts: HashMap<IpAddr, u32>,
     failure: Option<(Failure, Instant)>,
     pause: Duration,
@@ -58,9 +63,25 @@ impl Progress {
         if !server.is_done && self.end.is_some_and(|end| offset >= end) {
             info!(%peer, "the server has all the data");
             server.is_done = true;
+            self.finished.insert(peer.ip());
             self.aborts.remove(&peer.ip());
             self.recover();
         }
+    }
+
+    pub(super) fn is_done(&self, peer: SocketAddr) -> bool {
+        self.servers.get(&peer).is_some_and(|server| server.is_done)
+    }
+
+    /// Whether a server that connects has all the data. `own` is this process's history.
+    pub(super) fn is_complete(&self, replica: &Replica, own: &str) -> bool {
+        // Servers of the former group have the archive's history too.
+        let has_adopted = self.adopted.as_ref() == Some(&replica.history)
+            && self.finished.contains(&replica.peer.ip());
+        (replica.history == own || has_adopted)
+            && self
+                .end
+                .is_some_and(|end| replica.offset > end.cast_signed())
     }
 
     /// Forgets a connection, and returns whether its server had all the data.
@@ -98,7 +119,7 @@ impl Progress {
                 .min()
                 .unwrap_or(0),
             end: self.end.map(|offset| Position {
-                history: history.to_owned(),
+                history: self.adopted.as_deref().unwrap_or(history).to_owned(),
                 offset,
             }),
             servers_done: self

@@ -94,7 +94,7 @@ fn deadlines_that_have_passed_do_not_change_the_replay() {
 }
 
 #[test]
-fn the_archiver_never_follows_a_master_confirms_a_write_or_causes_a_fork() {
+fn without_the_masters_service_the_archiver_only_follows_replicas() {
     let bed = Bed::new("");
     let archiver = bed.start_archiver(100);
     archiver.catch_up(&bed.master);

@@ -11,4 +11,5 @@ mod bed;
 mod benchmark;
 mod bucket;
 mod layout;
+mod lifecycle;
 mod restore;

@@ -1,7 +1,9 @@
 //! Restores from foreign, missing and damaged objects, and restores that are interrupted.
 
 use std::fs;
+use std::io::Write as _;
 
+use flate2::{Compression, write::GzEncoder};
 use pipeline_mover_api::{Cause, restore::Target};
 
 use crate::bed::process::until;
@@ -109,6 +111,32 @@ fn a_missing_target_is_named() {
     }
 }
 
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
+#[test]
+fn files_with_markers_padding_gzip_or_an_old_format_are_restored() {
+    let bed = Bed::new("rdbcompression no");
+    bed.master.write_every_type(1);
+    bed.master.run("SETRANGE large 3000000 x");
+    let file = saved(&bed.master);
+    let marked = [&file[..], &[b'a'; 40]].concat();
+    let padded = [&file[..], &[0; 300]].concat();
+    for content in [gzip(&marked), marked, padded] {
+        assert_eq!(
+            bed.restore(export(&bed, &content)).contents(),
+            bed.master.contents()
+        );
+    }
+    let old = export(&bed, b"REDIS0004\xfe\x00\x00\x01k\x01v\xff");
+    assert_eq!(bed.restore(old).query("GET k"), Ok("v".to_owned()));
+    let folder = Target::Rdb("my exports/".into());
+    bed.assert_restore_fails(folder, Cause::BackupNotFound, "is a folder");
+}
+
 #[test]
 fn no_server_loads_a_damaged_or_foreign_file() {
     let bed = Bed::new("");
@@ -125,14 +153,21 @@ fn no_server_loads_a_damaged_or_foreign_file() {
             Cause::ObjectDamaged,
             "truncated",
         ),
-        (Vec::new(), Cause::ObjectDamaged, "not an uncompressed RDB"),
+        (Vec::new(), Cause::ObjectDamaged, "not an RDB file"),
+        (gzip(&file)[..100].to_vec(), Cause::ObjectDamaged, "gzip"),
+        (b"PK\x03\x04".to_vec(), Cause::ObjectDamaged, "Unpack it"),
+        (
+            [&file[..], b"*1\r\n$4\r\nPING\r\n"].concat(),
+            Cause::ObjectDamaged,
+            "an AOF",
+        ),
         (
             b"*1\r\n$4\r\nPING\r\n".to_vec(),
             Cause::ObjectDamaged,
-            "not an uncompressed RDB",
+            "an AOF",
         ),
         (
-            [other_family, &file[9..]].concat(),
+            [other_family, &file[9..file.len() - 8], &[0; 8]].concat(),
             Cause::UnsupportedFormat,
             "cannot load",
         ),

@@ -1,0 +1,196 @@
+//! The archive through planned changes, through the end of its group, and into the group that inherits it.
+
+use pipeline_mover_api::restore::{self, Coverage, Target};
+use pipeline_mover_api::{Cause, Extended, archive, backup};
+
+use crate::bed::mover::{Archiver, LOOPBACK, Running};
+use crate::bed::process::until;
+use crate::bed::{Bed, assert_failure, server::Server, service};
+
+type Heir = Running<Extended<restore::Status, Coverage>>;
+
+/// An archiver as the operator configures it.
+fn start_archiver(bed: &Bed, interval_millis: u64) -> Archiver {
+    let backup::Config {
+        store,
+        owner,
+        group,
+        replicas,
+        master,
+        ..
+    } = bed.config.clone();
+    let config = archive::Config {
+        store,
+        owner,
+        group,
+        replicas,
+        interval_millis,
+        listen: LOOPBACK,
+    };
+    let mut options = archive::Options::default();
+    options.master = master;
+    Archiver::start("archive", &Extended::new(config, options))
+}
+
+fn start_heir(bed: &Bed) -> Heir {
+    let backup::Config {
+        store,
+        owner,
+        group,
+        ..
+    } = bed.config.clone();
+    let config = restore::Config {
+        store,
+        target: Target::LatestTime,
+        group,
+        listen: LOOPBACK,
+    };
+    let mut options = restore::Options::default();
+    options.heir = Some(owner);
+    Heir::start("restore", &Extended::new(config, options))
+}
+
+/// Restores a new master and its replica from the store.
+fn recover(bed: &mut Bed) -> Coverage {
+    let heir = start_heir(bed);
+    let port = |line: &str| serde_json::from_str::<serde_json::Value>(line).ok()?["port"].as_u64();
+    heir.wait("it serves", |status| status.base.serving.then_some(()));
+    let port = heir.process.log().lines().find_map(port).unwrap();
+    let server = Server::start("");
+    server.follow(port.try_into().unwrap());
+    let coverage = heir.wait("the server has all the data", |status| {
+        server.has(&status.base.end?).then_some(status.extra)
+    });
+    server.run("REPLICAOF NO ONE");
+    bed.replica = server.add_replica("");
+    bed.master = server;
+    bed.config.master = Some(service::at(bed.master.port));
+    coverage
+}
+
+fn follows(server: &Server) -> bool {
+    let listed = server.query::<String>("INFO replication").unwrap();
+    listed.contains(",port=0,")
+}
+
+#[test]
+fn a_group_of_two_replaces_its_replica_without_a_gap() {
+    let mut bed = Bed::new("");
+    let archiver = start_archiver(&bed, 100);
+    bed.back_up_for(&archiver);
+    bed.replica.process.signal("KILL");
+    until("it follows the master", || follows(&bed.master));
+    assert_eq!(bed.master.query("SET a 1; WAIT 1 200"), Ok(0));
+    bed.master.write_every_type(1);
+
+    bed.replica = bed.master.add_replica("");
+    bed.replicas.select(Some(bed.replica.port));
+    bed.master.under_load(|| {
+        until("it returns to the replica", || {
+            follows(&bed.replica) && !follows(&bed.master)
+        });
+    });
+    archiver.catch_up(&bed.master);
+    assert_eq!(bed.master.info("sync_full"), "2");
+    assert_eq!(bed.catalogue().ranges.len(), 1);
+    bed.assert_restores_latest();
+}
+
+#[test]
+fn the_archiver_does_not_satisfy_min_replicas_to_write() {
+    let bed = Bed::new("");
+    bed.master.run("CONFIG SET min-replicas-to-write 1");
+    let archiver = start_archiver(&bed, 100);
+    archiver.catch_up(&bed.master);
+    let syncs = bed.master.info("sync_partial_ok");
+    bed.replica.process.signal("KILL");
+    archiver.wait("it finds no server", |status| {
+        status
+            .failure
+            .filter(|it| it.message.contains("Cannot connect"))
+    });
+    assert_eq!(bed.master.info("sync_partial_ok"), syncs);
+}
+
+#[test]
+fn a_deleted_group_loses_no_write_and_its_heir_continues_the_archive() {
+    let mut bed = Bed::new("");
+    for round in 1..=3 {
+        let mut archiver = start_archiver(&bed, 1000);
+        if round == 1 {
+            bed.back_up_for(&archiver);
+        }
+        archiver.catch_up(&bed.master);
+        // As in Kubernetes, the Service disappears first, and the master accepts writes for longer than the replica runs.
+        bed.replicas.select(None);
+        archiver.process.signal("TERM");
+        bed.replica.process.signal("TERM");
+        bed.master.under_load(|| bed.replica.process.exit());
+        until("it follows the master", || follows(&bed.master));
+        bed.master.write_every_type(round);
+        let expected = bed.master.contents();
+        bed.master.process.signal("TERM");
+        assert!(archiver.process.exit().success());
+        bed.master.process.exit();
+        assert!(!bed.master.process.log().contains("Lagging replica"));
+
+        bed.config.owner.uid = format!("heir-{round}");
+        let omitted = recover(&mut bed).omitted;
+        assert_eq!(bed.master.contents(), expected);
+        assert_eq!(omitted, None);
+        bed.replicas.select(Some(bed.replica.port));
+        // This write precedes the archiver, and no backup follows it.
+        bed.master.run("INCR before-the-archiver");
+    }
+    let catalogue = bed.catalogue();
+    assert_eq!((catalogue.backups.len(), catalogue.ranges.len()), (1, 1));
+}
+
+#[test]
+fn an_heir_waits_for_a_live_group() {
+    let mut bed = Bed::new("");
+    let archiver = bed.archive();
+    bed.config.owner.uid = "heir".into();
+    let failure = start_heir(&bed).wait("it is refused", |status| status.base.failure);
+    assert_failure(&failure, Cause::StoreOwnedByOther, "still writes");
+    archiver.catch_up(&bed.master);
+    assert_eq!(bed.catalogue().owner.unwrap().uid, "1");
+}
+
+#[test]
+fn a_recovery_reports_the_writes_that_it_may_lack() {
+    let mut bed = Bed::new("");
+    bed.back_up();
+    assert!(
+        recover(&mut bed)
+            .omitted
+            .unwrap()
+            .contains("after the backup")
+    );
+
+    bed.replicas.select(Some(bed.replica.port));
+    let archiver = bed.archive();
+    bed.master.write_every_type(1);
+    archiver.catch_up(&bed.master);
+    archiver.stop();
+    let expected = bed.master.contents();
+    assert!(
+        recover(&mut bed)
+            .omitted
+            .unwrap()
+            .contains("may be missing")
+    );
+
+    bed.fail_over(Server::start(""));
+    bed.replicas.select(Some(bed.replica.port));
+    let archiver = bed.start_archiver(100);
+    archiver.catch_up(&bed.master);
+    archiver.stop();
+    assert!(
+        recover(&mut bed)
+            .omitted
+            .unwrap()
+            .contains("no backup follows a gap")
+    );
+    assert_eq!(bed.master.contents(), expected);
+}
