@@ -54,9 +54,9 @@ pub use spec::{
     user::{PasswordSecret, UserChannels, UserCommands, UserKeys, UserSpec},
 };
 pub use status::{
-    ArchivedFlush, BackupStatus, BindingReference, DataNode, ExternalEndpoint, Failover,
-    FailoverKind, FollowStage, FollowStatus, LastFailover, LastMaster, MemoryStatus, Node, Phase,
-    PipelineStatus, RecoverableRange, StoredBackup, SyncProgress, Timings,
+    ArchivedFlush, BackupStatus, BackupStoreStatus, BindingReference, DataNode, ExternalEndpoint,
+    Failover, FailoverKind, FollowStage, FollowStatus, LastFailover, LastMaster, MemoryStatus,
+    Node, Phase, PipelineStatus, RecoverableRange, StoredBackup, SyncProgress, Timings,
 };
 
 /// The API group.

@@ -175,6 +175,11 @@ impl Metrics {
         self.pipelines.show(namespace, pipeline, status, figures);
     }
 
+    /// The age in seconds at which a Pipeline's last backup is overdue.
+    pub fn expect_backups(&self, namespace: &str, pipeline: &str, seconds: Option<i64>) {
+        self.pipelines.expect_backups(namespace, pipeline, seconds);
+    }
+
     /// Forgets a deleted Pipeline.
     pub fn forget(&self, namespace: &str, pipeline: &str) {
         self.pipelines.forget(namespace, pipeline);

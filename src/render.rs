@@ -109,6 +109,11 @@ pub struct Objects {
 impl Objects {
     /// Lists the objects in the order in which they are applied, without disabled budgets.
     pub(crate) fn into_list(self, resolved: &Resolved) -> Vec<Object> {
+        let backups = if self.stateful_set.spec.replicas == Some(0) {
+            backup::stopped_objects(resolved)
+        } else {
+            backup::objects(resolved)
+        };
         let Self {
             users,
             tls,
@@ -158,7 +163,7 @@ impl Objects {
         all.into_iter()
             .flatten()
             .chain(additional)
-            .chain(backup::objects(resolved))
+            .chain(backups)
             .collect()
     }
 }

@@ -273,7 +273,7 @@ tests:
         values: 31x40 1x10
     promql_expr_test:
       - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
-        eval_time: 9m
+        eval_time: 4m
         exp_samples: []
       - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
         eval_time: 35m
@@ -286,6 +286,28 @@ tests:
       - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
         eval_time: 45m
         exp_samples: []
+
+  - name: a backup that is older than its schedule allows fires, whatever the condition says
+    interval: 1m
+    input_series:
+      - series: pipeline_operator_pipeline_condition{namespace="tea",pipeline="hourly",condition="BackedUp"}
+        values: 1x180
+      - series: pipeline_operator_pipeline_last_backup_timestamp_seconds{namespace="tea",pipeline="hourly"}
+        values: 0x180
+      - series: pipeline_operator_pipeline_backup_max_age_seconds{namespace="tea",pipeline="hourly"}
+        values: 7200x180
+      - series: pipeline_operator_pipeline_last_backup_timestamp_seconds{namespace="tea",pipeline="daily"}
+        values: 0x180
+      - series: pipeline_operator_pipeline_backup_max_age_seconds{namespace="tea",pipeline="daily"}
+        values: 90000x180
+    promql_expr_test:
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
+        eval_time: 140m
+        exp_samples: []
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing",namespace="tea"})
+        eval_time: 160m
+        exp_samples:
+          - { labels: '{alertname="PipelineIsNotBackedUp",pipeline="hourly"}', value: 1 }
 
   - name: a restore fires if it fails or takes over an hour
     interval: 1m

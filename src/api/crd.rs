@@ -175,6 +175,7 @@ mod tests {
                 "Epoch",
                 "Last Failover",
                 "Version",
+                "Last Backup",
                 "Reason"
             ]
         );

@@ -22,6 +22,34 @@ pub(crate) struct Request {
     /// Whether the spec has `standby`, even a promoted one.
     pub(crate) has_standby: bool,
     pub(crate) read_only: bool,
+    /// Why the origin is the store of `spec.backup`, if it is.
+    pub(crate) own_store: Option<OwnStore>,
+    /// Whether `spec.bootstrap` has yet to run.
+    pub(crate) has_bootstrap: bool,
+    /// The settings of `spec.backup` that concern restores.
+    pub(crate) backup: Option<BackupLink>,
+}
+
+/// What a restore does with the store of `spec.backup`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum OwnStore {
+    /// It looks for data that is newer than `spec.bootstrap`.
+    Check,
+    /// It takes the store over and restores its newest state.
+    Restore,
+}
+
+/// How `spec.backup` bears on restores.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct BackupLink {
+    /// The store's location.
+    pub(crate) store: String,
+    /// The Pipeline's namespace, which with its name identifies its backups.
+    pub(crate) namespace: String,
+    pub(crate) restores_when_empty: bool,
+    /// Whether the group may take the store over from a predecessor. One that started empty without
+    /// looking there may not, because it would expire the backups that a user still needs.
+    pub(crate) inherits: bool,
 }
 
 /// Where the servers of a group without a master take their data from.

@@ -114,6 +114,8 @@ pub struct Backup {
     pub(crate) time_zone: String,
     pub(crate) suspend: bool,
     pub(crate) keep_days: u16,
+    /// The age that the newest backup reaches at most while the schedule is kept. `None` if that is unknown.
+    pub(crate) age_max: Option<jiff::SignedDuration>,
     /// The archiver's interval, if there is an archive.
     pub(crate) interval_seconds: Option<u16>,
     pub(crate) pods: MoverPods,

@@ -87,6 +87,12 @@ pub mod user;
         priority = 1
     ),
     printcolumn(
+        name = "Last Backup",
+        type_ = "date",
+        json_path = ".status.backup.backups[0].time",
+        priority = 1
+    ),
+    printcolumn(
         name = "Reason",
         type_ = "string",
         json_path = ".status.phaseReason",

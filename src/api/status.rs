@@ -14,7 +14,7 @@ pub use self::{
     backup::{ArchivedFlush, BackupStatus, RecoverableRange, StoredBackup},
     deprecated::LastFailover,
     external::ExternalEndpoint,
-    follow::{FollowStage, FollowStatus},
+    follow::{BackupStoreStatus, FollowStage, FollowStatus},
     workload::{MemoryStatus, SyncProgress},
 };
 use super::Durability;

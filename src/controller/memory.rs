@@ -246,6 +246,8 @@ pub struct Memory {
     pub stale_files_since: Option<Timestamp>,
     /// When the archiver last served its status.
     pub(crate) archiver_seen: Option<Timestamp>,
+    /// The mover pods that have served their status, by UID, and since when they no longer do.
+    pub(crate) silent_movers: BTreeMap<String, Option<Timestamp>>,
     /// When data nodes were last told something about TLS.
     pub told_of_tls: BTreeMap<SocketAddr, Instant>,
     /// What the cluster's controllers complain of, by the uid of the object.

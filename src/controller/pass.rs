@@ -218,6 +218,15 @@ impl Pass<'_> {
             let mut memory = self.group.memory();
             plan::plan(&desired.wanted, &seen, &desired, &mut memory)
         };
+        let backup = desired
+            .wanted
+            .backup
+            .as_ref()
+            .filter(|_| !desired.wanted.lifecycle.hibernated);
+        let age_max = backup.and_then(|it| Some(it.age_max?.as_secs()));
+        self.context
+            .metrics
+            .expect_backups(&self.key.0, &self.key.1, age_max);
         let requeue = plan.requeue;
         self.carry_out(&plan, questions.credentials.as_ref())
             .await?;

@@ -59,6 +59,8 @@ struct State {
     /// How many bytes each replica is behind, by its pod.
     lags: Vec<(String, i64)>,
     last_backup: Option<StoredBackup>,
+    /// In seconds.
+    backup_age_max: Option<i64>,
     figures: Option<Figures>,
     master_changes: u64,
 }
@@ -70,7 +72,7 @@ struct Gauge {
     value: fn(&State) -> Option<i64>,
 }
 
-const GAUGES: [Gauge; 13] = [
+const GAUGES: [Gauge; 14] = [
     Gauge {
         name: "pipeline_ready",
         help: "1 if the Ready condition is True, otherwise 0",
@@ -126,6 +128,11 @@ const GAUGES: [Gauge; 13] = [
         name: "pipeline_last_backup_timestamp_seconds",
         help: "Unix time at which the last verified backup began",
         value: |state| Some(state.last_backup.as_ref()?.time.0.as_second()),
+    },
+    Gauge {
+        name: "pipeline_backup_max_age_seconds",
+        help: "Age at which the last verified backup is overdue; absent during hibernation",
+        value: |state| state.backup_age_max,
     },
     Gauge {
         name: "pipeline_last_backup_size_bytes",
@@ -199,9 +206,16 @@ impl Pipelines {
                 .filter_map(|node| Some((node.pod.clone(), node.lag_bytes?)))
                 .collect(),
             last_backup: (status.backup.as_ref()).and_then(|it| it.backups.first().cloned()),
+            backup_age_max: state.backup_age_max,
             figures: figures.or(state.figures),
             master_changes: state.master_changes,
         };
+    }
+
+    pub(super) fn expect_backups(&self, namespace: &str, pipeline: &str, seconds: Option<i64>) {
+        if let Some(state) = self.lock().get_mut(&name(namespace, pipeline)) {
+            state.backup_age_max = seconds;
+        }
     }
 
     /// Counts a change of master.

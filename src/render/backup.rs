@@ -9,7 +9,7 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference},
 };
 use kube::Resource as _;
-use pipeline_mover_api::{self as contract, Listen, Owner, PROGRAM, Service};
+use pipeline_mover_api::{self as contract, Extended, Listen, PROGRAM, Service};
 use serde_json::json;
 
 use super::{
@@ -29,16 +29,26 @@ use crate::{
 
 /// Ends a Job that hangs, which would block all later scheduled backups.
 const DEADLINE_SECONDS: i64 = 6 * 3600;
+const DEFAULT_GRACE_SECONDS: i64 = 30;
 
 /// The objects for `spec.backup`, stamped.
 pub(super) fn objects(resolved: &Resolved) -> Vec<Object> {
+    objects_of(resolved, true)
+}
+
+/// The same for a group whose servers are stopped.
+pub(super) fn stopped_objects(resolved: &Resolved) -> Vec<Object> {
+    objects_of(resolved, false)
+}
+
+fn objects_of(resolved: &Resolved, runs: bool) -> Vec<Object> {
     let Some(backup) = &resolved.backup else {
         return Vec::new();
     };
-    let mut all = vec![Object::from(cron_job(resolved, backup))];
+    let mut all = vec![Object::from(cron_job(resolved, backup, runs))];
     if let Some(interval) = backup.interval_seconds {
         all.extend(mover::network_policy(resolved, Task::Archive).map(Object::from));
-        all.push(archiver(resolved, backup, interval).into());
+        all.push(archiver(resolved, backup, interval, runs).into());
     }
     all
 }
@@ -80,7 +90,7 @@ pub(crate) fn listing_pod(cron_job: &CronJob) -> Pod {
     }
 }
 
-fn cron_job(resolved: &Resolved, backup: &Backup) -> CronJob {
+fn cron_job(resolved: &Resolved, backup: &Backup, runs: bool) -> CronJob {
     let metadata = mover::metadata(resolved, Task::Backup);
     let template = template(resolved, backup);
     let revision = hash::digest(json!(template).to_string().as_bytes());
@@ -108,7 +118,7 @@ fn cron_job(resolved: &Resolved, backup: &Backup) -> CronJob {
             },
             schedule: backup.schedule.clone(),
             starting_deadline_seconds: None,
-            suspend: Some(backup.suspend || resolved.lifecycle.hibernated),
+            suspend: Some(backup.suspend || !runs),
             time_zone: Some(backup.time_zone.clone()),
         },
         metadata,
@@ -121,13 +131,15 @@ fn template(resolved: &Resolved, backup: &Backup) -> PodTemplateSpec {
     let data = &resolved.data;
     let config = contract::backup::Config {
         store: mover::store(&backup.store),
-        owner: owner(resolved),
+        owner: mover::owner(resolved),
         group: mover::group(),
         replicas: service(resolved.names.replicas_service()),
         master: Some(service(resolved.names.data())),
         keep_days: backup.keep_days.into(),
         report_file: Some("/dev/termination-log".into()),
     };
+    let mut options = contract::backup::Options::default();
+    options.inherits = inherits(resolved);
     // Nodes that mount emptyDirs with noexec need the same medium as for the agent.
     let mut volumes = data.overrides.spec.volumes.iter().flatten();
     let custom = volumes.find(|it| it.name == SHARED);
@@ -153,32 +165,46 @@ fn template(resolved: &Resolved, backup: &Backup) -> PodTemplateSpec {
     mover.container.image_pull_policy = Some(data.container.pull_policy.as_str().to_owned());
     mover
         .with_volume(pod::empty_volume(SHARED, directory), SHARED_FOLDER, true)
-        .with_config(&config)
+        .with_config(&Extended::new(config, options))
         .with_store(&backup.store)
         .template()
 }
 
-fn archiver(resolved: &Resolved, backup: &Backup, interval_seconds: u16) -> Deployment {
+fn archiver(resolved: &Resolved, backup: &Backup, interval_seconds: u16, runs: bool) -> Deployment {
     let config = contract::archive::Config {
         store: mover::store(&backup.store),
-        owner: owner(resolved),
+        owner: mover::owner(resolved),
         group: mover::group(),
         replicas: service(resolved.names.replicas_service()),
         interval_millis: u64::from(interval_seconds) * 1000,
         listen: Listen::default(),
     };
-    Mover::new(resolved, Task::Archive, &backup.pods)
-        .with_config(&config)
-        .with_store(&backup.store)
-        .deployment(!resolved.lifecycle.hibernated)
+    let mut options = contract::archive::Options::default();
+    options.master = Some(service(resolved.names.data()));
+    options.inherits = inherits(resolved);
+    let extended = Extended::new(&config, options);
+    let mover = Mover::new(resolved, Task::Archive, &backup.pods).with_store(&backup.store);
+    let link = resolved.follow.backup.as_ref();
+    // Setting `restoreWhenEmpty` replaces an archiver that is too old to outlast the servers.
+    let mover = if link.is_some_and(|it| it.restores_when_empty) {
+        mover.with_config(&extended)
+    } else {
+        mover.with_config(&config)
+    };
+    mover.deployment_with(runs, |mut mover| {
+        // The archiver must not be killed before the master.
+        let grace_period = resolved.data.grace_period.max(DEFAULT_GRACE_SECONDS);
+        mover.spec.termination_grace_period_seconds = Some(grace_period);
+        mover.with_config(&extended)
+    })
 }
 
-fn owner(resolved: &Resolved) -> Owner {
-    Owner {
-        namespace: resolved.namespace.clone(),
-        name: resolved.name.clone(),
-        uid: resolved.uid.clone(),
-    }
+fn inherits(resolved: &Resolved) -> bool {
+    resolved
+        .follow
+        .backup
+        .as_ref()
+        .is_some_and(|it| it.inherits)
 }
 
 fn service(host: String) -> Service {

@@ -10,7 +10,7 @@ use k8s_openapi::{
     apimachinery::pkg::util::intstr::IntOrString,
 };
 use pipeline_mover_api::{
-    Listen, STATUS_PORT,
+    Extended, Listen, STATUS_PORT,
     connection::{self, Access, ClientTls, Identity},
     link::{Config, Discovery, Sentinels, Source, Target},
     restore,
@@ -26,7 +26,9 @@ use super::{
 };
 use crate::{
     api::{
-        MASTER_NAME, REDIS_PORT, REDIS_TLS_PORT, SourceSpec, follow::Origin, mover::Task,
+        MASTER_NAME, REDIS_PORT, REDIS_TLS_PORT, SourceSpec,
+        follow::{Origin, OwnStore},
+        mover::Task,
         resolved::Resolved,
     },
     kubernetes::kind::Object,
@@ -64,10 +66,14 @@ pub(crate) fn objects(resolved: &Resolved, state: &LinkState) -> Vec<Object> {
                 group: mover::group(),
                 listen: Listen::default(),
             };
-            mover
-                .with_config(&config)
-                .with_store(store)
-                .deployment(runs)
+            let mover = if resolved.follow.own_store == Some(OwnStore::Restore) {
+                let mut options = restore::Options::default();
+                options.heir = Some(mover::owner(resolved));
+                mover.with_config(&Extended::new(config, options))
+            } else {
+                mover.with_config(&config)
+            };
+            mover.with_store(store).deployment(runs)
         }
         Origin::Standby(source, _) => {
             objects.push(config_map(resolved, source, state).into());

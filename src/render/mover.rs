@@ -7,13 +7,13 @@ use k8s_openapi::{
         apps::v1::{Deployment, DeploymentSpec, DeploymentStrategy},
         core::v1::{
             Affinity, Container, PersistentVolumeClaimVolumeSource, PodAffinity, PodAffinityTerm,
-            PodSpec, PodTemplateSpec, Probe, Volume,
+            PodSpec, PodTemplateSpec, Probe, Toleration, Volume,
         },
         networking::v1::{NetworkPolicy, NetworkPolicyPeer, NetworkPolicySpec},
     },
     apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta},
 };
-use pipeline_mover_api::{CONFIG_ENV, Group, HEALTH_PATH, PROGRAM, STATUS_PORT, Store};
+use pipeline_mover_api::{CONFIG_ENV, Group, HEALTH_PATH, Owner, PROGRAM, STATUS_PORT, Store};
 use serde::Serialize;
 use serde_json::json;
 
@@ -27,6 +27,7 @@ use super::{
 };
 use crate::api::{
     PullPolicy, REDIS_PORT, REDIS_TLS_PORT, StoreSpec,
+    follow::OwnStore,
     image::SERVER_USER,
     label::{self, Component},
     mover::{COMPONENT, STORE, Task},
@@ -38,6 +39,21 @@ const CREDENTIALS_FOLDER: &str = "/etc/store";
 const CA_FOLDER: &str = "/etc/store-ca";
 /// Label of pods that mount a store's PVC: a hash of its name.
 const CLAIM: &str = "kubernetes.lol/store-claim";
+const LOST_NODE_TAINTS: [&str; 2] = [
+    "node.kubernetes.io/not-ready",
+    "node.kubernetes.io/unreachable",
+];
+/// Kubernetes' default of five minutes outlasts the replication backlog.
+const LOST_NODE_SECONDS: i64 = 15;
+
+/// The Pipeline as the owner of its store.
+pub(super) fn owner(resolved: &Resolved) -> Owner {
+    Owner {
+        namespace: resolved.namespace.clone(),
+        name: resolved.name.clone(),
+        uid: resolved.uid.clone(),
+    }
+}
 
 /// The paths at which every mover pod mounts the group's credentials.
 pub(super) fn group() -> Group {
@@ -104,7 +120,30 @@ fn select(labels: BTreeMap<String, String>) -> LabelSelector {
     }
 }
 
+/// Lets Kubernetes evict the pod from a lost node promptly, unless the user's tolerations cover that.
+fn leave_lost_nodes(spec: &mut PodSpec) {
+    let tolerations = spec.tolerations.get_or_insert_default();
+    for key in LOST_NODE_TAINTS {
+        let covers = |it: &Toleration| {
+            it.key
+                .as_deref()
+                .is_none_or(|own| own.is_empty() || own == key)
+                && matches!(it.effect.as_deref(), None | Some("" | "NoExecute"))
+        };
+        if !tolerations.iter().any(covers) {
+            tolerations.push(Toleration {
+                key: Some(key.to_owned()),
+                operator: Some("Exists".to_owned()),
+                effect: Some("NoExecute".to_owned()),
+                toleration_seconds: Some(LOST_NODE_SECONDS),
+                value: None,
+            });
+        }
+    }
+}
+
 /// A mover pod under construction.
+#[derive(Clone)]
 pub(super) struct Mover<'a> {
     resolved: &'a Resolved,
     task: Task,
@@ -160,6 +199,7 @@ impl<'a> Mover<'a> {
         // The kubelet would expand `$(NAME)`.
         let text = json!(config).to_string().replace('$', "\\u0024");
         let variables = self.container.env.get_or_insert_default();
+        variables.retain(|it| it.name != CONFIG_ENV);
         variables.push(pod::variable(CONFIG_ENV, text));
         self
     }
@@ -211,12 +251,19 @@ impl<'a> Mover<'a> {
             }),
             ..Volume::default()
         };
-        let read_only = self.task == Task::Restore;
+        let is_heir = self.resolved.follow.own_store == Some(OwnStore::Restore);
+        let read_only = self.task == Task::Restore && !is_heir;
         self.with_volume(volume, CLAIM_FOLDER, read_only)
     }
 
     /// The template, with the user's `podTemplate` merged over it.
     pub(super) fn template(self) -> PodTemplateSpec {
+        let mut template = self.requested_template();
+        leave_lost_nodes(template.spec.get_or_insert_default());
+        template
+    }
+
+    fn requested_template(self) -> PodTemplateSpec {
         let (mut spec, mut labels, mut annotations) = (self.spec, self.labels, self.annotations);
         let overrides = &self.settings.overrides;
         spec.containers = vec![self.container];
@@ -238,7 +285,16 @@ impl<'a> Mover<'a> {
     }
 
     /// A stamped Deployment of one pod, or of none unless it `runs`. A new operator image alone does not restart the pod.
-    pub(super) fn deployment(mut self, runs: bool) -> Deployment {
+    pub(super) fn deployment(self, runs: bool) -> Deployment {
+        self.deployment_with(runs, |mover| mover)
+    }
+
+    /// The same with `additions` that a running pod can do without, and is therefore not restarted for.
+    pub(super) fn deployment_with(
+        mut self,
+        runs: bool,
+        additions: impl FnOnce(Self) -> Self,
+    ) -> Deployment {
         self.container.liveness_probe = Some(Probe {
             failure_threshold: Some(6),
             http_get: Some(pod::get(HEALTH_PATH, STATUS_PORT, false)),
@@ -249,9 +305,11 @@ impl<'a> Mover<'a> {
         let ports = self.container.ports.get_or_insert_default();
         ports.push(pod::port("status", STATUS_PORT));
         let (resolved, task) = (self.resolved, self.task);
-        let template = self.template();
         let image = json!(resolved.data.agent_image).to_string();
-        let asked = json!(template).to_string().replace(&image, "");
+        let asked = json!(self.clone().requested_template())
+            .to_string()
+            .replace(&image, "");
+        let template = additions(self).template();
         hash::stamp(Deployment {
             metadata: made_for(metadata(resolved, task), &hash::digest(asked.as_bytes())),
             spec: DeploymentSpec {

@@ -38,7 +38,12 @@ pub struct BackupSpec {
     )]
     pub continuous: Option<ContinuousSpec>,
 
-    /// Resources of the backup and archiver pods. Defaults to requests of 50m CPU and 64Mi.
+    /// Restore the newest state in `store` before serving, if the group is new or has lost all of its
+    /// data, and continue to back up to the same prefix. Defaults to `false`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restore_when_empty: bool,
+
+    /// Resources of the pods that use `store`. Defaults to requests of 50m CPU and 64Mi.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
 

@@ -32,13 +32,35 @@ pub struct FollowStatus {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fenced: bool,
 
-    /// Problems to fix before promoting a standby.
+    /// Problems to fix before promoting a standby, or the writes that a restore lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<String>,
 
     /// `REPLICATION_ID:OFFSET` that the first master must have. Absent in a forced promotion.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub position: Option<String>,
+
+    /// The part that the store of `spec.backup` has in a restore.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup_store: Option<BackupStoreStatus>,
+}
+
+/// A restore either uses the store of `spec.backup`, or has checked it for data that is newer than `spec.bootstrap`.
+#[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BackupStoreStatus {
+    /// The store's location.
+    #[serde(default)]
+    pub store: String,
+
+    /// Whether the data comes from that store.
+    #[serde(default)]
+    pub is_source: bool,
+
+    /// The time of the newest state that a Pipeline of this namespace and name has stored there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub latest: Option<Time>,
 }
 
 /// How far a restore or a standby is. The operator records each stage before it acts on it.

@@ -41,7 +41,10 @@ impl BackupJob {
             let mut all = job.status.as_ref()?.conditions.iter().flatten();
             all.find(|it| it.type_ == kind && it.status == "True")
         };
-        let state = match (condition("Complete"), condition("Failed")) {
+        // A Job gets `Complete` or `Failed` only once none of its pods is terminating, which on a lost node is never.
+        let succeeded = condition("Complete").or_else(|| condition("SuccessCriteriaMet"));
+        let failed = condition("Failed").or_else(|| condition("FailureTarget"));
+        let state = match (succeeded, failed) {
             (Some(_), _) => JobState::Succeeded,
             (None, None) => JobState::Active,
             (None, Some(failed)) => JobState::Failed {
@@ -76,4 +79,30 @@ pub(super) fn read(caches: &Caches, namespace: &str, pipeline: &Pipeline) -> Vec
     jobs.retain(|job| Some(job.created) >= created);
     jobs.sort_by_key(|job| job.created);
     jobs
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_job_with_a_verdict_is_over_although_a_pod_is_still_terminating() {
+        for (condition, is_active) in [
+            ("SuccessCriteriaMet", false),
+            ("FailureTarget", false),
+            ("Suspended", true),
+        ] {
+            let job = json!({
+                "metadata": {
+                    "name": "a", "uid": "a", "resourceVersion": "1", "creationTimestamp": "2027-01-01T00:00:00Z",
+                    "labels": Task::Backup.labels("tea"), "annotations": { (STORE): "", (label::MADE_FOR): "" },
+                },
+                "status": { "terminating": 1, "conditions": [{ "type": condition, "status": "True" }] },
+            });
+            let job = BackupJob::of(&serde_json::from_value(job).unwrap()).unwrap();
+            assert_eq!(job.is_active(), is_active, "{condition}");
+        }
+    }
 }

@@ -1,7 +1,9 @@
 //! Reports on backups and the archive, and starts the backups that cannot wait for the schedule. Pure.
 
+use jiff::SignedDuration;
+
 use self::{archive::Archive, jobs::Backups};
-use super::{objects::Changes, situation::Situation, step::Step};
+use super::{mode::Activity, objects::Changes, situation::Situation, step::Step};
 use crate::{
     api::{
         BackupStatus,
@@ -14,6 +16,7 @@ use crate::{
 
 mod archive;
 mod jobs;
+mod lost_node;
 
 /// What plans need of `spec.backup`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -21,7 +24,8 @@ pub(crate) struct Request {
     /// The store's location.
     pub(crate) store: String,
     pub(crate) is_suspended: bool,
-    pub(crate) is_hibernated: bool,
+    /// The age that the newest backup reaches at most while the schedule is kept.
+    pub(crate) age_max: Option<SignedDuration>,
     /// The archiver's interval, if there is an archive.
     pub(crate) interval_seconds: Option<u16>,
 }
@@ -32,7 +36,7 @@ impl Request {
         Some(Self {
             store: backup.store.location(),
             is_suspended: backup.suspend,
-            is_hibernated: resolved.lifecycle.hibernated,
+            age_max: backup.age_max,
             interval_seconds: backup.interval_seconds,
         })
     }
@@ -45,14 +49,17 @@ pub(crate) struct Outcome {
     pub(super) status: Option<BackupStatus>,
     /// `BackedUp` and `Archiving`, where the spec has them.
     pub(super) verdicts: Vec<Verdict>,
-    /// The Jobs to create or delete.
+    /// The Jobs to create or delete, and the mover pods to replace.
     pub(super) steps: Vec<Step>,
 }
 
 pub(super) fn settle(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Outcome {
     // Each Job has a new name and is never written again.
     memory.written.retain(|id, _| id.kind != Kind::Job);
-    let mut outcome = Outcome::default();
+    let mut outcome = Outcome {
+        steps: lost_node::steps(now, memory),
+        ..Outcome::default()
+    };
     let Some(request) = &now.wanted.backup else {
         return outcome;
     };
@@ -64,10 +71,12 @@ pub(super) fn settle(now: &Situation<'_>, changes: &Changes, memory: &mut Memory
             store: request.store.clone(),
             ..BackupStatus::default()
         }));
-    if !request.is_hibernated {
+    if now.mode().activity != Activity::Hibernating {
         let archive = Archive::observe(now, request, stored, memory);
         let backups = Backups::observe(now, request, stored);
-        outcome.steps = backups.steps(archive.as_ref(), changes);
+        outcome
+            .steps
+            .extend(backups.steps(archive.as_ref(), changes));
         outcome.verdicts.push(backups.verdict(memory));
         outcome.verdicts.extend(archive.map(|it| it.verdict));
     }

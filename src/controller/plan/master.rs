@@ -27,14 +27,14 @@ pub(super) struct Master<'a> {
 
 impl<'a> Master<'a> {
     pub(super) fn plan(now: &Situation<'a>, memory: &mut Memory) -> Self {
-        let follow = Follow::of(now);
+        let mut follow = Follow::of(now);
         if !now.may(Change::Master) {
             return Self::hibernating(now, follow, memory);
         }
         let order = follow.order(now);
         Self {
             switchover: switchover::read(now, memory),
-            seeding: manual_failover::seed(now, memory, &order),
+            seeding: follow.intercept(now, manual_failover::seed(now, memory, &order)),
             follow,
             order,
         }

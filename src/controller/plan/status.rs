@@ -137,7 +137,11 @@ fn show_decisions(status: &mut PipelineStatus, now: &Situation<'_>, decisions: &
     status.target_storage_class = storage::template::target_class(now, decisions.has_successor);
     if now.is_following() {
         // These describe data that is being replaced.
-        (status.last_master, status.had_data) = (None, None);
+        status.last_master = None;
+        // A group that finds no backups to return to has lost its data.
+        status
+            .had_data
+            .take_if(|_| now.wanted.follow.own_store.is_none());
         status.data_nodes.clear();
         status.histories.clear();
     }

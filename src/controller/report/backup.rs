@@ -3,7 +3,7 @@
 use kube::runtime::events::EventType;
 
 use crate::api::{
-    PipelineStatus,
+    FollowStage, PipelineStatus,
     condition::{ConditionType, Reason},
 };
 
@@ -39,5 +39,21 @@ pub(super) fn events<'a>(
             && !formers.any(|former| former.type_ == it.type_ && former.reason == it.reason)
     });
     let warnings = problems.map(|it| (EventType::Warning, it.reason.as_str(), it.message.clone()));
-    completed.into_iter().chain(warnings).collect()
+    let is_restored = |status: &PipelineStatus| {
+        status
+            .restore
+            .as_ref()
+            .is_some_and(|it| it.stage == FollowStage::Promoted)
+    };
+    let restore = after
+        .restore
+        .iter()
+        .filter(|_| is_restored(after) && !is_restored(before));
+    let omitted = restore.flat_map(|it| &it.findings);
+    let omitted = omitted.map(|note| (EventType::Warning, "RestoreIncomplete", note.clone()));
+    completed
+        .into_iter()
+        .chain(warnings)
+        .chain(omitted)
+        .collect()
 }

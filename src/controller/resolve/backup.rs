@@ -1,10 +1,17 @@
 //! Validates `spec.backup` and applies its defaults.
 
+use jiff::SignedDuration;
+
 use super::{Problems, mover};
 use crate::api::{
     BackupSpec,
     resolved::{Backup, Resolved},
 };
+
+mod schedule;
+
+/// How long after its scheduled time a backup must have completed.
+const TIME_TO_COMPLETE: SignedDuration = SignedDuration::from_hours(1);
 
 pub(super) fn resolve(
     spec: Option<&BackupSpec>,
@@ -18,6 +25,7 @@ pub(super) fn resolve(
         suspend,
         keep_days,
         continuous,
+        restore_when_empty: _,
         resources,
         pod_template,
     } = spec?;
@@ -35,10 +43,14 @@ pub(super) fn resolve(
         let why = "the archiver follows a replica; set spec.pipeline.replicas to 2 or more";
         problems.add("spec.backup.continuous", why);
     }
+    let time_zone = or(time_zone, "Etc/UTC");
+    let daylight_saving = SignedDuration::from_hours((!time_zone.ends_with("UTC")).into());
+    let interval = schedule::longest_interval(&schedule);
     Some(Box::new(Backup {
         store: mover::store("spec.backup.store", store, problems),
         schedule,
-        time_zone: or(time_zone, "Etc/UTC"),
+        time_zone,
+        age_max: interval.and_then(|it| it.checked_add(daylight_saving + TIME_TO_COMPLETE)),
         suspend: *suspend,
         keep_days: problems.count("spec.backup.keepDays", keep_days.unwrap_or(7), 1, 36_500),
         interval_seconds: continuous.map(|it| {

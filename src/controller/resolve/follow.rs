@@ -1,13 +1,15 @@
-//! Validates `spec.bootstrap`, `spec.standby` and `spec.readOnly`.
+//! Validates `spec.bootstrap`, `spec.standby` and `spec.readOnly`, and decides where an empty group gets its data.
 
 use std::net::SocketAddr;
 
+use kube::ResourceExt as _;
 use pipeline_mover_api::{link::FENCE_REPLICAS, restore::Target};
 
 use super::{Problems, mover};
 use crate::api::{
-    BootstrapSpec, FollowStage, Pipeline, SourceSpec, directive,
-    follow::{Origin, Request},
+    BootstrapSpec, FollowStage, Pipeline, SourceSpec, StoreSpec, directive,
+    follow::{BackupLink, Origin, OwnStore, REPLACE, Request},
+    label,
     resolved::{Data, Resolved},
     spec::follow::{NOT_PROMOTED, ONE_SOURCE, ONE_TARGET, RESTORE_UNFINISHED},
 };
@@ -17,16 +19,11 @@ pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &m
     let (spec, status) = (&pipeline.spec, pipeline.status.as_ref());
     let restore = status.and_then(|it| Some(it.restore.as_ref()?.stage));
     let standby = status.and_then(|it| Some(it.standby.as_ref()?.stage));
-    if spec.bootstrap.is_none() && restore.is_some_and(FollowStage::is_under_way) {
-        problems.add("spec.bootstrap", RESTORE_UNFINISHED);
-    }
-    if spec.standby.is_none() && standby.is_some_and(FollowStage::is_under_way) {
-        problems.add("spec.standby", NOT_PROMOTED);
-    }
     let promoted = Some(FollowStage::Promoted);
+    check_unfinished(pipeline, restore, standby, problems);
     let bootstrap = spec.bootstrap.as_ref().filter(|_| restore != promoted);
     let standby = spec.standby.as_ref().filter(|_| standby != promoted);
-    let section = match (bootstrap, standby) {
+    let mut section = match (bootstrap, standby) {
         (Some(spec), None) => {
             let store = mover::store("spec.bootstrap.store", &spec.store, problems);
             let origin = Origin::Restore(store, target(spec, problems));
@@ -42,25 +39,110 @@ pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &m
             None
         }
         (None, None) => None,
-    };
-    resolved.follow_pods = section.as_ref().map(|(origin, resources, template)| {
-        let field = origin.field();
-        Box::new(mover::pods(
-            field,
+    }
+    .map(|(origin, resources, template)| {
+        let pods = mover::pods(
+            origin.field(),
             resources.as_ref(),
             template,
             resolved,
             problems,
-        ))
+        );
+        (Box::new(origin), Box::new(pods))
     });
+    let own_store = own_store(pipeline, standby.is_some());
+    if let Some(backup) = spec.backup.as_ref().filter(|_| own_store.is_some()) {
+        // `spec.backup` reports its own problems.
+        let ignored = &mut Problems::default();
+        let store = mover::store("spec.backup.store", &backup.store, ignored);
+        let pods = mover::pods(
+            "spec.backup",
+            backup.resources.as_ref(),
+            &backup.pod_template,
+            resolved,
+            ignored,
+        );
+        section = Some((
+            Box::new(Origin::Restore(store, Target::LatestBackup)),
+            Box::new(pods),
+        ));
+    }
+    let (origin, pods) = section.unzip();
+    resolved.follow_pods = pods;
     resolved.follow = Request {
-        origin: section.map(|(origin, ..)| Box::new(origin)),
+        origin,
         has_standby: spec.standby.is_some(),
         read_only: spec.read_only,
+        own_store,
+        has_bootstrap: bootstrap.is_some(),
+        backup: spec.backup.as_ref().map(|backup| BackupLink {
+            store: location(&backup.store),
+            namespace: resolved.namespace.clone(),
+            restores_when_empty: backup.restore_when_empty,
+            inherits: backup.restore_when_empty
+                && (restore.is_some() || own_store.is_some() || bootstrap.is_some()),
+        }),
     };
     if spec.read_only {
         fence(&mut resolved.data);
     }
+}
+
+/// Refuses the removal of a section whose restore or standby is under way.
+fn check_unfinished(
+    pipeline: &Pipeline,
+    restore: Option<FollowStage>,
+    standby: Option<FollowStage>,
+    problems: &mut Problems,
+) {
+    let spec = &pipeline.spec;
+    if spec.standby.is_none() && standby.is_some_and(FollowStage::is_under_way) {
+        problems.add("spec.standby", NOT_PROMOTED);
+    }
+    if restore.is_some_and(FollowStage::is_under_way) {
+        if !is_restoring_itself(pipeline) && spec.bootstrap.is_none() {
+            problems.add("spec.bootstrap", RESTORE_UNFINISHED);
+        } else if is_restoring_itself(pipeline) && spec.backup.is_none() {
+            problems.add("spec.backup", RESTORE_UNFINISHED);
+        }
+    }
+}
+
+fn location(store: &StoreSpec) -> String {
+    mover::store("", store, &mut Problems::default()).location()
+}
+
+fn is_restoring_itself(pipeline: &Pipeline) -> bool {
+    let progress = pipeline.status.as_ref().and_then(|it| it.restore.as_ref());
+    progress
+        .and_then(|it| it.backup_store.as_ref())
+        .is_some_and(|it| it.is_source)
+}
+
+/// Whether the restore pod reads the store of `spec.backup` now, and why. That comes before `spec.bootstrap`.
+fn own_store(pipeline: &Pipeline, is_standby: bool) -> Option<OwnStore> {
+    let (spec, status) = (&pipeline.spec, pipeline.status.as_ref());
+    let backup = spec.backup.as_ref()?;
+    let progress = status.and_then(|it| it.restore.as_ref());
+    let stage = progress.map_or(FollowStage::Pending, |it| it.stage);
+    if stage != FollowStage::Pending {
+        return (stage.is_under_way() && is_restoring_itself(pipeline))
+            .then_some(OwnStore::Restore);
+    }
+    let checked = progress.and_then(|it| it.backup_store.as_ref());
+    let checked = checked.filter(|it| !it.is_source && it.store == location(&backup.store));
+    let order = pipeline.annotations().get(label::ACCEPT_DATA_LOSS);
+    let is_overruled = order.is_some_and(|it| it.trim() == REPLACE);
+    let is_empty = checked.is_some_and(|it| it.latest.is_none());
+    if is_standby || (spec.bootstrap.is_some() && (is_empty || is_overruled)) {
+        return None;
+    }
+    if backup.restore_when_empty && status.is_none_or(|it| it.last_master.is_none()) {
+        return Some(OwnStore::Restore);
+    }
+    // A restore from the same store reports its newest state itself.
+    let is_elsewhere = location(&spec.bootstrap.as_ref()?.store) != location(&backup.store);
+    (is_elsewhere && checked.is_none()).then_some(OwnStore::Check)
 }
 
 /// Makes every master reject writes. The directives go into the file, so they outlast restarts.
@@ -249,6 +331,53 @@ mod tests {
             let stages = ["Pending", "Demoting", "Following", "Promoting", "Promoted"];
             assert_eq!(stages.map(is_valid), [true, false, false, false, true]);
         }
+    }
+
+    #[test]
+    fn the_own_store_is_read_before_bootstrap_and_never_for_a_group_that_serves() {
+        let (check, restore) = (Some(OwnStore::Check), Some(OwnStore::Restore));
+        let served = json!({"lastMaster": {"pod": "p", "address": "a"}});
+        let stage = |stage: &str, own: bool| {
+            let used = json!({"store": "pvc/own/", "isSource": own});
+            json!({"restore": {"stage": stage, "backupStore": used}})
+        };
+        let held = |store: &str| {
+            let checked = json!({"store": store, "latest": "2027-01-01T00:00:00Z"});
+            json!({"restore": {"stage": "Pending", "backupStore": checked}})
+        };
+        for (has_bootstrap, when_empty, status, expected, inherits) in [
+            (false, true, Value::Null, restore, true),
+            (true, true, Value::Null, restore, true),
+            (true, false, Value::Null, check, false),
+            (false, false, Value::Null, None, false),
+            (false, true, served, None, false),
+            (true, true, stage("Pending", false), None, true),
+            (true, false, held("pvc/own/"), None, false),
+            (true, false, held("pvc/former/"), check, false),
+            (true, true, held("pvc/own/"), restore, true),
+            (
+                true,
+                false,
+                json!({"restore": {"stage": "Following"}}),
+                None,
+                false,
+            ),
+            (false, false, stage("Pending", true), None, false),
+            (false, false, stage("Following", true), restore, false),
+            (false, true, stage("Promoted", true), None, true),
+        ] {
+            let mut spec = if has_bootstrap {
+                bootstrap(json!({}))
+            } else {
+                json!({})
+            };
+            spec["backup"] = json!({"store": {"claimName": "own"}, "restoreWhenEmpty": when_empty});
+            let request = resolved(&spec, &status).unwrap().follow;
+            let found = (request.own_store, request.backup.unwrap().inherits);
+            assert_eq!(found, (expected, inherits), "{spec} {status}");
+        }
+        let removed = resolved(&json!({}), &stage("Following", true)).unwrap_err();
+        assert!(removed.contains("spec.backup"), "{removed}");
     }
 
     #[test]

@@ -81,6 +81,23 @@ async fn an_operator_upgrade_updates_future_jobs_and_keeps_the_archiver() {
 }
 
 #[tokio::test]
+async fn a_new_group_reads_its_own_store_as_the_heir_before_it_serves() {
+    let mut backup = backup();
+    backup["restoreWhenEmpty"] = json!(true);
+    let api = cluster(&json!({ "backup": backup }));
+    settle(&operator(&api), &api).await;
+    let objects = api.objects();
+    let restore = objects[&ARCHIVER.replace("archive-", "restore-")].to_string();
+    assert!(restore.contains("heir") && restore.contains("s3://b/tea"));
+    let pod = &objects[ARCHIVER]["spec"]["template"]["spec"];
+    let config = pod["containers"][0]["env"][0]["value"].as_str().unwrap();
+    let config: Value = serde_json::from_str(config).unwrap();
+    assert_eq!(config["master"]["host"], "pipeline-oolong");
+    assert_eq!(config["inherits"], true);
+    assert_eq!(pod["tolerations"][1]["tolerationSeconds"], 15);
+}
+
+#[tokio::test]
 async fn every_mistake_is_reported_and_nothing_is_created() {
     let mut backup = backup();
     backup["schedule"] = json!("0 0 3 * * *");

@@ -140,6 +140,17 @@ impl<'a> Backups<'a> {
             return (Reason::NotYet, format!("there is no backup yet{note}"));
         };
         let message = format!("the last verified backup began at {time}{note}");
+        if self.is_too_old() {
+            let remedy = if self.request.is_suspended {
+                "take a backup, or remove spec.backup.suspend".to_owned()
+            } else {
+                format!("check the Jobs of {}", self.id)
+            };
+            return (
+                Reason::BackupOverdue,
+                format!("{message}; the schedule calls for a newer one, so {remedy}"),
+            );
+        }
         match &self.prune_failure {
             None => (Reason::AsWanted, message),
             Some(failure) => (
@@ -147,6 +158,12 @@ impl<'a> Backups<'a> {
                 format!("{message}, but expired backups were not deleted: {failure}"),
             ),
         }
+    }
+
+    /// Unlike [`Self::overdue`], this does not rely on the CronJob, whose status stands still while it skips runs.
+    fn is_too_old(&self) -> bool {
+        let both = self.last_success.zip(self.request.age_max);
+        both.is_some_and(|(time, limit)| self.now.seen.time.duration_since(time) > limit)
     }
 
     /// The scheduled time of a backup that should have completed by now.
@@ -231,6 +248,9 @@ impl<'a> Backups<'a> {
         };
         if !self.attempts.is_empty() || self.overdue().is_some() {
             return Some("the last backup did not complete");
+        }
+        if self.is_too_old() {
+            return Some("the last backup is older than the schedule allows");
         }
         let since = archive?.needs_backup_since?;
         // The archiver takes a moment to find a new backup. If it keeps asking, the pauses double.

@@ -15,7 +15,11 @@ use self::{
 };
 use super::{config_file, settings};
 use crate::{
-    api::{MemoryStatus, condition::Reason, directive::is_same},
+    api::{
+        MemoryStatus,
+        condition::{ConditionType, Reason},
+        directive::is_same,
+    },
     controller::{
         memory::Memory,
         observe::{DataPod, incident::Incident},
@@ -311,7 +315,13 @@ fn fits(usage: &Usage, max_memory: u64) -> bool {
 
 /// The blocker that the status has for this spec. It stands while no server can be asked.
 fn recorded_blocker(now: &Situation<'_>) -> Option<(Reason, String)> {
-    let conditions = now.seen.status.conditions.iter();
+    // A restore has this reason for the present pods, which new ones have to replace.
+    let conditions = now
+        .seen
+        .status
+        .conditions
+        .iter()
+        .filter(|it| it.type_ != ConditionType::Restored.as_str());
     let mut current = conditions.filter(|it| it.observed_generation == now.seen.spec_generation);
     current.find_map(|known| {
         let mut reasons = [Reason::IncompatibleImage, Reason::MemoryLimitTooLow].into_iter();

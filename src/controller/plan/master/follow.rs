@@ -7,6 +7,8 @@
 //! | `Following` | points every server at the mover | the data is complete and Dukes run |
 //! | `Promoting` | detaches the servers and bootstraps the group | the Dukes have a master |
 //!
+//! A group that restores itself after losing all data begins with `Demoting`, and continues with `Pending`.
+//!
 //! Steps follow the stage in the stored status, never the one that the same plan records. The operator can therefore
 //! stop at any point.
 
@@ -18,14 +20,15 @@ use std::{
 use self::source::{Finding, Progress, Source};
 use super::{
     data_loss::{self, Order},
-    seeding::promotion,
+    seeding::{Seeding, promotion},
 };
 use crate::{
     api::{
         FollowStage, FollowStatus, Promote, REDIS_PORT, REDIS_TLS_PORT,
         condition::{ConditionType, Reason, Verdict},
-        follow::{Origin, REPLACE},
+        follow::{Origin, OwnStore, REPLACE},
         label,
+        mover::Task,
     },
     controller::{
         observe::DataPod,
@@ -41,6 +44,7 @@ use crate::{
     render::follow::LinkState,
 };
 
+mod own_store;
 mod restore;
 mod source;
 pub(crate) mod standby;
@@ -66,6 +70,8 @@ pub(crate) struct Follow {
     pub(crate) waiting: Option<String>,
     /// Whether this plan uses the permission to overwrite data.
     replaces: bool,
+    /// Whether this plan begins the restore of a group that has lost all data.
+    recovers: bool,
     steps: Vec<Step>,
 }
 
@@ -109,6 +115,22 @@ impl Follow {
         follow
     }
 
+    /// Replaces a bootstrap that would start the group empty with a restore, if the spec asks for that.
+    pub(super) fn intercept(&mut self, now: &Situation<'_>, seeding: Seeding) -> Seeding {
+        let Some(progress) = own_store::recovery(now, &seeding) else {
+            return seeding;
+        };
+        let message = "every server is empty, so the group is restored from its backups".to_owned();
+        (self.progress, self.recovers) = (progress, true);
+        self.verdict = Some(Verdict {
+            kind: ConditionType::Restored,
+            truth: false.into(),
+            reason: Reason::Restoring,
+            message: message.clone(),
+        });
+        Seeding::Waiting(message)
+    }
+
     fn source(&mut self, now: &Situation<'_>, origin: &Origin) -> Source {
         match origin {
             Origin::Restore(store, _) => restore::read(now, store, &mut self.progress),
@@ -125,6 +147,9 @@ impl Follow {
         } else {
             holder.map(|(pod, _)| format!("{} already has data", pod.facts.name))
         };
+        if let Some(finding) = own_store::settle(now, &mut self.progress) {
+            return finding;
+        }
         if let Some(data) = data.as_ref().filter(|_| !may_replace(now)) {
             return existing_data(origin, data);
         }
@@ -136,13 +161,21 @@ impl Follow {
         if !source.is_usable {
             return source.finding;
         }
+        if let Some(finding) =
+            own_store::hold(now, origin, &self.progress).filter(|_| !may_replace(now))
+        {
+            return finding;
+        }
         if has_served && now.wanted.lifecycle.paused {
             return (
                 Reason::Paused,
                 "the Dukes have to stop first; remove spec.paused".to_owned(),
             );
         }
-        self.replaces = data.is_some();
+        self.replaces = data.is_some()
+            || (may_replace(now)
+                && now.wanted.follow.backup.is_some()
+                && now.wanted.follow.has_bootstrap);
         self.progress.stage = if has_served {
             FollowStage::Demoting
         } else {
@@ -161,6 +194,10 @@ impl Follow {
                 Reason::Syncing,
                 format!("waiting for {} to stop", duke.facts.name),
             );
+        }
+        if now.wanted.follow.own_store == Some(OwnStore::Restore) {
+            self.progress.stage = FollowStage::Pending;
+            return (Reason::Syncing, "the Dukes have stopped".to_owned());
         }
         self.steps = attach(now);
         if let Some(pod) = now.silent_server() {
@@ -203,9 +240,15 @@ impl Follow {
         if now.has_majority() && now.master_answers() {
             progress.stage = FollowStage::Promoted;
             progress.lag_seconds = None;
-            progress.findings.clear();
+            progress
+                .findings
+                .retain(|_| now.followed_task() == Some(Task::Restore));
             let source = progress.source.as_deref().unwrap_or("the source");
-            return (Reason::AsWanted, format!("restored from {source}"));
+            let parts = [
+                vec![format!("restored from {source}")],
+                progress.findings.clone(),
+            ];
+            return (Reason::AsWanted, parts.concat().join("; "));
         }
         let is_lost = now.silent_server().is_none()
             && now.servers().all(|(_, it)| !it.loading)
@@ -267,7 +310,12 @@ impl Follow {
 
     /// The next value of `status.restore`.
     pub(crate) fn restore_status(&self, now: &Situation<'_>) -> Option<FollowStatus> {
-        if let Some(Origin::Restore(..)) = now.wanted.follow.origin.as_deref() {
+        if self.recovers
+            || matches!(
+                now.wanted.follow.origin.as_deref(),
+                Some(Origin::Restore(..))
+            )
+        {
             return Some(self.progress.clone());
         }
         let recorded = now.seen.status.restore.clone();

@@ -4,19 +4,24 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::CronJob;
 use serde_json::{Value, json};
 
-use super::scene::{Scene, data_pod};
+use super::scene::{Scene, data_pod, node};
 use crate::{
     api::{Phase, label, mover::Task},
     controller::{
         observe::{
-            Answer, MainContainer,
+            Answer, Hindrance, MainContainer,
             job::{BackupJob, JobState},
             mover::MoverPod,
         },
-        plan::{LATER, backup::Request},
+        plan::{
+            LATER,
+            backup::Request,
+            step::{Action, Removal},
+        },
         report::event,
     },
     kubernetes::kind::Object,
+    redis_client::Error,
 };
 
 /// A time with a fraction. Scenes begin at second 1000.
@@ -155,7 +160,11 @@ fn the_first_backup_starts_once_and_is_remembered_without_its_job() {
 fn no_backup_starts_while_suspended_hibernated_or_restoring() {
     let changes: [fn(&mut Scene); 3] = [
         |scene| request(scene).is_suspended = true,
-        |scene| request(scene).is_hibernated = true,
+        |scene| {
+            scene.wanted.lifecycle.hibernated = true;
+            scene.seen.data.clear();
+            scene.live(0, "", 0);
+        },
         |scene| (0..3).for_each(|pod| scene.pod(pod).facts.role = None),
     ];
     for change in changes {
@@ -217,6 +226,79 @@ fn a_scheduled_backup_is_overdue_after_an_hour() {
     assert!(starts(scene));
     succeed(scene, 4600);
     assert_eq!(reason(scene, "BackedUp"), "AsWanted");
+}
+
+#[test]
+fn an_old_backup_is_overdue_although_the_cron_job_reports_no_later_run() {
+    let scene = &mut scene(false);
+    request(scene).age_max = Some(SignedDuration::from_secs(5000));
+    succeed(scene, 500);
+    cron_job(scene, "one", Some(at(499)));
+    for (second, expected) in [(5400, "AsWanted"), (5600, "BackupOverdue")] {
+        scene.seen.time = at(second);
+        assert_eq!(reason(scene, "BackedUp"), expected);
+        assert_eq!(starts(scene), expected != "AsWanted");
+    }
+    request(scene).is_suspended = true;
+    assert_eq!(reason(scene, "BackedUp"), "BackupOverdue");
+    assert!(!starts(scene));
+}
+
+#[test]
+fn a_refused_hibernation_does_not_stop_backups() {
+    let scene = &mut scene(false);
+    scene.wanted.lifecycle.hibernated = true;
+    assert!(starts(scene));
+}
+
+/// The grace periods of the pods that a plan deletes.
+fn deletions(scene: &mut Scene) -> Vec<u32> {
+    let grace_period = |action: Action| {
+        let Action::DeletePod {
+            removal: Removal::Deletion { grace_period, .. },
+            ..
+        } = action
+        else {
+            return None;
+        };
+        grace_period
+    };
+    let steps = scene.plan().steps.into_iter();
+    steps.filter_map(|step| grace_period(step.action)).collect()
+}
+
+#[test]
+fn an_archiver_is_replaced_once_it_falls_silent_but_not_if_it_never_answered() {
+    for has_answered in [true, false] {
+        let scene = &mut scene(true);
+        archiver(scene, &json!({}));
+        if has_answered {
+            scene.plan();
+        }
+        let (address, message) = (node(9), String::new());
+        scene.seen.movers[0].answer = Answer::Missing(Error::Unreachable { address, message });
+        for (second, is_due) in [(1030, false), (1049, false), (1050, true)] {
+            scene.seen.time = at(second);
+            assert_eq!(
+                deletions(scene),
+                vec![10; usize::from(is_due && has_answered)]
+            );
+        }
+    }
+}
+
+#[test]
+fn a_backup_pod_on_a_lost_node_is_deleted_and_then_forced() {
+    let scene = &mut scene(false);
+    job(scene, 900, JobState::Active, &Value::Null);
+    assert!(deletions(scene).is_empty());
+    scene.seen.movers[0].facts.hindrance = Some(Hindrance::SilentKubelet);
+    assert_eq!(deletions(scene), [10]);
+    let pod = &mut scene.seen.movers[0].facts;
+    (pod.terminating, pod.gone_by) = (true, Some(at(1010)));
+    assert!(deletions(scene).is_empty());
+    scene.seen.time = at(1030);
+    assert_eq!(deletions(scene), [0]);
 }
 
 #[test]

@@ -26,6 +26,8 @@ use crate::{
     redis_client::node::NodeReport,
 };
 
+mod own_store;
+
 const MOVER: u16 = 99;
 const HISTORY: &str = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 const OTHER: &str = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";
@@ -241,6 +243,16 @@ fn replay_errors_and_data_above_maxmemory_block_a_restore_but_not_new_pods() {
         scene.pod(1).facts.revision = "outdated".to_owned();
         assert_eq!(scene.deleted(), ["pipeline-tea-1"]);
     }
+}
+
+#[test]
+fn an_oom_kill_is_named_until_the_server_has_all_the_data() {
+    let mut scene = copied_restore();
+    scene.pod(1).facts.oom_killed_at = Some(scene.seen.time);
+    scene.mute_data(1);
+    assert_eq!(reason(&mut scene), degraded("MemoryLimitTooLow"));
+    scene.data(1, copy(100));
+    assert_eq!(next_stage(&mut scene), Stage::Promoting);
 }
 
 #[test]

@@ -1,8 +1,11 @@
 //! Judges a restore by the mover's status and the servers' own reports. Pure.
 
-use pipeline_mover_api::restore::Status;
+use pipeline_mover_api::{
+    Extended,
+    restore::{Coverage, Status},
+};
 
-use super::source::{Progress, Source, excess_data, replay_error, silent_mover};
+use super::source::{Finding, Progress, Source, excess_data, replay_error, silent_mover};
 use crate::{
     api::{FollowStatus, StoreSpec, condition::Reason, mover::Task},
     controller::plan::{
@@ -12,16 +15,27 @@ use crate::{
 };
 
 pub(super) fn read(now: &Situation<'_>, store: &StoreSpec, progress: &mut FollowStatus) -> Source {
-    let status = now.mover_status::<Status>(Task::Restore);
-    let Some(status) = status.filter(|_| is_rolled_out(now)) else {
+    let Some(Extended {
+        base: status,
+        extra: coverage,
+        ..
+    }) = report(now, &store.location())
+    else {
         return Source::new(false, silent_mover(now, Task::Restore));
     };
     let what = describe(&status, store);
     progress.source = status.serving.then(|| what.clone());
+    progress.findings = coverage.omitted.into_iter().collect();
     let failure = status.failure.as_ref();
     let failure = failure.map(|it| (Reason::Mover(it.cause), it.to_string()));
     let is_usable = status.serving && failure.is_none();
-    let mut excess = excess_data(now);
+    // Every server has to be complete, so that no failover can select a partial copy.
+    let end = status.end.clone().filter(|end| {
+        let mut servers = now.servers();
+        now.silent_server().is_none()
+            && servers.all(|(pod, it)| now.says_in_sync(pod) && has_reached(it, end))
+    });
+    let mut excess = excess_data(now).or_else(|| oom_kill(now).filter(|_| end.is_none()));
     if let (Some((_, message)), Some(backup)) = (&mut excess, &status.backup) {
         *message = format!(
             "{message}. The backup's server used {}",
@@ -39,16 +53,28 @@ pub(super) fn read(now: &Situation<'_>, store: &StoreSpec, progress: &mut Follow
         format!("reading {}", store.location())
     };
     let mut source = Source::new(is_usable, (Reason::Restoring, message));
-    // Every server has to be complete, so that no failover can select a partial copy.
-    if let Some(end) = status.end
-        && now.silent_server().is_none()
-        && now
-            .servers()
-            .all(|(pod, it)| now.says_in_sync(pod) && has_reached(it, &end))
-    {
-        source.progress = Progress::Complete(Some(end));
+    if end.is_some() {
+        source.progress = Progress::Complete(end);
     }
     source
+}
+
+/// The status of the restore pod, if that reads the store at `location` as the spec asks.
+pub(super) fn report(now: &Situation<'_>, location: &str) -> Option<Extended<Status, Coverage>> {
+    let pod = now.seen.mover(Task::Restore)?;
+    let is_current = is_rolled_out(now) && pod.store.as_deref().is_none_or(|it| it == location);
+    pod.status().filter(|_| is_current)
+}
+
+/// A server that the kernel kills while it loads never gets to report its memory use.
+fn oom_kill(now: &Situation<'_>) -> Option<Finding> {
+    let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
+    let pod = pods.find(|it| it.oom_killed_at.is_some() && !it.terminating)?;
+    let message = format!(
+        "{} was OOM-killed while it loaded the data; raise spec.pipeline.resources.limits.memory",
+        pod.name
+    );
+    Some((Reason::MemoryLimitTooLow, message))
 }
 
 /// Whether the mover's pod runs the current spec. An older pod would restore another target.

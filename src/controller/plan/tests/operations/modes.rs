@@ -52,7 +52,6 @@ fn group(case: Case, paused: bool) -> Model {
     let (wanted, seen) = (&mut model.scene.wanted, &mut model.scene.seen);
     wanted.backup = Some(backup::Request {
         interval_seconds: Some(1),
-        is_hibernated: matches!(case, Case::Hibernating),
         ..backup::Request::default()
     });
     let all = ConditionType::ALL.map(|kind| Verdict {

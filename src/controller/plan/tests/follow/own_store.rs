@@ -1,0 +1,193 @@
+//! Groups that restore themselves, and a `bootstrap` that is older than the group's own backups.
+
+use super::*;
+use crate::{
+    api::follow::{BackupLink, OwnStore},
+    controller::report::event,
+};
+
+fn store(name: &str) -> StoreSpec {
+    StoreSpec {
+        url: Some(name.to_owned()),
+        ..StoreSpec::default()
+    }
+}
+
+fn link(restores_when_empty: bool) -> BackupLink {
+    BackupLink {
+        store: "own".to_owned(),
+        namespace: "shop".to_owned(),
+        restores_when_empty,
+        inherits: restores_when_empty,
+    }
+}
+
+/// Points the restore pod at a store, as resolving the spec would.
+fn read_from(scene: &mut Scene, name: &str, purpose: Option<OwnStore>, status: &Value) {
+    set_origin(scene, Origin::Restore(store(name), Target::LatestBackup));
+    scene.wanted.follow.own_store = purpose;
+    mover_reports(scene, status);
+    scene.seen.movers[0].store = Some(name.to_owned());
+}
+
+fn new_group(purpose: OwnStore, status: &Value) -> Scene {
+    let mut scene = Scene::fresh(3, 3);
+    scene.wanted.follow.backup = Some(link(purpose == OwnStore::Restore));
+    scene.wanted.follow.has_bootstrap = purpose == OwnStore::Check;
+    read_from(&mut scene, "own", Some(purpose), status);
+    scene
+}
+
+fn failure(cause: &str) -> Value {
+    json!({"failure": {"cause": cause, "message": "no"}})
+}
+
+/// A store whose newest state, which `owner` wrote, is from this day of January.
+fn state_of(day: u8, owner: &str) -> Value {
+    let time = format!("2027-01-{day:02}T00:00:00.5Z");
+    json!({"serving": true, "time": time, "latest": time, "owner": {"namespace": "shop", "name": owner, "uid": "1"}})
+}
+
+#[test]
+fn a_new_group_restores_starts_empty_or_waits_according_to_its_store() {
+    for (status, expected, said) in [
+        (state_of(1, "tea"), Stage::Following, "Restoring"),
+        (failure("BackupNotFound"), Stage::Promoted, "AsWanted"),
+        (
+            failure("StoreUnavailable"),
+            Stage::Pending,
+            "StoreUnavailable",
+        ),
+        (failure("BucketNotFound"), Stage::Pending, "BucketNotFound"),
+        (
+            failure("StoreOwnedByOther"),
+            Stage::Pending,
+            "StoreOwnedByOther",
+        ),
+    ] {
+        let mut scene = new_group(OwnStore::Restore, &status);
+        assert_eq!(reason(&mut scene).0, said);
+        assert_eq!(only("Promote", pass(&mut scene)), NOTHING);
+        assert_eq!(progress(&scene).stage, expected);
+    }
+}
+
+#[test]
+fn data_on_the_volumes_is_served_without_waiting_for_the_store() {
+    let mut scene = new_group(OwnStore::Restore, &failure("StoreUnavailable"));
+    scene.data(1, loaded(5));
+    assert_eq!(next_stage(&mut scene), Stage::Promoted);
+    scene.wanted.follow.origin = None;
+    assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.2"]);
+}
+
+#[test]
+fn a_bootstrap_is_held_only_if_the_group_has_newer_backups() {
+    for (own, bootstrap, is_held) in [
+        (state_of(2, "tea"), state_of(1, "old"), true),
+        (state_of(2, "tea"), json!({"serving": true}), true),
+        (state_of(2, "tea"), state_of(3, "old"), false),
+        (state_of(2, "other"), state_of(1, "old"), false),
+        (failure("BackupNotFound"), state_of(1, "old"), false),
+    ] {
+        let mut scene = new_group(OwnStore::Check, &own);
+        assert_eq!(next_stage(&mut scene), Stage::Pending);
+        read_from(&mut scene, "old", None, &own);
+        scene.seen.movers[0].store = Some("own".to_owned());
+        assert_eq!(
+            next_stage(&mut scene),
+            Stage::Pending,
+            "the former pod does not count"
+        );
+        read_from(&mut scene, "old", None, &bootstrap);
+        if is_held {
+            assert_eq!(next_stage(&mut scene), Stage::Pending);
+            assert_eq!(reason(&mut scene), degraded("ExistingData"));
+            scene.seen.order = Some("replace".to_owned());
+            assert!(scene.plan().answers[0].granted);
+        }
+        assert_eq!(next_stage(&mut scene), Stage::Following);
+    }
+}
+
+#[test]
+fn an_unreadable_store_or_an_older_state_of_the_same_store_holds_a_bootstrap() {
+    let mut scene = new_group(OwnStore::Check, &failure("StoreAccessDenied"));
+    pass(&mut scene);
+    assert_eq!(progress(&scene).backup_store, None);
+    assert_eq!(reason(&mut scene), degraded("StoreAccessDenied"));
+    let mut status = state_of(2, "tea");
+    read_from(&mut scene, "own", None, &status);
+    assert_eq!(reason(&mut scene).0, "Restoring");
+    status["time"] = json!("2027-01-01T00:00:00Z");
+    read_from(&mut scene, "own", None, &status);
+    assert_eq!(reason(&mut scene), degraded("ExistingData"));
+}
+
+/// A group whose data pods were all recreated empty, after it has stopped its Dukes to restore itself.
+fn emptied_group(status: &Value) -> Scene {
+    let mut scene = Scene::settled(3, 3);
+    scene.wanted.follow.backup = Some(link(true));
+    scene.dukes_forget();
+    for ordinal in 0..3 {
+        let pod = &mut scene.pod(ordinal).facts;
+        (pod.uid, pod.role) = (format!("new-{ordinal}"), None);
+        scene.data(ordinal, blank());
+    }
+    assert_eq!(only("Promote", pass(&mut scene)), NOTHING);
+    read_from(&mut scene, "own", Some(OwnStore::Restore), status);
+    assert_eq!(next_stage(&mut scene), Stage::Demoting);
+    scene.seen.dukes.clear();
+    assert_eq!(next_stage(&mut scene), Stage::Pending);
+    scene.seen.dukes = (0..3).map(duke_pod).collect();
+    scene
+}
+
+#[test]
+fn a_group_that_lost_all_pods_restores_itself_and_reports_what_may_be_missing() {
+    let status = json!({"serving": true, "end": format!("{HISTORY}:100"), "omitted": "writes may be missing"});
+    let mut scene = emptied_group(&status);
+    assert_eq!(next_stage(&mut scene), Stage::Following);
+    all_report(&mut scene, &copy(100));
+    assert_eq!(next_stage(&mut scene), Stage::Promoting);
+    all_report(&mut scene, &restarted(HISTORY, 100, 1));
+    assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.1"]);
+    scene.data(0, master(100));
+    let recorded = [scene.seen.status.seed_generation, scene.seen.status.epoch];
+    let [generation, epoch] = recorded.map(|it| it.unwrap().cast_unsigned());
+    scene.dukes_know(0, generation, epoch);
+    let (_, message, _) = scene.said(ConditionType::Restored);
+    assert!(message.ends_with("; writes may be missing"), "{message}");
+    let status = scene.plan().status;
+    let events = event::of_change(&scene.seen.status, &status);
+    assert!(events.iter().any(|it| it.reason == "RestoreIncomplete"));
+    assert_ne!(
+        condition::holds(&status.conditions, ConditionType::DataLost),
+        Some(true)
+    );
+}
+
+#[test]
+fn a_group_that_lost_all_pods_and_finds_no_backup_reports_the_loss() {
+    let mut scene = emptied_group(&failure("BackupNotFound"));
+    assert_eq!(next_stage(&mut scene), Stage::Promoted);
+    (scene.wanted.follow.origin, scene.wanted.follow.own_store) = (None, None);
+    assert_eq!(only("Promote", pass(&mut scene)).len(), 1);
+    assert_eq!(
+        condition::holds(&scene.seen.status.conditions, ConditionType::DataLost),
+        Some(true)
+    );
+}
+
+#[test]
+fn the_stopping_master_of_a_former_pipeline_is_not_taken_for_data() {
+    let mut scene = new_group(OwnStore::Restore, &state_of(1, "tea"));
+    let former = &mut scene.pod(2).facts;
+    (former.role, former.terminating) = (Some("master".to_owned()), true);
+    scene.mute_data(2);
+    assert_eq!(only("Promote", pass(&mut scene)), NOTHING);
+    assert!(matches!(
+        progress(&scene).stage,
+        Stage::Pending | Stage::Demoting
+    ));
+}
