@@ -1,3 +1,4 @@
 //! Backups, the archive and restores.
 
+mod recovery;
 pub(crate) mod restore;

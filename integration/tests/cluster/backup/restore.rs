@@ -31,21 +31,21 @@ kind: PersistentVolumeClaim
 metadata: { name: backups }
 spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 64Mi } } }
 ";
-const PROTECTED: [&str; 2] = ["BackedUp=True", "Archiving=True"];
+pub(super) const PROTECTED: [&str; 2] = ["BackedUp=True", "Archiving=True"];
 
-async fn begin<'a>(bed: &'a Bed, namespace: &str, needed: &str) -> Result<Group<'a>> {
+pub(super) async fn begin<'a>(bed: &'a Bed, namespace: &str, needed: &str) -> Result<Group<'a>> {
     let group = Group::of(bed, bed.scene(namespace).await?);
     group.scene.apply(needed).await?;
     Ok(group)
 }
 
 /// A spec with the fewest pods that can be archived.
-fn small(backup: &Value) -> Value {
+pub(super) fn small(backup: &Value) -> Value {
     json!({ "pipeline": { "replicas": 2 }, "duke": { "replicas": 1 }, "backup": backup })
 }
 
 /// Runs the plugin. Its commands wait without a limit, so this catches hangs.
-async fn plugin(group: &Group<'_>, line: &str) -> Result<String> {
+pub(super) async fn plugin(group: &Group<'_>, line: &str) -> Result<String> {
     let words: Vec<&str> = line.split(' ').collect();
     let output = tokio::time::timeout(2 * SETTLE, Box::pin(group.plugin(&words))).await;
     output.with_context(|| format!("{line} hangs"))?
@@ -60,7 +60,7 @@ async fn fails_with(group: &Group<'_>, line: &str, expected: &str) -> Result<()>
 }
 
 /// Waits until the output of a `backups` command satisfies `holds`.
-async fn listed(
+pub(super) async fn listed(
     group: &Group<'_>,
     line: &str,
     holds: impl Fn(&BackupStatus) -> bool,
