@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use duke_http::{Page, StatusCode, Uri};
 use jiff::Timestamp;
-use pipeline_mover_api::link::{Cause, Config, HEALTH_PATH, STATUS_PATH, Status};
+use pipeline_mover_api::link::{Cause, Config, HEALTH_PATH, STATUS_PATH, Settings, Status};
+use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
@@ -42,6 +43,14 @@ struct Link {
     state: Mutex<State>,
     probe_requested: Notify,
     probe_finished: Notify,
+}
+
+#[derive(Serialize)]
+struct StatusPage {
+    #[serde(flatten)]
+    status: Status,
+    #[serde(flatten)]
+    settings: Settings,
 }
 
 /// Runs the link with the configuration file at `path`. Returns only if it cannot start.
@@ -95,6 +104,7 @@ impl Link {
         let (mut pause, mut reported) = (PROBE_INTERVAL_MIN, None);
         loop {
             let source = self.state().config().source.clone();
+            let asked = Timestamp::now();
             let probe = monitor.probe(&source).await;
             pause = match probe.as_ref().map_err(|problem| problem.cause) {
                 Ok(_) => PROBE_INTERVAL_MIN,
@@ -102,7 +112,7 @@ impl Link {
                 Err(Cause::SourceUnreachable) => (pause * 2).min(Duration::from_secs(2)),
                 Err(_) => (pause * 2).min(Duration::from_secs(15)),
             };
-            self.state().record(probe, Instant::now(), Timestamp::now());
+            self.state().record(probe, Instant::now(), asked);
             self.probe_finished.notify_waiters();
             let Status { problem, fence, .. } = self.state().status(Instant::now());
             match &problem {
@@ -137,10 +147,16 @@ impl Link {
                 let is_fresh = self.refresh().await;
                 let mut status = self.state().status(Instant::now());
                 status.fence = status.fence.filter(|_| is_fresh);
+                let mut settings = Settings::default();
+                if let Some(master) = self.state().master() {
+                    settings.source_settings.clone_from(&master.settings);
+                }
                 Page {
                     status: StatusCode::OK,
                     format: "application/json",
-                    text: serde_json::json!(status).to_string().into(),
+                    text: serde_json::json!(StatusPage { status, settings })
+                        .to_string()
+                        .into(),
                 }
             }
             _ => Page::missing(),

@@ -1,5 +1,6 @@
 //! The configuration and status of `pipeline-mover link`, which relays a source's replication stream to a standby.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use jiff::Timestamp;
@@ -13,6 +14,10 @@ pub const STATUS_PATH: &str = "/status";
 pub const HEALTH_PATH: &str = "/healthz";
 /// The lowest `min-replicas-to-write` that counts as a fence.
 pub const FENCE_REPLICAS: u64 = 999;
+
+/// The directives that applications depend on, and that replication does not copy.
+pub const COMPARED_SETTINGS: [&str; 3] =
+    ["databases", "maxmemory-policy", "notify-keyspace-events"];
 
 /// The link's configuration file. The link reloads it continuously; only the listening addresses need a restart.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -87,7 +92,7 @@ pub struct Status {
     pub problem: Option<Problem>,
     /// The source's master, while it is reachable.
     pub master: Option<Master>,
-    /// When this process last saw a master that continues the standby's data.
+    /// The latest time at which, as far as this process saw, the standby had everything that the master had.
     pub last_contact: Option<Timestamp>,
     /// The replication ID that the standby follows, from its first sync on. Store it, and return it as [`Config::history`].
     pub history: Option<String>,
@@ -102,6 +107,15 @@ pub struct Status {
     pub fence: Option<Position>,
     /// The failed checks. Their messages do not change while the cause lasts.
     pub findings: Vec<Finding>,
+}
+
+/// Further fields of the page that has the [`Status`].
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Settings {
+    /// The master's values of the [`COMPARED_SETTINGS`], as far as it reports them.
+    pub source_settings: BTreeMap<String, String>,
 }
 
 /// The source's master.

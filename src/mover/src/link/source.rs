@@ -1,10 +1,13 @@
 //! Finds and queries the source's servers. The link never changes them.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use duke_resp::Frame;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use pipeline_mover_api::link::{Cause, Discovery, FENCE_REPLICAS, Problem, Sentinels, Source};
+use pipeline_mover_api::link::{
+    COMPARED_SETTINGS, Cause, Discovery, FENCE_REPLICAS, Problem, Sentinels, Source,
+};
 
 use crate::client::{Client, Error, Info};
 
@@ -18,6 +21,7 @@ pub(super) struct Probe {
     /// Whether it refused writes just before `info`; `None` if it forbids `CONFIG GET`.
     pub(super) fenced: Option<bool>,
     pub(super) info: Info,
+    pub(super) settings: BTreeMap<String, String>,
 }
 
 impl Probe {
@@ -64,8 +68,10 @@ impl Monitor {
                 .await
                 .map_err(failed)?,
         };
-        let (fenced, info) = inspect(&mut client).await.map_err(failed)?;
-        if !info.is_master() {
+        let probe = inspect(&mut client, address.clone())
+            .await
+            .map_err(failed)?;
+        if !probe.info.is_master() {
             return Err(Problem {
                 cause: Cause::SourceUnreachable,
                 message: format!(
@@ -73,12 +79,8 @@ impl Monitor {
                 ),
             });
         }
-        self.master = Some((address.clone(), client));
-        Ok(Probe {
-            address,
-            fenced,
-            info,
-        })
+        self.master = Some((address, client));
+        Ok(probe)
     }
 
     async fn discover(&mut self, sentinels: &Sentinels) -> Result<String, Problem> {
@@ -95,9 +97,13 @@ impl Monitor {
 }
 
 /// Reads the fence before the offset, so that the offset covers every write before the fence.
-async fn inspect(master: &mut Client) -> Result<(Option<bool>, Info), Error> {
+async fn inspect(master: &mut Client, address: String) -> Result<Probe, Error> {
     master.send(&["CONFIG", "GET", "min-replicas-*"]).await?;
     master.send(&["INFO"]).await?;
+    // Before Redis 7, `CONFIG GET` takes one name.
+    for name in COMPARED_SETTINGS {
+        master.send(&["CONFIG", "GET", name]).await?;
+    }
     let fenced = match master.reply("CONFIG").await {
         Ok(settings) => {
             let number = |name| field(&settings, name)?.parse::<u64>().ok();
@@ -109,7 +115,22 @@ async fn inspect(master: &mut Client) -> Result<(Option<bool>, Info), Error> {
         Err(Error::Refused { .. }) => None,
         Err(error) => return Err(error),
     };
-    Ok((fenced, Info::from_reply(&master.reply("INFO").await?)?))
+    let info = Info::from_reply(&master.reply("INFO").await?)?;
+    let mut settings = BTreeMap::new();
+    for name in COMPARED_SETTINGS {
+        match master.reply("CONFIG").await {
+            Ok(reply) => settings
+                .extend(field(&reply, name).map(|value| (name.to_owned(), value.to_owned()))),
+            Err(Error::Refused { .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(Probe {
+        address,
+        fenced,
+        info,
+        settings,
+    })
 }
 
 /// The first Sentinel that names a master, and that master's address.

@@ -26,10 +26,11 @@ pub(super) struct State {
     guard: Guard,
     probe: Option<Result<Probe, Problem>>,
     divergence: Option<Divergence>,
-    last_contact: Option<Timestamp>,
+    /// The time of the last sample that was dropped because a server had reached it.
+    complete_at: Option<Timestamp>,
     fence: Option<Position>,
     /// Offsets of the master that no server has reached, and when the link first saw them.
-    samples: VecDeque<(u64, Instant)>,
+    samples: VecDeque<(u64, Instant, Timestamp)>,
     streams: BTreeMap<SocketAddr, Stream>,
     failures: BTreeMap<IpAddr, Failure>,
     without_replica_since: Option<Instant>,
@@ -60,7 +61,7 @@ impl State {
             guard,
             probe: None,
             divergence: None,
-            last_contact: None,
+            complete_at: None,
             fence: None,
             samples: VecDeque::new(),
             streams: BTreeMap::new(),
@@ -100,7 +101,6 @@ impl State {
             return;
         };
         let (history, offset) = (master.history().to_owned(), master.offset());
-        self.last_contact = Some(time);
         if previous.is_some_and(|previous| previous.history() != history) {
             self.without_replica_since = None;
         }
@@ -109,17 +109,28 @@ impl State {
             let kept = fence.filter(|fence| fence.history == history);
             self.fence = kept.or(Some(Position { history, offset }));
         }
-        self.sample(offset, now);
+        self.sample(offset, now, time);
     }
 
-    fn sample(&mut self, offset: u64, now: Instant) {
+    fn sample(&mut self, offset: u64, now: Instant, time: Timestamp) {
+        self.complete_at = self.last_complete();
         let reached = self.guard.reached();
         self.samples
-            .retain(|(sample, _)| Some(*sample) > reached && *sample <= offset);
+            .retain(|(sample, ..)| Some(*sample) > reached && *sample <= offset);
         if self.samples.len() == SAMPLES_MAX {
             self.samples = self.samples.iter().copied().step_by(2).collect();
         }
-        self.samples.push_back((offset, now));
+        self.samples.push_back((offset, now, time));
+    }
+
+    /// The master can keep answering after its stream has stopped, so only a sample that a server reached counts.
+    fn last_complete(&self) -> Option<Timestamp> {
+        let reached = self.guard.reached();
+        let sample = self
+            .samples
+            .iter()
+            .rfind(|(offset, ..)| Some(*offset) <= reached);
+        sample.map(|(.., time)| *time).or(self.complete_at)
     }
 
     pub(super) const fn is_probe_failing(&self) -> bool {
@@ -233,7 +244,7 @@ impl State {
                 history: master.history().to_owned(),
                 offset: master.offset(),
             }),
-            last_contact: self.last_contact,
+            last_contact: self.last_complete(),
             history: self
                 .guard
                 .history()
@@ -274,8 +285,8 @@ impl State {
     fn lag(&self, now: Instant) -> Option<Lag> {
         let master = self.master().filter(|_| self.divergence.is_none())?;
         let reached = self.guard.reached()?;
-        let oldest = self.samples.iter().find(|(offset, _)| *offset > reached);
-        let age = oldest.map_or(Duration::ZERO, |(_, seen)| {
+        let oldest = self.samples.iter().find(|(offset, ..)| *offset > reached);
+        let age = oldest.map_or(Duration::ZERO, |(_, seen, _)| {
             now.saturating_duration_since(*seen)
         });
         Some(Lag {
@@ -348,9 +359,29 @@ mod tests {
         let probe = Probe {
             address: "old:6379".to_owned(),
             fenced: Some(false),
+            settings: BTreeMap::new(),
             info: Info::parse(&format!("master_replid:a\nmaster_repl_offset:{offset}")),
         };
-        state.record(Ok(probe), now, Timestamp::UNIX_EPOCH);
+        state.record(
+            Ok(probe),
+            now,
+            Timestamp::from_second(offset.cast_signed()).unwrap(),
+        );
+    }
+
+    #[test]
+    fn the_last_contact_is_not_later_than_the_first_missing_write() {
+        let (mut state, at) = state();
+        let contact = |state: &State| state.status(at(9)).last_contact.map(Timestamp::as_second);
+        see(&mut state, 100, at(1));
+        assert_eq!(contact(&state), None);
+        state.announce("a", 150);
+        for offset in [200, 300] {
+            see(&mut state, offset, at(offset / 100));
+            assert_eq!(contact(&state), Some(100));
+        }
+        state.announce("a", 300);
+        assert_eq!(contact(&state), Some(300));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pipeline_mover_api::{
     Position,
-    link::{Cause, Problem, Status, Target},
+    link::{Cause, Problem, Settings, Status, Target},
 };
 
 use super::source::{Finding, Progress, Source, excess_data, replay_error, silent_mover};
@@ -11,6 +11,7 @@ use crate::{
     api::{
         FollowStatus, Promote,
         condition::Reason,
+        directive::{self, value},
         follow::{AWAITS_FENCE, REPLACE},
         label,
         mover::Task,
@@ -21,6 +22,9 @@ use crate::{
     render::follow::configured_target,
 };
 
+/// The default of `databases` in all servers.
+const DATABASES: u32 = 16;
+
 pub(super) fn read(now: &Situation<'_>, promote: Promote, progress: &mut FollowStatus) -> Source {
     let link = now.mover_status::<Status>(Task::Link);
     let silence = link.is_none().then(|| silent_mover(now, Task::Link));
@@ -29,7 +33,7 @@ pub(super) fn read(now: &Situation<'_>, promote: Promote, progress: &mut FollowS
     let is_receiving = is_usable && now.servers().any(|(pod, _)| now.keeps_up(pod));
     record(now, &link, is_receiving, progress);
     if promote == Promote::Force && is_receiving {
-        progress.last_contact = Some(Time(now.seen.time));
+        progress.last_contact = Some(Time(link.last_contact.unwrap_or(now.seen.time)));
     }
     let problem = link.problem.as_ref();
     let trouble = silence
@@ -57,6 +61,7 @@ fn record(now: &Situation<'_>, link: &Status, is_receiving: bool, progress: &mut
         let findings = link.findings.iter();
         progress.findings = findings
             .map(|it| format!("{:?}: {}", it.check, it.message))
+            .chain(differing_settings(now))
             .collect();
     }
     if link.history.is_some() && link.problem.is_none() {
@@ -69,6 +74,38 @@ fn record(now: &Situation<'_>, link: &Status, is_receiving: bool, progress: &mut
     } else if progress.lag_seconds.is_some() && progress.last_contact.is_none() {
         progress.last_contact = Some(Time(link.last_contact.unwrap_or(now.seen.time)));
     }
+}
+
+/// The source's settings that applications would lose at the cut-over. An older link reports none.
+fn differing_settings(now: &Situation<'_>) -> Vec<String> {
+    let source = now.mover_status::<Settings>(Task::Link).unwrap_or_default();
+    let difference = |(name, theirs): (String, String)| {
+        let ours = if name == "databases" {
+            let mut lines = now
+                .wanted
+                .file
+                .text
+                .lines()
+                .filter_map(|line| directive::parse(line).ok()?);
+            let count = lines
+                .rfind(|it| it.name == name)
+                .map_or(DATABASES, |it| it.value.parse().unwrap_or(DATABASES));
+            // Having more does no harm.
+            (count < theirs.parse().ok()?).then(|| count.to_string())?
+        } else {
+            let ours = now.wanted.live.get(&name).map(String::as_str);
+            let ours = ours.or_else(|| value::default_value(&name))?;
+            (!value::is_same(&name, ours, &theirs)).then(|| ours.to_owned())?
+        };
+        Some(format!(
+            "Settings: the source has {name} {theirs:?}, but this group has {ours:?}; set it in spec.pipeline.config"
+        ))
+    };
+    source
+        .source_settings
+        .into_iter()
+        .filter_map(difference)
+        .collect()
 }
 
 fn explain(problem: &Problem) -> Finding {
