@@ -1,12 +1,16 @@
 //! `pipeline-mover` moves data into and out of a Pipeline over the replication protocol.
 //!
-//! It acts as a replica (`backup`, `archive`), as a master (`restore`) or as both (`link`). It does not use the Kubernetes
-//! API: `pipeline-mover-api` defines its configuration and reports, and `docs/backup-format.md` what it stores.
+//! It acts as a replica (`backup`, `archive`), as a master (`restore`) or as both (`link`). With `serve`, it runs the plugin's
+//! drills, searches and undos. It does not use the Kubernetes API: `pipeline-mover-api` defines its configuration and
+//! reports, and `docs/backup-format.md` what it stores.
 
 mod archive;
 mod backup;
 mod catalogue;
+mod changes;
 mod client;
+mod connection;
+mod drill;
 mod group;
 mod link;
 mod listener;
@@ -15,13 +19,17 @@ mod owner;
 mod rdb;
 mod restore;
 mod scanner;
+mod scratch;
+mod search;
 mod secret;
 mod segment;
 mod sequence;
+mod session;
 mod status;
 mod store;
 mod timeline;
 mod tls;
+mod undo;
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -36,6 +44,8 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing::error;
 use tracing_subscriber::EnvFilter;
+
+use self::session::Session;
 
 #[derive(Debug, Parser)]
 #[command(name = PROGRAM, version, about)]
@@ -59,6 +69,16 @@ enum Command {
         /// A JSON file, which is reloaded when it changes
         #[arg(long)]
         config: PathBuf,
+    },
+    /// Run one request of the kubectl plugin
+    Serve {
+        /// An empty, writable folder
+        folder: PathBuf,
+    },
+    /// Join standard input and output to a running `serve`
+    Connect {
+        /// The folder that `serve` was given
+        folder: PathBuf,
     },
 }
 
@@ -96,6 +116,8 @@ async fn run(command: Command) -> Result<ExitCode> {
         Command::Archive => archive::run(&config()?, &stop).await?,
         Command::Restore => until(&stop, restore::run(config()?)).await?,
         Command::Link { config } => until(&stop, link::run(config)).await?,
+        Command::Serve { folder } => return serve(&folder, &stop).await,
+        Command::Connect { folder } => session::connect(&folder)?,
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -153,6 +175,33 @@ async fn list(config: &api::catalogue::Config) -> Result<ExitCode> {
         Ok(catalogue) => print(&Report::Listed(catalogue)).and(Ok(ExitCode::SUCCESS)),
         Err(failure) => print(&Report::Failed(failure)).and(Ok(ExitCode::FAILURE)),
     }
+}
+
+async fn serve(folder: &Path, stop: &CancellationToken) -> Result<ExitCode> {
+    use api::session::{Event, Request};
+    let accepted = stop.run_until_cancelled(Session::accept(folder)).await;
+    let (mut session, request) = accepted.context("the pod was stopped")??;
+    let abandoned = session.abandoned();
+    // A drill notices either by itself, and then deletes its keys.
+    let is_interruptible = !matches!(request, Ok(Request::Drill(_)));
+    let work = Box::pin(async {
+        match request? {
+            Request::Drill(drill) => drill::run(&drill, &mut session, stop).await,
+            Request::Search(search) => search::run(&search, folder, &mut session).await,
+            Request::Undo(undo) => Box::pin(undo::run(&undo, folder, &mut session)).await,
+            Request::Rollback(it) => Box::pin(undo::rollback::run(&it, folder, &mut session)).await,
+        }
+    });
+    let result = tokio::select! {
+        result = work => result,
+        () = abandoned, if is_interruptible => Err(anyhow!("the plugin disconnected")),
+        () = stop.cancelled(), if is_interruptible => Err(anyhow!("the pod was stopped")),
+    };
+    let code = ExitCode::from(u8::from(result.is_err()));
+    // The message may name keys, so it is not logged.
+    let last = result.unwrap_or_else(|error| Event::Failed(format!("{error:#}")));
+    session.finish(&last).await;
+    Ok(code)
 }
 
 fn print(report: &impl Serialize) -> Result<()> {

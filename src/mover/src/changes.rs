@@ -1,0 +1,138 @@
+//! Interprets a replication stream: which command writes which keys of which database.
+
+pub(crate) mod archive;
+pub(crate) mod command;
+mod keys;
+pub(crate) mod pattern;
+
+use anyhow::{Context as _, Result};
+
+use self::command::{Command, Parser};
+use self::keys::KeyTable;
+use crate::connection::Connection;
+
+/// An undo publishes its start here in each of its transactions, by which a later undo recognises them.
+pub(crate) const UNDO_CHANNEL: &str = "__pipeline_undo__";
+
+/// A key that a command writes.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Written {
+    pub(crate) database: Option<u32>,
+    /// The index of its name among the command's words.
+    pub(crate) word: usize,
+}
+
+/// Follows a stream from a position outside any transaction. Its fields describe the write that it last found.
+pub(crate) struct Decoder {
+    parser: Parser,
+    table: KeyTable,
+    in_transaction: bool,
+    /// The offset after the consumed bytes.
+    pub(crate) offset: u64,
+    /// The offset before the write, or before its transaction.
+    pub(crate) start: u64,
+    next_start: u64,
+    /// The selected database. A stream names it only when it changes.
+    pub(crate) database: Option<u32>,
+    /// The command's name, in lower case.
+    pub(crate) name: Vec<u8>,
+    pub(crate) keys: Vec<Written>,
+    /// What the transaction published to [`UNDO_CHANNEL`].
+    pub(crate) undo: Option<Vec<u8>>,
+}
+
+impl Decoder {
+    /// `server` describes the commands.
+    pub(crate) fn new(server: Connection) -> Self {
+        Self {
+            parser: Parser::default(),
+            table: KeyTable::new(server),
+            in_transaction: false,
+            offset: 0,
+            start: 0,
+            next_start: 0,
+            database: None,
+            name: Vec::new(),
+            keys: Vec::new(),
+            undo: None,
+        }
+    }
+
+    /// Continues at another place in the stream.
+    pub(crate) fn seek(&mut self, offset: u64, database: Option<u32>) {
+        (self.offset, self.next_start, self.database) = (offset, offset, database);
+    }
+
+    pub(crate) fn command(&self) -> &Command {
+        &self.parser.command
+    }
+
+    /// Whether the write empties or exchanges whole databases.
+    pub(crate) fn is_flush(&self) -> bool {
+        matches!(self.name.as_slice(), b"flushall" | b"flushdb" | b"swapdb")
+    }
+
+    /// Consumes `input` up to the end of the next write. Returns false if the input ends first.
+    pub(crate) async fn advance(&mut self, input: &mut &[u8]) -> Result<bool> {
+        loop {
+            let before = input.len();
+            let is_complete = self.parser.advance(input)?;
+            self.offset += (before - input.len()) as u64;
+            if !is_complete {
+                return Ok(false);
+            }
+            self.start = self.next_start;
+            let is_write = self.interpret()?;
+            if !self.in_transaction {
+                self.next_start = self.offset;
+            }
+            if is_write {
+                let (command, database) = (&self.parser.command, self.database);
+                let words = self.table.written(&self.name, command).await?;
+                self.keys.clear();
+                self.keys
+                    .extend(words.iter().map(|&word| Written { database, word }));
+                self.add_other_database();
+                return Ok(true);
+            }
+        }
+    }
+
+    /// Tracks the stream's state, and returns whether the command changes data.
+    fn interpret(&mut self) -> Result<bool> {
+        let command = &self.parser.command;
+        self.name.clear();
+        self.name
+            .extend(command.word(0).iter().map(u8::to_ascii_lowercase));
+        match self.name.as_slice() {
+            b"select" => self.database = Some(command.number(1).context("SELECT has no database")?),
+            b"multi" => self.in_transaction = true,
+            b"exec" => (self.in_transaction, self.undo) = (false, None),
+            b"publish" if self.in_transaction && command.word(1) == UNDO_CHANNEL.as_bytes() => {
+                self.undo = Some(command.word(2).to_vec());
+            }
+            b"ping" | b"replconf" | b"publish" | b"spublish" => {}
+            _ => return Ok(true),
+        }
+        Ok(false)
+    }
+
+    /// Key specifications do not say that `MOVE` and `COPY` write to another database.
+    fn add_other_database(&mut self) {
+        let command = &self.parser.command;
+        match self.name.as_slice() {
+            b"move" => self.keys.push(Written {
+                database: command.number(2),
+                word: 1,
+            }),
+            b"copy" => {
+                if let Some(option) = command.option(3, "DB") {
+                    for key in &mut self.keys {
+                        key.database = command.number(option + 1);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,284 @@
+//! Copies keys from the scratch server to the master, in transactions of bounded size.
+
+use anyhow::{Context as _, Result, bail, ensure};
+use bytes::Bytes;
+use duke_resp::Frame;
+use pipeline_mover_api::session::Counts;
+
+use crate::changes::UNDO_CHANNEL;
+use crate::changes::command::quote;
+use crate::connection::Connection;
+
+/// A transaction blocks the master's other clients, so it is kept short.
+pub(super) const BATCH_KEYS: usize = 500;
+const BATCH_BYTES: u64 = 1 << 20;
+/// How long each transaction waits for the replicas, which keeps their buffers on the master from overflowing.
+const REPLICA_WAIT_MILLIS: &str = "1000";
+
+/// A key to copy or delete.
+pub(super) struct Item {
+    pub(super) key: Vec<u8>,
+    /// Its memory in the scratch server. `None` if it is absent or has expired there.
+    pub(super) bytes: Option<u64>,
+}
+
+/// A key's earlier state.
+pub(super) struct Value<'a> {
+    pub(super) key: &'a [u8],
+    /// The output of `DUMP`. `None` deletes the key.
+    payload: Option<Bytes>,
+    /// The expiry time in milliseconds, or 0.
+    deadline: i64,
+}
+
+/// The databases in which a server has keys.
+pub(super) async fn databases(server: &mut Connection) -> Result<Vec<u32>> {
+    let text = server.text(&["INFO", "keyspace"]).await?;
+    let number = |line: &str| line.strip_prefix("db")?.split_once(':')?.0.parse().ok();
+    Ok(text.lines().filter_map(number).collect())
+}
+
+pub(super) async fn select(server: &mut Connection, database: u32) -> Result<()> {
+    server
+        .call(&["SELECT", &database.to_string()])
+        .await
+        .map(drop)
+}
+
+/// An iteration over the keys of the selected database.
+pub(super) struct Scan {
+    cursor: Option<Bytes>,
+}
+
+impl Scan {
+    pub(super) fn new() -> Self {
+        Self {
+            cursor: Some(Bytes::from_static(b"0")),
+        }
+    }
+
+    pub(super) async fn next(&mut self, server: &mut Connection) -> Result<Option<Vec<Vec<u8>>>> {
+        let Some(cursor) = self.cursor.take() else {
+            return Ok(None);
+        };
+        let count = BATCH_KEYS.to_string();
+        let words = [b"SCAN".as_slice(), &cursor, b"COUNT", count.as_bytes()];
+        let reply = server.call(&words).await?;
+        let Some([Frame::Bulk(cursor), Frame::Array(keys)]) = reply.as_array() else {
+            bail!("unexpected reply to SCAN");
+        };
+        self.cursor = (cursor != "0").then(|| cursor.clone());
+        let keys = keys.iter().filter_map(Frame::as_text);
+        Ok(Some(keys.map(|key| key.to_vec()).collect()))
+    }
+}
+
+/// Whether each key exists in the selected database.
+pub(super) async fn exist(server: &mut Connection, keys: &[impl AsRef<[u8]>]) -> Result<Vec<bool>> {
+    for key in keys {
+        server.queue(&[b"EXISTS".as_slice(), key.as_ref()]);
+    }
+    let replies = server.replies().await?;
+    Ok(replies
+        .iter()
+        .map(|it| it.as_integer() == Some(1))
+        .collect())
+}
+
+/// Looks keys up in the scratch server's selected database.
+pub(super) async fn measure(
+    scratch: &mut Connection,
+    keys: &[impl AsRef<[u8]>],
+) -> Result<Vec<Item>> {
+    let present = exist(scratch, keys).await?;
+    for key in keys {
+        scratch.queue(&[b"MEMORY".as_slice(), b"USAGE", key.as_ref()]);
+    }
+    let sizes = scratch.replies().await?;
+    let found = keys.iter().zip(present).zip(sizes);
+    let items = found.map(|((key, is_present), size)| Item {
+        key: key.as_ref().to_vec(),
+        bytes: is_present.then(|| size.as_integer().unwrap_or(0).unsigned_abs()),
+    });
+    Ok(items.collect())
+}
+
+/// Splits items into transactions. A large key gets one of its own.
+pub(super) fn batches(items: &[Item]) -> Vec<&[Item]> {
+    let (mut batches, mut start, mut bytes) = (Vec::new(), 0, 0);
+    for (index, item) in items.iter().enumerate() {
+        let size = item.bytes.unwrap_or(0);
+        if index > start && (index - start == BATCH_KEYS || bytes + size > BATCH_BYTES) {
+            batches.push(&items[start..index]);
+            (start, bytes) = (index, 0);
+        }
+        bytes += size;
+    }
+    batches.extend(Some(&items[start..]).filter(|rest| !rest.is_empty()));
+    batches
+}
+
+pub(super) struct Copier {
+    pub(super) scratch: Connection,
+    pub(super) master: Connection,
+    pub(super) counts: Counts,
+    /// The group's `proto-max-bulk-len`.
+    payload_max: usize,
+    too_large: Vec<String>,
+}
+
+impl Copier {
+    pub(super) async fn new(mut scratch: Connection, mut master: Connection) -> Result<Self> {
+        let mut limit = None;
+        // Without a password, clients may not read the master's configuration.
+        for server in [&mut scratch, &mut master] {
+            server.queue(&["CONFIG", "GET", "proto-max-bulk-len"]);
+            let replies = server.exchange().await?;
+            limit = replies
+                .last()
+                .and_then(|it| it.as_array()?.last()?.as_integer())
+                .or(limit);
+        }
+        Ok(Self {
+            scratch,
+            master,
+            counts: Counts::default(),
+            payload_max: limit
+                .context("unexpected reply to CONFIG GET")?
+                .try_into()?,
+            too_large: Vec::new(),
+        })
+    }
+
+    pub(super) async fn select(&mut self, database: u32) -> Result<()> {
+        select(&mut self.scratch, database).await?;
+        select(&mut self.master, database).await
+    }
+
+    /// Reads the earlier state of a batch, without the keys that the master would refuse for their size.
+    pub(super) async fn read<'a>(&mut self, batch: &'a [Item]) -> Result<Vec<Value<'a>>> {
+        for item in batch {
+            self.scratch.queue(&[b"DUMP".as_slice(), &item.key]);
+            self.scratch.queue(&[b"PEXPIRETIME".as_slice(), &item.key]);
+        }
+        let replies = self.scratch.replies().await?;
+        let mut values = Vec::new();
+        for (Item { key, .. }, [payload, deadline]) in batch.iter().zip(replies.as_chunks::<2>().0)
+        {
+            // -2 means that the key expired between the two commands.
+            let deadline = deadline.as_integer().unwrap_or(-2);
+            let payload = payload.as_text().filter(|_| deadline != -2).cloned();
+            if payload
+                .as_ref()
+                .is_some_and(|it| it.len() > self.payload_max)
+            {
+                self.too_large.push(quote(key));
+            } else {
+                values.push(Value {
+                    key,
+                    payload,
+                    deadline: deadline.max(0),
+                });
+            }
+        }
+        Ok(values)
+    }
+
+    /// Writes values in one transaction. Returns false if a watched key has changed, so that nothing was written.
+    pub(super) async fn commit(
+        &mut self,
+        values: &[Value<'_>],
+        marker: Option<&str>,
+    ) -> Result<bool> {
+        let master = &mut self.master;
+        master.queue(&["MULTI"]);
+        if let Some(marker) = marker {
+            master.queue(&["PUBLISH", UNDO_CHANNEL, marker]);
+        }
+        for Value {
+            key,
+            payload,
+            deadline,
+        } in values
+        {
+            let deadline = deadline.to_string();
+            match payload {
+                Some(payload) => master.queue(&[
+                    b"RESTORE".as_slice(),
+                    key,
+                    deadline.as_bytes(),
+                    payload,
+                    b"REPLACE",
+                    b"ABSTTL",
+                ]),
+                None => master.queue(&[b"UNLINK".as_slice(), key]),
+            }
+        }
+        let reply = master
+            .call(&["EXEC"])
+            .await
+            .context("writing to the master")?;
+        let Some(results) = reply.as_array() else {
+            return Ok(false);
+        };
+        for (value, result) in values.iter().zip(&results[usize::from(marker.is_some())..]) {
+            if let Some(error) = result.as_error() {
+                bail!(
+                    "the master refused the key {}: {}",
+                    quote(value.key),
+                    String::from_utf8_lossy(error)
+                );
+            }
+            match value.payload {
+                Some(_) => self.counts.restore += 1,
+                None => self.counts.delete += 1,
+            }
+        }
+        self.wait_for_replicas().await.map(|()| true)
+    }
+
+    async fn wait_for_replicas(&mut self) -> Result<()> {
+        let info = self.master.info("replication").await?;
+        // Movers announce port 0, and never acknowledge a write.
+        let replicas = info
+            .records("slave")
+            .filter(|it| it.get("state") == Some(&"online") && it.get("port") != Some(&"0"));
+        let count = replicas.count().to_string();
+        self.master
+            .call(&["WAIT", &count, REPLICA_WAIT_MILLIS])
+            .await
+            .map(drop)
+    }
+
+    pub(super) fn finish(self) -> Result<Counts> {
+        ensure!(
+            self.too_large.is_empty(),
+            "all other keys were written, but these exceed proto-max-bulk-len: {}. Raise it and client-query-buffer-limit",
+            self.too_large.join(", ")
+        );
+        Ok(self.counts)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_are_bounded_in_keys_and_bytes() {
+        let lengths = |sizes: &[u64]| {
+            let item = |size: &u64| Item {
+                key: Vec::new(),
+                bytes: Some(*size),
+            };
+            let items: Vec<_> = sizes.iter().map(item).collect();
+            batches(&items)
+                .iter()
+                .map(|it| it.len())
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(lengths(&[]), [0; 0]);
+        assert_eq!(lengths(&[1; BATCH_KEYS + 1]), [BATCH_KEYS, 1]);
+        assert_eq!(lengths(&[1, 1, 2 * BATCH_BYTES, 1]), [2, 1, 1]);
+    }
+}

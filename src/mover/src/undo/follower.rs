@@ -1,0 +1,168 @@
+//! Feeds every write since the start of the period to [`Damage`]: first from the archive, then from the master itself.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use jiff::Timestamp;
+use pipeline_mover_api::Position;
+use pipeline_mover_api::session::Live;
+use tokio::time::sleep;
+
+use super::damage::Damage;
+use crate::changes::archive::Archive;
+use crate::changes::{Decoder, UNDO_CHANNEL};
+use crate::client::{Info, Psync};
+use crate::connection::Connection;
+use crate::group;
+use crate::session::Session;
+use crate::store::Store;
+
+/// Longer than the archiver's longest interval.
+const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(90);
+const ARCHIVE_POLL: Duration = Duration::from_millis(100);
+const ATTACH_ATTEMPTS: u32 = 5;
+pub(super) const GAP: &str = "the archive has a gap since then, so it cannot show which keys were written. \
+    See kubectl pipeline backups, and restore a copy or use restore --in-place";
+
+pub(super) fn position_of(info: &Info) -> Result<Position> {
+    let position = info
+        .get("master_replid")
+        .zip(info.number("master_repl_offset"));
+    let (history, offset) = position.context("the master reports no replication offset")?;
+    let history = history.to_owned();
+    Ok(Position { history, offset })
+}
+
+/// Opens the archive once it holds every write that the master has accepted so far.
+pub(super) async fn current_archive<'a>(
+    store: &'a Store,
+    master: &mut Connection,
+    session: &mut Session,
+) -> Result<Archive<'a>> {
+    let present = position_of(&master.info("replication").await?)?;
+    // The archiver stores heartbeats only once a minute, but a message at its next interval.
+    master.call(&["PUBLISH", UNDO_CHANNEL, ""]).await?;
+    let begun = Instant::now();
+    loop {
+        let archive = Archive::open(store).await?;
+        if archive
+            .timeline
+            .runs
+            .iter()
+            .any(|run| run.contains(&present))
+        {
+            return Ok(archive);
+        }
+        ensure!(
+            begun.elapsed() < ARCHIVE_WAIT_MAX,
+            "the archive does not reach the master's latest writes; see the condition Archiving"
+        );
+        session
+            .progress("waiting for the archive to reach the present".to_owned())
+            .await;
+        sleep(ARCHIVE_POLL.max(begun.elapsed() / 10)).await;
+    }
+}
+
+pub(super) struct Follower<'a> {
+    decoder: Decoder,
+    /// The replication ID at the decoder's offset.
+    history: String,
+    pub(super) damage: Damage<'a>,
+}
+
+impl<'a> Follower<'a> {
+    /// `database` is the one that the stream has selected at `start`.
+    pub(super) fn new(
+        scratch: Connection,
+        start: &Position,
+        database: u32,
+        patterns: &'a [String],
+    ) -> Self {
+        let mut decoder = Decoder::new(scratch);
+        decoder.seek(start.offset, Some(database));
+        Self {
+            decoder,
+            history: start.history.clone(),
+            damage: Damage::new(patterns, start.to_string()),
+        }
+    }
+
+    /// Reads the archive up to a position.
+    pub(super) async fn read(
+        &mut self,
+        archive: &Archive<'_>,
+        to: &Position,
+        session: &mut Session,
+    ) -> Result<()> {
+        let from = Position {
+            history: self.history.clone(),
+            offset: self.decoder.offset,
+        };
+        for leg in archive.legs(&from, to).context(GAP)? {
+            let mut reader = archive.read(&leg).await?;
+            while let Some(piece) = reader.next().await? {
+                let mut input = piece.bytes();
+                while self.decoder.advance(&mut input).await? {
+                    self.damage
+                        .record(&self.decoder, piece.time_at(self.decoder.offset))?;
+                }
+                let time = piece.time_at(self.decoder.offset);
+                session
+                    .progress(format!("reading the archive at {time:.0}"))
+                    .await;
+            }
+        }
+        self.history.clone_from(&to.history);
+        Ok(())
+    }
+
+    /// Continues with the master's replication stream. If its backlog does not reach back far enough, reads more of the archive.
+    pub(super) async fn attach(
+        &mut self,
+        live: &Live,
+        store: &Store,
+        master: &mut Connection,
+        session: &mut Session,
+    ) -> Result<Connection> {
+        for _ in 0..ATTACH_ATTEMPTS {
+            let (mut client, info) = Box::pin(group::connect(&live.master, &live.group)).await?;
+            let next = self.decoder.offset + 1;
+            // A request that the backlog cannot serve would make the master fork for a full sync.
+            let oldest = info.number("repl_backlog_first_byte_offset");
+            if position_of(&info)?.history == self.history
+                && oldest.is_some_and(|oldest| (1..=next).contains(&oldest))
+                && let Psync::Continue { .. } =
+                    client.psync(&self.history, next.cast_signed()).await?
+            {
+                return Ok(client.into());
+            }
+            drop(client);
+            let archive = current_archive(store, master, session).await?;
+            self.read(&archive, &archive.end().context(GAP)?, session)
+                .await?;
+        }
+        bail!(
+            "the master's backlog does not reach back to the end of the archive; raise repl-backlog-size"
+        )
+    }
+
+    /// Reads the master's stream up to a position.
+    pub(super) async fn catch_up(&mut self, stream: &mut Connection, to: &Position) -> Result<()> {
+        ensure!(to.history == self.history, "the master has changed");
+        // Offset 0 keeps the connection alive without confirming any write.
+        stream.queue(&["REPLCONF", "ACK", "0"]);
+        stream.flush().await?;
+        while self.decoder.offset < to.offset {
+            if stream.input.is_empty() {
+                stream.fill().await.context("following the master")?;
+            }
+            let (mut input, now) = (&stream.input[..], Timestamp::now());
+            while self.decoder.advance(&mut input).await? {
+                self.damage.record(&self.decoder, now)?;
+            }
+            stream.input.clear();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,105 @@
+//! Replaces all data of the running group with a stored state, for `kubectl pipeline restore --in-place`.
+//!
+//! Nothing is flushed, so a key that exists in both states is never missing, and `--before-flush` means the same when an
+//! interrupted rollback is repeated.
+
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use pipeline_mover_api::restore::Target;
+use pipeline_mover_api::session::{Event, Rollback, RollbackPlan};
+
+use super::copy::{Copier, Item, Scan, batches, databases, exist, measure};
+use super::follower::current_archive;
+use crate::changes::archive::Archive;
+use crate::connection::Connection;
+use crate::scratch::Scratch;
+use crate::session::Session;
+use crate::store::Store;
+
+pub(crate) async fn run(
+    rollback: &Rollback,
+    folder: &Path,
+    session: &mut Session,
+) -> Result<Event> {
+    let mut master = Connection::to_master(&rollback.live).await?;
+    let keys_now = master.info("keyspace").await?.keys();
+    if let Target::Time(time) = rollback.target {
+        // The archive of an idle group is up to a minute behind.
+        let store = Store::open(&rollback.store)?;
+        let archive = Archive::open(&store).await?;
+        if archive
+            .timeline
+            .runs
+            .last()
+            .is_some_and(|run| run.to.time < time)
+        {
+            current_archive(&store, &mut master, session).await?;
+        }
+    }
+    drop(master);
+    let mut scratch = Scratch::start(folder, &rollback.server).await?;
+    let status = scratch
+        .restore(&rollback.store, rollback.target.clone(), session)
+        .await?;
+    let plan = RollbackPlan {
+        backup: status.backup.map(|backup| backup.id),
+        time: status.time,
+        keys_then: scratch.connect().await?.info("keyspace").await?.keys(),
+        keys_now,
+    };
+    let total = plan.keys_then;
+    session.confirm(&Event::RollbackPlanned(plan)).await?;
+
+    let master = Connection::to_master(&rollback.live).await?;
+    let mut copier = Copier::new(scratch.connect().await?, master).await?;
+    // Deleting first keeps the master's memory low.
+    for database in databases(&mut copier.master).await? {
+        copier.select(database).await?;
+        delete_newer(&mut copier, session).await?;
+    }
+    for database in databases(&mut copier.scratch).await? {
+        copier.select(database).await?;
+        let mut scan = Scan::new();
+        while let Some(keys) = scan.next(&mut copier.scratch).await? {
+            let items = measure(&mut copier.scratch, &keys).await?;
+            write(&mut copier, &items).await?;
+            let done = copier.counts.restore;
+            session
+                .progress(format!("restored {done} of {total} keys"))
+                .await;
+        }
+    }
+    let functions = copier.scratch.call(&["FUNCTION", "DUMP"]).await?;
+    let functions = functions
+        .as_text()
+        .context("unexpected reply to FUNCTION DUMP")?;
+    let words = [b"FUNCTION".as_slice(), b"RESTORE", functions, b"FLUSH"];
+    copier.master.call(&words).await?;
+    Ok(Event::Applied(copier.finish()?))
+}
+
+/// Deletes the keys of the selected database that the stored state lacks.
+async fn delete_newer(copier: &mut Copier, session: &mut Session) -> Result<()> {
+    let mut scan = Scan::new();
+    while let Some(keys) = scan.next(&mut copier.master).await? {
+        let present = exist(&mut copier.scratch, &keys).await?;
+        let newer = keys
+            .into_iter()
+            .zip(present)
+            .filter(|(_, is_present)| !is_present);
+        let items: Vec<_> = newer.map(|(key, _)| Item { key, bytes: None }).collect();
+        write(copier, &items).await?;
+        let done = copier.counts.delete;
+        session.progress(format!("deleted {done} newer keys")).await;
+    }
+    Ok(())
+}
+
+async fn write(copier: &mut Copier, items: &[Item]) -> Result<()> {
+    for batch in batches(items) {
+        let values = copier.read(batch).await?;
+        copier.commit(&values, None).await?;
+    }
+    Ok(())
+}
