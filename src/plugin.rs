@@ -7,20 +7,21 @@
 //! reads, and `order`, which writes; everything else is pure.
 
 use std::{
-    fs,
-    io::{self, IsTerminal as _, Read, Write as _},
+    io::{self, IsTerminal as _, Write as _},
     path::{Path, PathBuf},
     process::ExitCode,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
+use clap::FromArgMatches as _;
 use jiff::Timestamp;
 use serde::Serialize;
 
 use self::{
     arguments::{Command, Format, LogArguments},
     cluster::Cluster,
+    command_line::{Added, Options},
     explain::Explanation,
     history::History,
     kubectl::{cli, logs},
@@ -28,26 +29,34 @@ use self::{
     screen::Overview,
 };
 
-pub use arguments::Arguments;
+pub use self::{arguments::Arguments, command_line::command};
 
 pub mod arguments;
 
 mod backup;
 mod cluster;
+mod command_line;
 mod completion;
+mod drill;
 mod explain;
 mod history;
 mod import;
 mod kubectl;
 mod lifecycle;
+mod manifest;
 mod order;
+mod progress;
 mod promote;
 mod remedy;
 mod report;
 mod screen;
+mod session;
 mod table;
 mod terminal;
+mod time;
+mod undo;
 mod watch;
+mod writes;
 
 /// The exit code of an import that could not keep everything.
 /// Wrong arguments end with 2.
@@ -56,18 +65,41 @@ const SOMETHING_LEFT_OUT: u8 = 3;
 /// How long a verb may be silent.
 const SILENCE: Duration = Duration::from_secs(2);
 
+/// Runs a command line that [`command`] has parsed.
+///
+/// # Errors
+/// What is wrong, and what to do about it.
+pub async fn run_matches(matches: &clap::ArgMatches) -> anyhow::Result<ExitCode> {
+    let Some(added) = Added::read(matches)? else {
+        let arguments = Arguments::from_arg_matches(matches)?;
+        return Box::pin(run_with(arguments, Options::read(matches)?)).await;
+    };
+    let global = |name: &str| matches.get_one::<String>(name).cloned();
+    let cluster = Cluster::open(global("namespace"), global("context")).await?;
+    match added {
+        Added::Drill(arguments) => Box::pin(drill::run(&cluster, &arguments)).await,
+        Added::Writes(arguments) => Box::pin(writes::run(&cluster, arguments)).await,
+        Added::Undo(arguments) => Box::pin(undo::run(&cluster, &arguments)).await,
+    }
+    .map(|()| ExitCode::SUCCESS)
+}
+
 /// Does what the arguments say; the exit code tells programs what came of it.
 ///
 /// # Errors
 /// What is wrong, and what to do about it.
 pub async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
+    Box::pin(run_with(arguments, Options::default())).await
+}
+
+async fn run_with(arguments: Arguments, options: Options) -> anyhow::Result<ExitCode> {
     let Arguments {
         command,
         namespace,
         context,
     } = arguments;
     // Nothing is looked for before somebody waits for it: some verbs need no cluster.
-    let cluster = Cluster::open(namespace, context);
+    let cluster = Cluster::open(namespace.clone(), context.clone());
     match command {
         Command::Status { name, output } => status(&cluster.await?, name, output).await,
         Command::Watch { name } => watch(&cluster.await?, name).await,
@@ -90,7 +122,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::AcceptDataLoss { name, pod, yes } => {
             accept_data_loss(&cluster.await?, &name, &pod, yes).await
         }
-        Command::Backup(command) => Box::pin(backup::run(&cluster.await?, command)).await,
+        Command::Backup(command) => {
+            Box::pin(backup::run(command, &options, namespace, context)).await
+        }
         Command::Report { name, file } => write_report(&cluster.await?, name, file).await,
         Command::Import { file, name, follow } => {
             return import_from(file.as_deref(), &name, follow);
@@ -217,7 +251,9 @@ async fn accept_data_loss(
 ) -> anyhow::Result<()> {
     let pipeline = cluster.get(name).await?;
     let question = order::question(&pipeline, pod)?;
-    if !yes && !confirm(&question, pod)? {
+    if yes {
+        progress::note(&question);
+    } else if !confirm(&question, pod)? {
         bail!("cancelled; nothing was changed");
     }
     let ordered = order::accept_data_loss(&cluster.pipelines, &pipeline, pod);
@@ -255,22 +291,12 @@ async fn write_report(
 
 /// Prints Pipelines, and what they lack on the standard error. Needs no cluster.
 fn import_from(file: Option<&Path>, name: &str, follow: bool) -> anyhow::Result<ExitCode> {
-    let input: Box<dyn Read> = match file.filter(|file| *file != Path::new("-")) {
-        Some(file) => {
-            Box::new(fs::File::open(file).with_context(|| format!("reading {}", file.display()))?)
-        }
-        None => Box::new(io::stdin()),
-    };
-    // One byte over the limit is enough to refuse the input.
-    let mut bytes = Vec::new();
-    let read = input.take(import::BYTES_MAX + 1).read_to_end(&mut bytes);
-    read.context("reading the input")?;
     let convert = if follow {
         import::read_as_standby
     } else {
         import::read
     };
-    let import = convert(&import::decode(&bytes)?, name)?;
+    let import = convert(&manifest::read_text(file)?, name)?;
     say(&import.yaml()?)?;
     if import.omitted.is_empty() {
         return Ok(ExitCode::SUCCESS);
@@ -330,6 +356,32 @@ fn is_confirmed(
     let first = format!("{question}\nType the pod's name to continue: ");
     let second = "This cannot be undone. Type 'lose data' to confirm: ";
     Ok(ask(&first)? == name && ask(second)? == "lose data")
+}
+
+/// Asks whether to continue, unless `--yes` was passed. Other tasks keep running meanwhile.
+async fn agree(yes: bool) -> anyhow::Result<()> {
+    if yes {
+        return Ok(());
+    }
+    require_terminal(yes)?;
+    let (answer, answered) = tokio::sync::oneshot::channel();
+    // The runtime would wait for a blocking task of its own after an interrupt.
+    std::thread::spawn(move || answer.send(ask("Continue? [y/N] ")));
+    let word = answered.await??.to_lowercase();
+    ensure!(
+        word == "y" || word == "yes",
+        "cancelled; nothing was changed"
+    );
+    Ok(())
+}
+
+/// Fails if a later [`agree`] could not ask.
+fn require_terminal(yes: bool) -> anyhow::Result<()> {
+    ensure!(
+        yes || io::stdin().is_terminal(),
+        "standard input is not a terminal; pass --yes to confirm"
+    );
+    Ok(())
 }
 
 fn ask(question: &str) -> anyhow::Result<String> {

@@ -1,10 +1,5 @@
 //! The commands `backup`, `backups` and `restore`.
 
-use std::{
-    io::{self, Write as _},
-    time::{Duration, Instant},
-};
-
 use anyhow::{Context as _, bail};
 use k8s_openapi::api::{
     batch::v1::{CronJob, Job},
@@ -16,7 +11,14 @@ use kube::{
 };
 use pipeline_mover_api::backup::{Completed, Report};
 
-use super::{arguments::backup::BackupCommand, cluster::Cluster, say};
+use super::{
+    arguments::backup::BackupCommand,
+    cluster::Cluster,
+    command_line::Options,
+    manifest,
+    progress::{POLL, Progress, START_MAX, note},
+    say,
+};
 use crate::{
     api::{BackupSpec, Pipeline, mover::Task},
     controller::observe::{
@@ -27,28 +29,63 @@ use crate::{
     render,
 };
 
+mod catalogue;
+mod in_place;
 mod list;
+mod preflight;
 mod restore;
 
-/// The pause between two looks at running work.
-const POLL: Duration = Duration::from_millis(500);
-/// How long a pod may take to start before a command stops waiting.
-const START_MAX: Duration = Duration::from_mins(5);
-
-pub(super) async fn run(cluster: &Cluster, command: BackupCommand) -> anyhow::Result<()> {
+pub(super) async fn run(
+    command: BackupCommand,
+    options: &Options,
+    namespace: Option<String>,
+    context: Option<String>,
+) -> anyhow::Result<()> {
+    let (file, name) = match &command {
+        BackupCommand::Backup { .. } => (None, None),
+        BackupCommand::Backups { name, .. } => (options.list.file.as_deref(), name.as_deref()),
+        BackupCommand::Restore(it) => (it.file.as_deref(), it.name.as_deref()),
+    };
+    let read = |file| manifest::read_pipeline(file, name, namespace.as_deref());
+    let manifest = file.map(read).transpose()?;
+    let namespace = namespace.or_else(|| manifest.as_ref()?.namespace());
+    // A dry run from a file needs no cluster.
+    let cluster = Box::pin(Cluster::open(namespace, context)).await;
     match command {
-        BackupCommand::Backup { name, no_wait } => Box::pin(back_up(cluster, &name, no_wait)).await,
-        BackupCommand::Backups { name, all, output } => list::run(cluster, name, all, output).await,
-        BackupCommand::Restore(arguments) => Box::pin(restore::run(cluster, &arguments)).await,
+        BackupCommand::Backup { name, no_wait } => {
+            let cluster = cluster?;
+            let pipeline = cluster.get(&name).await?;
+            Box::pin(back_up(&cluster, &pipeline, no_wait)).await
+        }
+        BackupCommand::Backups { name, all, output } => {
+            Box::pin(list::run(&cluster?, manifest, name, all, output)).await
+        }
+        BackupCommand::Restore(arguments) if options.restore.in_place => {
+            Box::pin(in_place::run(&cluster?, &arguments, &options.restore)).await
+        }
+        BackupCommand::Restore(arguments) => {
+            Box::pin(restore::run(
+                cluster,
+                manifest,
+                &arguments,
+                options.restore.yes,
+            ))
+            .await
+        }
     }
 }
 
-async fn back_up(cluster: &Cluster, name: &str, no_wait: bool) -> anyhow::Result<()> {
-    let pipeline = cluster.get(name).await?;
+/// Takes a backup, and prints its ID.
+pub(super) async fn back_up(
+    cluster: &Cluster,
+    pipeline: &Pipeline,
+    no_wait: bool,
+) -> anyhow::Result<()> {
+    let name = pipeline.name_any();
     if pipeline.spec.hibernated == Some(true) {
         bail!("pipeline/{name} is hibernated; wake it before taking a backup");
     }
-    let cron_job = cron_job(cluster, &pipeline).await?;
+    let cron_job = cron_job(cluster, pipeline).await?;
     let mut job = render::backup::job(&cron_job);
     job.metadata.generate_name = Some(format!("{}-", cron_job.name_any()));
     let jobs: Api<Job> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
@@ -96,7 +133,7 @@ async fn wait(cluster: &Cluster, jobs: &Api<Job>, name: &str) -> anyhow::Result<
             Some(JobState::Active) | None => {}
         }
         let has_run = pod.is_some_and(|it| it.facts.main != MainContainer::NeverRan);
-        if !has_run && found.len() <= 1 && progress.begun.elapsed() > START_MAX {
+        if !has_run && found.len() <= 1 && progress.elapsed() > START_MAX {
             bail!("job/{name} has not started; run kubectl describe job,pod -l {selector}");
         }
         let state = match &trouble {
@@ -109,13 +146,13 @@ async fn wait(cluster: &Cluster, jobs: &Api<Job>, name: &str) -> anyhow::Result<
     }
 }
 
-fn require_backups(pipeline: &Pipeline) -> anyhow::Result<&BackupSpec> {
+pub(super) fn require_backups(pipeline: &Pipeline) -> anyhow::Result<&BackupSpec> {
     let name = pipeline.name_any();
     let spec = pipeline.spec.backup.as_deref();
     spec.with_context(|| format!("pipeline/{name} has no backups; set spec.backup.store"))
 }
 
-async fn cron_job(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<CronJob> {
+pub(super) async fn cron_job(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<CronJob> {
     require_backups(pipeline)?;
     let name = Task::Backup.name(&pipeline.names());
     let api: Api<CronJob> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
@@ -127,32 +164,4 @@ async fn cron_job(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<Cron
             "the operator has not created cronjob/{name}; run kubectl pipeline explain {pipeline}"
         )
     })
-}
-
-/// Prints a line to standard error.
-fn note(line: &str) {
-    writeln!(io::stderr(), "{line}").ok();
-}
-
-/// Prints a state when it changes, and every ten seconds while it does not.
-struct Progress {
-    begun: Instant,
-    shown: (String, u64),
-}
-
-impl Progress {
-    fn new() -> Self {
-        Self {
-            begun: Instant::now(),
-            shown: (String::new(), 0),
-        }
-    }
-
-    fn show(&mut self, state: String) {
-        let seconds = self.begun.elapsed().as_secs();
-        if state != self.shown.0 || seconds >= self.shown.1 + 10 {
-            note(&format!("{state} ({seconds} s)"));
-            self.shown = (state, seconds);
-        }
-    }
 }

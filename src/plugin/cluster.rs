@@ -40,7 +40,7 @@ pub(super) struct Cluster {
     pub(super) pipelines: Api<Pipeline>,
     pub(super) namespace: String,
     pub(super) kubectl: Kubectl,
-    pods: Api<Pod>,
+    pub(super) pods: Api<Pod>,
 }
 
 impl Cluster {

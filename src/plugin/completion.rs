@@ -6,13 +6,12 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use clap::CommandFactory as _;
 use clap_complete::{
     CompletionCandidate,
     engine::{ArgValueCompleter, complete},
 };
 
-use super::{Arguments, cluster::Cluster};
+use super::{cluster::Cluster, command_line};
 
 /// The program that kubectl looks for.
 pub(super) const PROGRAM: &str = "#!/bin/sh\nexec kubectl-pipeline complete -- \"$@\"\n";
@@ -57,7 +56,7 @@ async fn names(words: &[String]) -> anyhow::Result<Vec<String>> {
 }
 
 fn offer(words: Vec<String>, pipelines: &[String]) -> String {
-    let mut command = Arguments::command();
+    let mut command = command_line::command();
     let verbs: Vec<String> = command
         .get_subcommands()
         .filter(|verb| verb.get_name() != "import")

@@ -37,15 +37,23 @@ impl Kubectl {
         not_started(self.command(words).exec())
     }
 
+    /// Starts kubectl with pipes for its input and both outputs. It ends when the result is dropped.
+    ///
+    /// # Errors
+    /// When kubectl cannot be started.
+    pub(super) fn spawn(&self, words: &[String]) -> anyhow::Result<tokio::process::Child> {
+        let mut command = tokio::process::Command::from(self.command(words));
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        command.stderr(Stdio::piped()).kill_on_drop(true);
+        command.spawn().map_err(not_started)
+    }
+
     /// Runs kubectl with something on its standard input.
     ///
     /// # Errors
     /// What kubectl said, if it failed.
     pub(super) async fn feed(&self, words: &[String], input: &[u8]) -> anyhow::Result<()> {
-        let mut command = tokio::process::Command::from(self.command(words));
-        command.stdin(Stdio::piped()).stdout(Stdio::null());
-        command.stderr(Stdio::piped()).kill_on_drop(true);
-        let mut running = command.spawn().map_err(not_started)?;
+        let mut running = self.spawn(words)?;
         if let Some(mut stdin) = running.stdin.take() {
             let written = stdin.write_all(input).await;
             // Whoever ends before it has read everything says why.

@@ -5,12 +5,11 @@ use std::{
     process::ExitCode,
 };
 
-use clap::Parser as _;
-use pipeline_operator::plugin::{self, Arguments};
+use pipeline_operator::plugin;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    match Box::pin(plugin::run(Arguments::parse())).await {
+    match Box::pin(plugin::run_matches(&plugin::command().get_matches())).await {
         Ok(code) => code,
         Err(error) => {
             // To whom else could a failure to print be told?

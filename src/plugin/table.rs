@@ -22,6 +22,18 @@ pub(super) fn columns<const N: usize>(rows: &[[String; N]]) -> String {
     lines.collect()
 }
 
+/// Columns under headings; nothing if there are no rows.
+pub(super) fn table<const N: usize>(
+    headings: [&str; N],
+    rows: impl Iterator<Item = [String; N]>,
+) -> Option<String> {
+    let rows: Vec<_> = [headings.map(str::to_owned)]
+        .into_iter()
+        .chain(rows)
+        .collect();
+    (rows.len() > 1).then(|| columns(&rows))
+}
+
 /// How long ago something was, by its largest unit, as in the column AGE.
 pub(super) fn age(then: Timestamp, now: Timestamp) -> String {
     let seconds = now.as_second().saturating_sub(then.as_second()).max(0);

@@ -1,3 +1,5 @@
 //! `kubectl pipeline`.
 
 mod commands;
+mod drill;
+mod undo;

@@ -28,7 +28,7 @@ pub enum BackupCommand {
         #[arg(short, long, value_enum)]
         output: Option<Format>,
     },
-    /// Restore a Pipeline's data into a new Pipeline.
+    /// Restore a Pipeline's data into a new Pipeline, or roll it back with --in-place.
     ///
     /// The new Pipeline copies the source's settings. The source and its store are not changed. Without a target, the
     /// command restores the newest data: the end of the archive, or else the last backup.
@@ -41,7 +41,7 @@ pub struct RestoreArguments {
     /// Name of the source Pipeline.
     #[arg(required_unless_present = "file")]
     pub name: Option<String>,
-    /// Read the source Pipeline from its manifest, if it no longer exists.
+    /// Read the source Pipeline from its manifest, if it no longer exists. `-` is standard input.
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub file: Option<PathBuf>,
     /// Name of the new Pipeline. Defaults to NAME-restored, or to NAME with --file.
@@ -50,8 +50,8 @@ pub struct RestoreArguments {
     /// Restore this backup, or `latest`, without the archive.
     #[arg(long, group = "target", value_name = "ID", value_hint = ValueHint::Other)]
     pub backup: Option<String>,
-    /// Restore the data as of this time, such as 2027-01-01T12:00:00Z.
-    #[arg(long, group = "target", value_name = "TIME", value_hint = ValueHint::Other)]
+    /// Restore the data as of this time, such as 2027-01-01T12:00:00Z, '14:05 UTC' or -5m.
+    #[arg(long, group = "target", value_name = "TIME", allow_hyphen_values = true, value_hint = ValueHint::Other)]
     pub to_time: Option<String>,
     /// Restore the data just before the last FLUSHALL, FLUSHDB or SWAPDB, or before the one at POSITION.
     #[arg(

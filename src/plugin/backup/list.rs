@@ -1,31 +1,23 @@
 //! The command `backups`.
 
-use anyhow::{Context as _, bail};
 use jiff::Timestamp;
-use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Condition};
-use kube::{
-    Api, ResourceExt as _,
-    api::{DeleteParams, LogParams, PostParams},
-};
-use pipeline_mover_api::catalogue::{Catalogue, Report};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde::Serialize;
 
-use super::{POLL, Progress, START_MAX, cron_job, note, require_backups};
+use super::{catalogue, require_backups};
 use crate::{
     api::{
         BackupStatus, Pipeline, StoredBackup,
         condition::{self, ConditionType},
-        mover::COMPONENT,
     },
-    controller::observe::PodFacts,
     plugin::{
         arguments::Format,
         cluster::Cluster,
+        progress::START_MAX,
         say,
-        table::{age, columns},
+        table::{age, table},
         written,
     },
-    render,
 };
 
 #[derive(Serialize)]
@@ -38,14 +30,22 @@ struct Listing {
 
 pub(super) async fn run(
     cluster: &Cluster,
+    manifest: Option<Pipeline>,
     name: Option<String>,
     all: bool,
     output: Option<Format>,
 ) -> anyhow::Result<()> {
-    let pipeline = cluster.get(&cluster.name(name).await?).await?;
+    let is_from_file = manifest.is_some();
+    let pipeline = match manifest {
+        Some(pipeline) => Pipeline {
+            status: None,
+            ..pipeline
+        },
+        None => cluster.get(&cluster.name(name).await?).await?,
+    };
     let mut listing = Listing::of(&pipeline)?;
-    if all {
-        let found = Box::pin(read_store(cluster, &pipeline)).await?;
+    if all || is_from_file {
+        let found = Box::pin(catalogue::read(cluster, &pipeline, is_from_file, START_MAX)).await?;
         let stored = &mut listing.stored;
         let backups = found.backups.iter().rev();
         stored.backups = backups
@@ -57,49 +57,6 @@ pub(super) async fn run(
         Some(format) => say(&written(&listing, format)?),
         None => say(&listing.text(Timestamp::now())),
     }
-}
-
-/// Lists the store from a pod with the backup Job's access, so that the user needs no credentials.
-async fn read_store(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<Catalogue> {
-    let pod = render::backup::listing_pod(&cron_job(cluster, pipeline).await?);
-    let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
-    let created = pods.create(&PostParams::default(), &pod).await;
-    let name = created
-        .context("creating a pod to read the store")?
-        .name_any();
-    let log = tokio::select! {
-        log = final_log(&pods, &name) => log,
-        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
-    };
-    if let Err(error) = pods.delete(&name, &DeleteParams::default()).await {
-        note(&format!("Could not delete pod/{name}: {error}"));
-    }
-    let log = log?;
-    match log
-        .lines()
-        .rev()
-        .find_map(|line| serde_json::from_str(line).ok())
-    {
-        Some(Report::Listed(catalogue)) => Ok(catalogue),
-        Some(Report::Failed(failure)) => Err(failure.into()),
-        None => bail!("pod/{name} did not list the store: {log}"),
-    }
-}
-
-async fn final_log(pods: &Api<Pod>, name: &str) -> anyhow::Result<String> {
-    let mut progress = Progress::new();
-    while let Some(pod) = PodFacts::of(&pods.get(name).await?).filter(|it| !it.is_over()) {
-        if !pod.is_running() && progress.begun.elapsed() > START_MAX {
-            bail!("pod/{name} did not start; see kubectl events --for pod/{name}");
-        }
-        progress.show(pod.trouble.unwrap_or_else(|| "reading the store".into()));
-        tokio::time::sleep(POLL).await;
-    }
-    let container = LogParams {
-        container: Some(COMPONENT.to_owned()),
-        ..LogParams::default()
-    };
-    pods.logs(name, &container).await.context("reading the log")
 }
 
 impl Listing {
@@ -158,17 +115,6 @@ impl Listing {
         ];
         parts.into_iter().flatten().collect::<Vec<_>>().join("\n")
     }
-}
-
-fn table<const N: usize>(
-    headings: [&str; N],
-    rows: impl Iterator<Item = [String; N]>,
-) -> Option<String> {
-    let rows: Vec<_> = [headings.map(str::to_owned)]
-        .into_iter()
-        .chain(rows)
-        .collect();
-    (rows.len() > 1).then(|| columns(&rows))
 }
 
 /// A size in the largest unit that leaves two digits.

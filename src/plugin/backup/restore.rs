@@ -1,98 +1,227 @@
 //! The command `restore`: creates a Pipeline with `spec.bootstrap` and follows its progress.
 
-use std::fs;
+use std::time::Duration;
 
-use anyhow::{Context as _, bail};
-use jiff::{SignedDuration, Timestamp};
+use anyhow::{Context as _, bail, ensure};
+use jiff::{Timestamp, Zoned};
 use kube::{ResourceExt as _, api::PostParams};
-use pipeline_mover_api::Cause;
-use serde_json::Value;
+use pipeline_mover_api::{Failure, restore::Target};
+use tokio::time::sleep;
 
-use super::{POLL, Progress, note, require_backups};
+use super::{catalogue, preflight, require_backups};
 use crate::{
     api::{
-        BootstrapSpec, Pipeline, PipelineSpec,
-        condition::{self, ConditionType, Reason},
+        BootstrapSpec, FollowStage, Pipeline, PipelineSpec,
+        condition::{self, ConditionType},
+        label,
         names::Names,
     },
     controller::resolve::{Defaults, resolve},
     plugin::{
         arguments::{Format, backup::RestoreArguments},
         cluster::Cluster,
-        say, written,
+        progress::{POLL, Progress, START_MAX, note},
+        say,
+        session::Interrupted,
+        written,
     },
 };
 
-pub(super) async fn run(cluster: &Cluster, arguments: &RestoreArguments) -> anyhow::Result<()> {
-    let name = arguments.name.as_deref();
-    let source = match &arguments.file {
-        Some(file) => fs::read_to_string(file)
-            .map_err(anyhow::Error::from)
-            .and_then(|text| from_manifest(&text, name))
-            .with_context(|| format!("reading {}", file.display()))?,
+mod wait;
+
+/// How long a restore is held up by a check whose pod does not start.
+const CHECK_START_MAX: Duration = Duration::from_secs(45);
+/// A status update makes an attempt to change the spec fail.
+const UPDATE_ATTEMPTS: u32 = 5;
+/// Annotations that kubectl maintains, or that are one-time requests.
+const TRANSIENT: [&str; 4] = [
+    "kubectl.kubernetes.io/last-applied-configuration",
+    label::ACCEPT_DATA_LOSS,
+    label::ROTATE_PASSWORDS,
+    label::SWITCHOVER_TO,
+];
+
+pub(super) async fn run(
+    cluster: anyhow::Result<Cluster>,
+    manifest: Option<Pipeline>,
+    arguments: &RestoreArguments,
+    skips_checks: bool,
+) -> anyhow::Result<()> {
+    let target = preflight::target(arguments, &Zoned::now())?;
+    if let Some(source) = manifest.as_ref().filter(|_| arguments.dry_run) {
+        return derive(source, arguments, target)?.print();
+    }
+    let cluster = &cluster?;
+    let source = match manifest {
+        Some(source) => source,
         None => cluster
-            .get(name.unwrap_or_default())
+            .get(arguments.name.as_deref().unwrap_or_default())
             .await
             .context("reading the source; if it was deleted, pass its manifest with --file")?,
     };
-    let (new, notes) = derive(&source, arguments)?;
-    for line in &notes {
-        note(line);
-    }
+    let derived = derive(&source, arguments, target)?;
     if arguments.dry_run {
-        return say(&written(&new, Format::Yaml)?);
+        return derived.print();
     }
-    let name = new.name_any();
-    let existing = cluster.pipelines.get_opt(&name).await?;
-    match existing {
-        None => {
-            let created = cluster.pipelines.create(&PostParams::default(), &new).await;
-            created.with_context(|| format!("creating pipeline/{name}"))?;
-            say(&format!("Created pipeline/{name}\n"))?;
-        }
-        // An interrupted command can be repeated.
-        Some(it) if it.spec.bootstrap == new.spec.bootstrap && !is_restored(&it) => {}
-        Some(_) => bail!(
-            "pipeline/{name} already exists, and a restore never overwrites data; choose another name with --into"
-        ),
+    let (name, is_from_file) = (derived.new.name_any(), arguments.file.is_some());
+    let existing = unfinished(cluster, &derived.new).await?;
+    if !skips_checks {
+        Box::pin(check(cluster, &source, &derived, is_from_file)).await?;
+    }
+    if existing.is_some() {
+        Box::pin(correct(cluster, &derived.new, is_from_file)).await?;
+    } else {
+        let created = cluster
+            .pipelines
+            .create(&PostParams::default(), &derived.new)
+            .await;
+        created.with_context(|| format!("creating pipeline/{name}"))?;
+        say(&format!("Created pipeline/{name}\n"))?;
+    }
+    for line in &derived.notes {
+        note(line);
     }
     if arguments.no_wait {
         return Ok(());
     }
-    let mut progress = Progress::new();
+    let message = wait::until_ready(cluster, &name).await?;
+    let service = derived.new.names().data();
+    say(&format!(
+        "pipeline/{name} is ready at service/{service}: {message}\n"
+    ))
+}
+
+/// The Pipeline of an earlier attempt, which has served no data. Waits for one that is being deleted.
+async fn unfinished(cluster: &Cluster, new: &Pipeline) -> anyhow::Result<Option<Pipeline>> {
+    let (name, mut progress) = (new.name_any(), Progress::new());
     loop {
-        match state(&cluster.get(&name).await?, Timestamp::now())? {
-            State::Running(message) => progress.show(message),
-            State::Done(message) => {
-                let service = new.names().data();
+        let left = match cluster.pipelines.get_opt(&name).await? {
+            Some(existing) if existing.metadata.deletion_timestamp.is_none() => {
+                ensure!(
+                    is_correctable(&existing, new),
+                    "pipeline/{name} already exists; choose another name with --into, or roll it back with --in-place"
+                );
+                return Ok(Some(existing));
+            }
+            Some(_) => format!("pipeline/{name}"),
+            // The new Pipeline would find the old servers' data.
+            None => match cluster
+                .pods(&name)
+                .await?
+                .iter()
+                .find(|pod| new.names().ordinal(&pod.name_any()).is_some())
+            {
+                Some(pod) => format!("pod/{}", pod.name_any()),
+                None => return Ok(None),
+            },
+        };
+        ensure!(
+            progress.elapsed() < START_MAX,
+            "{left} of the former Pipeline is still there; delete it, or choose another name with --into"
+        );
+        progress.show(format!("waiting until {left} is deleted"));
+        sleep(POLL).await;
+    }
+}
+
+/// Whether `existing` is a restore from the same store that has not finished.
+fn is_correctable(existing: &Pipeline, new: &Pipeline) -> bool {
+    let [ours, theirs] = [new, existing].map(|it| it.spec.bootstrap.as_ref().map(|it| &it.store));
+    let stage = existing
+        .status
+        .as_ref()
+        .and_then(|it| Some(it.restore.as_ref()?.stage));
+    match stage {
+        Some(FollowStage::Promoted) => false,
+        Some(FollowStage::Promoting) => existing.spec.bootstrap == new.spec.bootstrap,
+        None | Some(FollowStage::Pending | FollowStage::Demoting | FollowStage::Following) => {
+            ours == theirs
+        }
+    }
+}
+
+/// Gives an unfinished restore the new target. A manifest's other settings may have been corrected too.
+async fn correct(cluster: &Cluster, new: &Pipeline, is_from_file: bool) -> anyhow::Result<()> {
+    let name = new.name_any();
+    for _ in 0..UPDATE_ATTEMPTS {
+        let existing = unfinished(cluster, new).await?;
+        let mut existing = existing
+            .with_context(|| format!("pipeline/{name} was deleted; run the command again"))?;
+        let mut spec = if is_from_file {
+            &new.spec
+        } else {
+            &existing.spec
+        }
+        .clone();
+        spec.bootstrap.clone_from(&new.spec.bootstrap);
+        spec.backup.clone_from(&existing.spec.backup);
+        if spec == existing.spec {
+            return Ok(());
+        }
+        existing.spec = spec;
+        match cluster
+            .pipelines
+            .replace(&name, &PostParams::default(), &existing)
+            .await
+        {
+            Ok(_) => {
                 return say(&format!(
-                    "pipeline/{name} is ready at service/{service}: {message}\n"
+                    "Updated the unfinished restore of pipeline/{name}\n"
                 ));
             }
+            Err(kube::Error::Api(refusal)) if refusal.code == 409 => {}
+            Err(error) => return Err(error).with_context(|| format!("updating pipeline/{name}")),
         }
-        tokio::time::sleep(POLL).await;
+    }
+    bail!("pipeline/{name} keeps changing; run the command again")
+}
+
+/// The operator repeats these checks, so a user who may not create pods can still restore.
+async fn check(
+    cluster: &Cluster,
+    source: &Pipeline,
+    derived: &Derived,
+    is_from_file: bool,
+) -> anyhow::Result<()> {
+    let checked = match catalogue::read(cluster, source, is_from_file, CHECK_START_MAX).await {
+        Ok(found) => preflight::check(
+            &found,
+            &derived.target,
+            &derived.new.spec.pipeline,
+            Timestamp::now(),
+        ),
+        Err(error) if error.is::<Failure>() || error.is::<Interrupted>() => Err(error),
+        Err(error) => {
+            note(&format!(
+                "Continuing without a check of the store: {error:#}"
+            ));
+            Ok(())
+        }
+    };
+    checked.context("nothing was restored (--yes skips this check)")
+}
+
+struct Derived {
+    new: Pipeline,
+    target: Target,
+    /// What the user should know about the new Pipeline.
+    notes: Vec<String>,
+}
+
+impl Derived {
+    fn print(&self) -> anyhow::Result<()> {
+        for line in &self.notes {
+            note(line);
+        }
+        say(&written(&self.new, Format::Yaml)?)
     }
 }
 
-fn from_manifest(text: &str, name: Option<&str>) -> anyhow::Result<Pipeline> {
-    // The parser's errors quote the input, which may contain Secrets.
-    let documents = serde_saphyr::from_multiple::<Value>(text).ok();
-    let mut found = documents.context("the file is not valid YAML")?;
-    found.retain(|it| {
-        it["kind"] == "Pipeline" && name.is_none_or(|name| it["metadata"]["name"] == name)
-    });
-    if found.len() > 1 {
-        bail!("the file has several Pipelines; name one");
-    }
-    let found = found.pop().context("the file has no such Pipeline")?;
-    Ok(serde_json::from_value(found)?)
-}
-
-/// The new Pipeline, and what the user should know about it.
 fn derive(
     source: &Pipeline,
     arguments: &RestoreArguments,
-) -> anyhow::Result<(Pipeline, Vec<String>)> {
+    target: Option<Target>,
+) -> anyhow::Result<Derived> {
     let backup = require_backups(source)?;
     let original = source.name_any();
     let name = match (&arguments.into, &arguments.file) {
@@ -100,33 +229,42 @@ fn derive(
         (None, Some(_)) => original.clone(),
         (None, None) => format!("{original:.31}-restored"),
     };
-    let is_newest = arguments.backup.is_none() && arguments.before_flush.is_none();
-    let end = (is_newest && backup.continuous.is_some()).then(|| "latest".to_owned());
+    let status = source.status.clone().unwrap_or_default();
+    let has_lost = condition::holds(&status.conditions, ConditionType::DataLost) == Some(true);
+    ensure!(
+        !has_lost || target.is_some(),
+        "pipeline/{original} lost data, so its newest backup may lack it too; \
+         choose --to-time or --backup from: kubectl pipeline backups {original}"
+    );
+    let target = target.unwrap_or(match backup.continuous {
+        Some(_) => Target::LatestTime,
+        None => Target::LatestBackup,
+    });
     let mut spec = source.spec.clone();
     spec.bootstrap = Some(BootstrapSpec {
-        store: backup.store.clone(),
         backup: arguments.backup.clone(),
-        time: arguments.to_time.clone().or(end),
+        time: match &target {
+            Target::Time(time) => Some(time.to_string()),
+            Target::LatestTime => Some("latest".to_owned()),
+            Target::LatestBackup
+            | Target::Backup(_)
+            | Target::Before(_)
+            | Target::BeforeLastFlush
+            | Target::Rdb(_) => None,
+        },
         before: arguments.before_flush.clone(),
-        rdb: None,
-        resources: backup.resources.clone(),
-        pod_template: backup.pod_template.clone(),
+        ..catalogue::bootstrap_from(backup)
     });
     (spec.backup, spec.standby, spec.read_only) = (None, None, false);
     (spec.paused, spec.hibernated) = (None, None);
-    let status = source.status.clone().unwrap_or_default();
-    let has_lost = condition::holds(&status.conditions, ConditionType::DataLost) == Some(true);
-    if has_lost && is_newest && arguments.to_time.is_none() {
-        bail!(
-            "pipeline/{original} lost data, so its newest backup may lack it too; \
-             choose --to-time or --backup from: kubectl pipeline backups {original}"
-        );
-    }
     // The default image may have changed to one that cannot read the data.
     spec.pipeline.image = spec.pipeline.image.or(status.image);
     let mut notes = vec![format!(
         "pipeline/{name} takes no backups until you set its spec.backup, with a new prefix."
     )];
+    if backup.restore_when_empty && name == original {
+        notes.push("With kubectl apply instead, restoreWhenEmpty restores the newest data and continues the backups.".to_owned());
+    }
     if spec.auth.as_ref().is_some_and(|auth| auth.secret.is_none()) {
         let secret = Names::new(&name).auth_secret();
         notes.push(format!("It gets a new password, in secret/{secret}."));
@@ -141,9 +279,17 @@ fn derive(
             "The archive may lack recent writes and flushes; see kubectl pipeline backups {original}"
         ));
     }
-    let new = Pipeline::new(&name, spec);
+    let mut new = Pipeline::new(&name, spec);
+    // A GitOps tool would prune a copy that has the labels of a live Pipeline.
+    if arguments.file.is_some() {
+        let (from, to) = (&source.metadata, &mut new.metadata);
+        (to.namespace, to.labels) = (from.namespace.clone(), from.labels.clone());
+        let mut annotations = source.annotations().clone();
+        annotations.retain(|key, _| !TRANSIENT.contains(&key.as_str()));
+        to.annotations = Some(annotations).filter(|all| !all.is_empty());
+    }
     resolve(&new, &Defaults::default())?;
-    Ok((new, notes))
+    Ok(Derived { new, target, notes })
 }
 
 /// Removes the fields that a Pipeline of another name cannot share, and returns their paths.
@@ -161,77 +307,22 @@ fn remove_addresses(spec: &mut PipelineSpec) -> Vec<&'static str> {
     omitted.into_iter().flatten().collect()
 }
 
-fn is_restored(pipeline: &Pipeline) -> bool {
-    let status = pipeline.status.as_ref();
-    status.and_then(|it| condition::holds(&it.conditions, ConditionType::Restored)) == Some(true)
-}
-
-#[derive(Debug)]
-enum State {
-    Running(String),
-    Done(String),
-}
-
-/// Whether to keep waiting. The progress shows the condition's message meanwhile.
-fn may_pass(reason: &str, pipeline: &Pipeline, now: Timestamp) -> bool {
-    if reason == Cause::TargetNotRecoverable.reason() {
-        // The archive of an idle group advances only once a minute.
-        let bootstrap = pipeline.spec.bootstrap.as_ref();
-        let target = bootstrap.and_then(|it| it.time.as_ref()?.parse::<Timestamp>().ok());
-        return target
-            .is_some_and(|it| now.duration_since(it).abs() < SignedDuration::from_mins(2));
-    }
-    let passing = [
-        Reason::Restoring,
-        Reason::PodsStuck,
-        Reason::Mover(Cause::StoreUnavailable),
-    ];
-    passing.map(Reason::as_str).contains(&reason)
-}
-
-/// How far the restore is. Fails if it needs a correction.
-fn state(pipeline: &Pipeline, now: Timestamp) -> anyhow::Result<State> {
-    let name = pipeline.name_any();
-    let find = |kind: ConditionType| {
-        let mut all = pipeline.status.as_ref()?.conditions.iter();
-        all.find(|it| it.type_ == kind.as_str())
-    };
-    let (restored, ready) = (find(ConditionType::Restored), find(ConditionType::Ready));
-    let mut checked = find(ConditionType::SpecAccepted)
-        .into_iter()
-        .chain(restored);
-    if let Some(it) =
-        checked.find(|it| it.status == "False" && !may_pass(&it.reason, pipeline, now))
-    {
-        bail!(
-            "{}: {}\npipeline/{name} serves no data and keeps retrying. Fix the cause, or run: kubectl delete pipeline {name}",
-            it.reason,
-            it.message
-        );
-    }
-    Ok(match restored.zip(ready) {
-        None => State::Running("waiting for the operator".to_owned()),
-        Some((restored, _)) if restored.status != "True" => {
-            State::Running(restored.message.clone())
-        }
-        Some((_, ready)) if ready.status != "True" => State::Running(ready.message.clone()),
-        Some((restored, _)) => State::Done(restored.message.clone()),
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
-    use crate::plugin::arguments::{Arguments, Command, backup::BackupCommand};
+    use crate::plugin::{
+        arguments::{Arguments, Command, backup::BackupCommand},
+        manifest,
+    };
 
     const MANIFEST: &str = "
 kind: Secret
 ---
 kind: Pipeline
-metadata: { name: shop }
+metadata: { name: shop, namespace: basket, labels: { team: a }, annotations: { note: b, kubernetes.lol/accept-data-loss: replace } }
 spec:
   readOnly: true
   tls: { secretName: shop }
@@ -246,8 +337,10 @@ status: { image: 'redis:7.4.1' }
         let Command::Backup(BackupCommand::Restore(arguments)) = command else {
             bail!("not a restore");
         };
-        let source = from_manifest(MANIFEST, arguments.name.as_deref())?;
-        Ok(json!(derive(&source, &arguments)?.0))
+        let source = manifest::parse(MANIFEST, arguments.name.as_deref(), None)?;
+        let now: Timestamp = "2027-01-01T12:05:00Z".parse()?;
+        let target = preflight::target(&arguments, &now.to_zoned(jiff::tz::TimeZone::UTC))?;
+        Ok(json!(derive(&source, &arguments, target)?.new))
     }
 
     #[test]
@@ -258,6 +351,7 @@ status: { image: 'redis:7.4.1' }
             ("shop --backup latest", "backup", "latest"),
             ("--before-flush shop", "before", "lastFlush"),
             (&format!("shop --to-time {time}"), "time", time),
+            ("shop --to-time -5m", "time", time),
         ] {
             let expected = json!({ "store": { "claimName": "c" }, field: value });
             assert_eq!(restored(line).unwrap()["spec"]["bootstrap"], expected);
@@ -267,8 +361,9 @@ status: { image: 'redis:7.4.1' }
     #[test]
     fn bad_input_is_refused_before_anything_is_created() {
         for (line, complaint) in [
-            ("shop --to-time noon", "spec.bootstrap: time"),
-            ("shop --before-flush=1", "spec.bootstrap: before"),
+            ("shop --to-time noon", "--to-time"),
+            ("shop --to-time 2027-01-02", "in the future"),
+            ("shop --before-flush=1", "--before-flush"),
             ("shop --before-flush --backup latest", "cannot be used with"),
             ("shop --into Shop", "metadata.name"),
             ("cart", "no such Pipeline"),
@@ -281,36 +376,46 @@ status: { image: 'redis:7.4.1' }
     #[test]
     fn a_group_that_lost_data_needs_an_explicit_target() {
         let lost = "conditions: [{ type: DataLost, status: 'True', lastTransitionTime: '2027-01-01T12:00:00Z' }], image:";
-        let source = from_manifest(&MANIFEST.replace("image:", lost), None).unwrap();
-        let mut arguments = RestoreArguments::default();
-        let error = derive(&source, &arguments).unwrap_err();
+        let source = manifest::parse(&MANIFEST.replace("image:", lost), None, None).unwrap();
+        let arguments = RestoreArguments::default();
+        let error = derive(&source, &arguments, None).err().unwrap();
         assert!(error.to_string().contains("--to-time"), "{error}");
-        arguments.backup = Some("latest".to_owned());
-        derive(&source, &arguments).unwrap();
+        derive(&source, &arguments, Some(Target::LatestBackup)).unwrap();
     }
 
     #[test]
-    fn the_command_waits_only_for_a_target_that_the_archive_is_about_to_reach() {
-        let new = restored("shop --to-time 2027-01-01T12:00:00Z").unwrap();
-        let new = serde_json::from_value(new).unwrap();
-        for (now, waits) in [("11:00", false), ("12:01", true), ("12:03", false)] {
-            let now = format!("2027-01-01T{now}:00Z").parse().unwrap();
-            assert_eq!(may_pass("TargetNotRecoverable", &new, now), waits);
-            assert!(!may_pass("ObjectDamaged", &new, now));
-        }
+    fn only_an_unfinished_restore_from_the_same_store_is_corrected() {
+        let new = serde_json::from_value(restored("shop --backup latest").unwrap()).unwrap();
+        let earlier = |stage: &str, claim: &str| {
+            let mut earlier = restored("shop --backup missing").unwrap();
+            earlier["spec"]["bootstrap"]["store"]["claimName"] = claim.into();
+            earlier["status"] = json!({ "restore": { "stage": stage } });
+            is_correctable(&serde_json::from_value(earlier).unwrap(), &new)
+        };
+        let stages = ["Pending", "Following", "Promoting", "Promoted"];
+        assert_eq!(
+            stages.map(|stage| earlier(stage, "c")),
+            [true, true, false, false]
+        );
+        assert!(!earlier("Pending", "other"));
+        assert!(!is_correctable(
+            &manifest::parse(MANIFEST, None, None).unwrap(),
+            &new
+        ));
     }
 
     #[test]
     fn a_copy_takes_neither_the_store_nor_the_addresses_of_its_source() {
         let copy = restored("shop").unwrap();
-        assert_eq!(copy["metadata"]["name"], "shop-restored");
+        assert_eq!(copy["metadata"], json!({ "name": "shop-restored" }));
         assert_eq!(copy["spec"]["pipeline"]["image"], "redis:7.4.1");
         assert_eq!(copy["spec"]["tls"], json!({}));
         for field in ["backup", "readOnly", "services"] {
             assert!(copy["spec"][field].is_null(), "{field}");
         }
         let successor = restored("-f shop.yaml").unwrap();
-        assert_eq!(successor["metadata"]["name"], "shop");
+        let metadata = json!({ "name": "shop", "namespace": "basket", "labels": { "team": "a" }, "annotations": { "note": "b" } });
+        assert_eq!(successor["metadata"], metadata);
         assert_eq!(successor["spec"]["tls"]["secretName"], "shop");
     }
 }

@@ -106,6 +106,13 @@ impl Place {
         words
     }
 
+    /// The words that kill a process in the server's container.
+    pub(in crate::plugin) fn kill(&self, process_id: u64) -> Vec<String> {
+        let mut words = self.exec(None);
+        words.extend(["sh", "-c", &format!("kill -KILL {process_id}")].map(str::to_owned));
+        words
+    }
+
     /// The words that start the client, with what the user has added. `file` holds the password, if there is one.
     pub(in crate::plugin) fn open(
         &self,

@@ -1,0 +1,170 @@
+//! Lists a store from a temporary pod, so that the user needs no credentials for it.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use k8s_openapi::api::{apps::v1::Deployment, core::v1::Pod};
+use kube::{
+    Api, ResourceExt as _,
+    api::{ListParams, LogParams, PostParams},
+};
+use pipeline_mover_api::{
+    PROGRAM,
+    catalogue::{Catalogue, Report},
+};
+
+use super::{cron_job, require_backups};
+use crate::{
+    api::{BackupSpec, BootstrapSpec, Pipeline, image::DUKE_VARIABLE, mover::COMPONENT},
+    controller::{
+        observe::{MainContainer, PodFacts},
+        resolve::{Defaults, resolve},
+    },
+    plugin::{
+        cluster::Cluster,
+        progress::{POLL, Progress},
+        session::{pod, with_pod},
+    },
+    render::{self, follow::LinkState, network_policy::OPERATOR, tls},
+};
+
+/// The store of a Pipeline that is in the cluster, or only in a file. A failure of the store itself is a `Failure`.
+pub(super) async fn read(
+    cluster: &Cluster,
+    pipeline: &Pipeline,
+    is_from_file: bool,
+    start_max: Duration,
+) -> anyhow::Result<Catalogue> {
+    let pod = if is_from_file {
+        Box::pin(admitted_pod(cluster, pipeline)).await?
+    } else {
+        render::backup::listing_pod(&cron_job(cluster, pipeline).await?)
+    };
+    let log = with_pod(cluster, &pod, async |name| {
+        final_log(&cluster.pods, name, start_max).await
+    });
+    let log = log.await?;
+    match log
+        .lines()
+        .rev()
+        .find_map(|line| serde_json::from_str(line).ok())
+    {
+        Some(Report::Listed(catalogue)) => Ok(catalogue),
+        Some(Report::Failed(failure)) => Err(failure.into()),
+        None => bail!("the pod did not list the store: {log}"),
+    }
+}
+
+async fn final_log(pods: &Api<Pod>, name: &str, start_max: Duration) -> anyhow::Result<String> {
+    let mut progress = Progress::new();
+    // An injected sidecar can keep the pod running.
+    let is_busy = |it: &PodFacts| !it.is_over() && it.main != MainContainer::Stopped;
+    while let Some(pod) = PodFacts::of(&pods.get(name).await?).filter(is_busy) {
+        let state = pod.trouble.as_deref();
+        ensure!(
+            pod.is_running() || progress.elapsed() < start_max,
+            "pod/{name} did not start: {}",
+            state.unwrap_or("check the Secrets and the volume that spec.backup.store names")
+        );
+        progress.show(state.unwrap_or("reading the store").to_owned());
+        tokio::time::sleep(POLL).await;
+    }
+    let container = LogParams {
+        container: Some(COMPONENT.to_owned()),
+        ..LogParams::default()
+    };
+    pods.logs(name, &container).await.context("reading the log")
+}
+
+/// A restore from the store of `backup`, with the same pod settings and the default target.
+pub(super) fn bootstrap_from(backup: &BackupSpec) -> BootstrapSpec {
+    BootstrapSpec {
+        store: backup.store.clone(),
+        resources: backup.resources.clone(),
+        pod_template: backup.pod_template.clone(),
+        ..BootstrapSpec::default()
+    }
+}
+
+/// Without a CronJob to copy, the plugin has to find out what the operator would render.
+async fn admitted_pod(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<Pod> {
+    let mut defaults = Defaults::default();
+    if let Some(image) = operator_image(cluster).await {
+        defaults.duke_image = image;
+    }
+    let pod = listing_pod(pipeline, &defaults)?;
+    let trial = PostParams {
+        dry_run: true,
+        field_manager: None,
+    };
+    if cluster.pods.create(&trial, &pod).await.is_ok() {
+        return Ok(pod);
+    }
+    // OpenShift assigns user IDs itself.
+    defaults.fixed_ids = false;
+    listing_pod(pipeline, &defaults)
+}
+
+async fn operator_image(cluster: &Cluster) -> Option<String> {
+    let all: Api<Deployment> = Api::all(cluster.client.clone());
+    let operators = ListParams::default().labels(&format!("{}={}", OPERATOR.0, OPERATOR.1));
+    let found = all.list(&operators).await.ok()?.into_iter();
+    let containers = found
+        .filter_map(|it| it.spec.template.spec)
+        .flat_map(|it| it.containers);
+    let mut variables = containers.filter_map(|it| it.env).flatten();
+    variables.find(|it| it.name == DUKE_VARIABLE)?.value
+}
+
+/// The pod of a restore from the Pipeline's store, changed to list it.
+fn listing_pod(pipeline: &Pipeline, defaults: &Defaults) -> anyhow::Result<Pod> {
+    let mut restoring = Pipeline::new(&pipeline.name_any(), pipeline.spec.clone());
+    let spec = &mut restoring.spec;
+    spec.bootstrap = Some(bootstrap_from(require_backups(pipeline)?));
+    (spec.backup, spec.standby) = (None, None);
+    let objects = render::follow::objects(&resolve(&restoring, defaults)?, &LinkState::default());
+    let deployment = objects.iter().find_map(|it| it.as_deployment());
+    let template = deployment
+        .context("a restore has no pod")?
+        .spec
+        .template
+        .clone();
+    let mut pod = pod::from_template(template, &restoring, pod::LIST);
+    // The group's own Secrets do not exist yet.
+    let is_needed = |volume: &str| volume != "users" && volume != tls::VOLUME;
+    let volumes = &mut pod.spec.get_or_insert_default().volumes;
+    volumes
+        .get_or_insert_default()
+        .retain(|it| is_needed(&it.name));
+    let mover = pod::mover(&mut pod)?;
+    mover
+        .volume_mounts
+        .get_or_insert_default()
+        .retain(|it| is_needed(&it.name));
+    mover.command = Some(vec![format!("/{PROGRAM}"), "list".to_owned()]);
+    (mover.liveness_probe, mover.readiness_probe) = (None, None);
+    Ok(pod)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::api::mover::Task;
+
+    #[test]
+    fn a_manifests_store_is_listed_without_any_object_of_its_group() {
+        let spec = json!({ "tls": {}, "auth": {}, "backup": { "store": { "url": "s3://b/shop", "secretName": "keys" } } });
+        let metadata = json!({ "name": "shop", "uid": "of the deleted Pipeline" });
+        let pipeline = serde_json::from_value(json!({ "metadata": metadata, "spec": spec }));
+        let pod = listing_pod(&pipeline.unwrap(), &Defaults::default()).unwrap();
+        assert_eq!(
+            (Task::of(pod.labels()), pod.owner_references()),
+            (None, &[][..])
+        );
+        let volumes = pod.spec.unwrap().volumes.unwrap().into_iter();
+        let secrets: Vec<_> = volumes.filter_map(|it| it.secret?.secret_name).collect();
+        assert_eq!(secrets, ["keys"]);
+    }
+}

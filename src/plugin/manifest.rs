@@ -1,0 +1,307 @@
+//! Reads a Pipeline from a file as `kubectl apply` would.
+
+use std::{
+    fmt, fs,
+    io::{self, Read},
+    path::Path,
+};
+
+use anyhow::{Context as _, bail, ensure};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::ResourceExt as _;
+use serde::{
+    Deserialize, Deserializer,
+    de::{MapAccess, SeqAccess, Visitor},
+};
+use serde_json::{Value, json};
+use serde_saphyr::Spanned;
+
+use super::import;
+use crate::api::{GROUP, Pipeline, VERSION, crd};
+
+/// The text of a file, or of standard input for `-` or none.
+pub(super) fn read_text(file: Option<&Path>) -> anyhow::Result<String> {
+    let input: Box<dyn Read> = match file.filter(|file| *file != Path::new("-")) {
+        Some(file) => {
+            Box::new(fs::File::open(file).with_context(|| format!("reading {}", file.display()))?)
+        }
+        None => Box::new(io::stdin()),
+    };
+    // One byte over the limit is enough to refuse the input.
+    let mut bytes = Vec::new();
+    let read = input.take(import::BYTES_MAX + 1).read_to_end(&mut bytes);
+    read.context("reading the input")?;
+    import::decode(&bytes)
+}
+
+/// The Pipeline `name` in a file, or its only one. `namespace` is the value of `-n`.
+pub(super) fn read_pipeline(
+    file: &Path,
+    name: Option<&str>,
+    namespace: Option<&str>,
+) -> anyhow::Result<Pipeline> {
+    let text = read_text(Some(file))?;
+    parse(&text, name, namespace).with_context(|| format!("reading {}", file.display()))
+}
+
+pub(super) fn parse(
+    text: &str,
+    name: Option<&str>,
+    namespace: Option<&str>,
+) -> anyhow::Result<Pipeline> {
+    let documents = Value::Array(import::documents(text)?);
+    let mut found = Vec::new();
+    collect(&documents, &[], &mut found);
+    found.retain(|(_, it)| name.is_none_or(|name| it["metadata"]["name"] == name));
+    if found.len() > 1
+        && let Some(namespace) = namespace
+    {
+        found.retain(|(_, it)| {
+            it["metadata"]["namespace"]
+                .as_str()
+                .is_none_or(|it| it == namespace)
+        });
+    }
+    ensure!(
+        found.len() <= 1,
+        "the file has several Pipelines; select one by name, or with -n"
+    );
+    let (place, object) = found
+        .pop()
+        .context("the file has no such Pipeline; check its kind and metadata.name")?;
+    let version = format!("{GROUP}/{VERSION}");
+    ensure!(
+        object["apiVersion"].as_str().is_none_or(|it| it == version),
+        "the Pipeline's apiVersion must be {version}"
+    );
+    let mistakes = mistakes(object);
+    if !mistakes.is_empty() {
+        let lines = Outline::Items(import::documents(text).unwrap_or_default());
+        let describe = |(what, path): &Mistake| {
+            let line = lines.line_of(&[&place[..], path].concat());
+            let line = line
+                .map(|line| format!(" at line {line}"))
+                .unwrap_or_default();
+            format!("{what} {}{line}", path.join(".").escape_debug())
+        };
+        bail!(mistakes.iter().map(describe).collect::<Vec<_>>().join("; "));
+    }
+    let pipeline = Pipeline::deserialize(object).context("the Pipeline is invalid")?;
+    ensure!(
+        pipeline.metadata.name.is_some(),
+        "the Pipeline has no metadata.name"
+    );
+    if let Some((written, given)) = pipeline.namespace().zip(namespace) {
+        ensure!(
+            written.is_empty() || written == given,
+            "the Pipeline is in namespace {written}, but -n selects {given}; omit -n, or change the manifest"
+        );
+    }
+    Ok(pipeline)
+}
+
+fn extended(path: &[String], step: &dyn fmt::Display) -> Vec<String> {
+    [path, &[step.to_string()]].concat()
+}
+
+/// Finds the Pipelines among objects and in their lists, each with its path.
+fn collect<'a>(objects: &'a Value, path: &[String], found: &mut Vec<(Vec<String>, &'a Value)>) {
+    for (index, object) in objects.as_array().into_iter().flatten().enumerate() {
+        let path = extended(path, &index);
+        // Tekton has a kind of the same name.
+        let is_ours = object["apiVersion"]
+            .as_str()
+            .is_none_or(|it| it.starts_with(GROUP));
+        match object["kind"].as_str() {
+            Some("Pipeline") if is_ours => found.push((path, object)),
+            Some(kind) if kind.ends_with("List") => {
+                collect(&object["items"], &extended(&path, &"items"), found);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// What is wrong with a field, and its path.
+type Mistake = (&'static str, Vec<String>);
+
+/// The fields that the API server would refuse.
+fn mistakes(object: &Value) -> Vec<Mistake> {
+    let mut definition = json!(crd::definition().spec.versions.first());
+    let spec = definition["schema"]["openAPIV3Schema"]["properties"]["spec"].take();
+    // The CRD has no schema for metadata, but its type drops what it does not know.
+    let metadata = ObjectMeta::deserialize(&object["metadata"]).ok();
+    let metadata = metadata.map(|known| {
+        let written = object["metadata"].as_object().into_iter().flatten();
+        let known = json!(known);
+        let kept = written.filter(|(name, value)| value.is_null() || known.get(name).is_some());
+        kept.map(|(name, _)| (name.clone(), Value::Null))
+            .collect::<Value>()
+    });
+    let schema = json!({ "properties": {
+        "apiVersion": {}, "kind": {}, "metadata": { "properties": metadata }, "spec": spec, "status": {},
+    } });
+    let mut found = Vec::new();
+    compare(object, &schema, &[], &mut found);
+    found
+}
+
+fn compare(value: &Value, schema: &Value, path: &[String], found: &mut Vec<Mistake>) {
+    let expected = match schema["type"].as_str() {
+        _ if value.is_null() => None,
+        Some("integer") if !value.is_number() => Some("expected a number for"),
+        Some("boolean") if !value.is_boolean() => Some("expected true or false for"),
+        Some("array") if !value.is_array() => Some("expected a list for"),
+        Some("object") if !value.is_object() => Some("expected a mapping for"),
+        _ => None,
+    };
+    found.extend(expected.map(|what| (what, path.to_vec())));
+    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+        compare(item, &schema["items"], &extended(path, &index), found);
+    }
+    let is_closed =
+        schema["properties"].is_object() && schema["x-kubernetes-preserve-unknown-fields"] != true;
+    for (name, field) in value.as_object().into_iter().flatten() {
+        let known = schema["properties"].get(name);
+        match known.or_else(|| schema.get("additionalProperties")) {
+            Some(schema) => compare(field, schema, &extended(path, name), found),
+            None if is_closed => found.push(("unknown field", extended(path, name))),
+            None => {}
+        }
+    }
+}
+
+/// The keys of a document, with their lines.
+enum Outline {
+    Fields(Vec<(Spanned<String>, Self)>),
+    Items(Vec<Self>),
+    Scalar,
+}
+
+impl Outline {
+    fn line_of(&self, path: &[String]) -> Option<u64> {
+        let (step, rest) = path.split_first()?;
+        match self {
+            Self::Fields(fields) => {
+                let (key, value) = fields.iter().rfind(|(key, _)| key.value == *step)?;
+                value.line_of(rest).or_else(|| Some(key.referenced.line()))
+            }
+            Self::Items(items) => items.get(step.parse::<usize>().ok()?)?.line_of(rest),
+            Self::Scalar => None,
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Outline {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(OutlineVisitor)
+    }
+}
+
+struct OutlineVisitor;
+
+macro_rules! scalars {
+    ($($method:ident($($kind:ty)?)),*) => {$(
+        fn $method<E>(self $(, _: $kind)?) -> Result<Outline, E> {
+            Ok(Outline::Scalar)
+        }
+    )*};
+}
+
+impl<'de> Visitor<'de> for OutlineVisitor {
+    type Value = Outline;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a YAML value")
+    }
+
+    scalars!(
+        visit_unit(),
+        visit_none(),
+        visit_bool(bool),
+        visit_i64(i64),
+        visit_u64(u64),
+        visit_f64(f64),
+        visit_str(&str)
+    );
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Outline, A::Error> {
+        let all = std::iter::from_fn(|| items.next_element().transpose());
+        all.collect::<Result<_, _>>().map(Outline::Items)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Outline, A::Error> {
+        let all = std::iter::from_fn(|| fields.next_entry().transpose());
+        all.collect::<Result<_, _>>().map(Outline::Fields)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIST: &str = "\
+kind: Secret
+stringData: { password: hunter2 }
+---
+kind: List
+items:
+- { apiVersion: tekton.dev/v1, kind: Pipeline, metadata: { name: build } }
+- apiVersion: kubernetes.lol/v1
+  kind: Pipeline
+  metadata: { name: shop, namespace: basket, labels: { team: a }, creationTimestamp: null }
+  spec:
+    pipeline:
+      config: { maxmemory: 1gb }
+      tolerations: [{ key: a }]
+      podTemplate: { spec: { priorityClassName: high } }
+";
+
+    #[test]
+    fn a_pipeline_is_found_in_a_list_among_other_objects() {
+        for namespace in [None, Some("basket")] {
+            let pipeline = parse(LIST, None, namespace).unwrap();
+            assert_eq!(pipeline.namespace().as_deref(), Some("basket"));
+            assert_eq!(pipeline.labels()["team"], "a");
+        }
+    }
+
+    #[test]
+    fn mistakes_are_refused_with_their_place_and_without_the_text() {
+        for (right, wrong, expected) in [
+            (
+                "config:",
+                "Config:",
+                "unknown field spec.pipeline.Config at line 12",
+            ),
+            (
+                "key: a",
+                "kee: a",
+                "spec.pipeline.tolerations.0.kee at line 13",
+            ),
+            (
+                "[{ key: a }]",
+                "all",
+                "expected a list for spec.pipeline.tolerations at line 13",
+            ),
+            ("labels:", "label:", "metadata.label at line 9"),
+            ("  spec:\n", "  specs:\n", "specs at line 10"),
+            ("      config", "\tconfig", "line 12 is indented with a tab"),
+            ("lol/v1", "lol/v2", "apiVersion must be"),
+            ("name: shop, ", "", "no metadata.name"),
+            (
+                "basket",
+                "other",
+                "in namespace other, but -n selects basket",
+            ),
+            ("tekton.dev", "kubernetes.lol", "several Pipelines"),
+        ] {
+            let error = parse(&LIST.replace(right, wrong), None, Some("basket")).unwrap_err();
+            let error = format!("{error:#}");
+            assert!(
+                error.contains(expected) && !error.contains("hunter2"),
+                "{error}"
+            );
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! Runs one request in a temporary mover pod, and talks to it through `kubectl exec`. The pod is deleted afterwards.
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use k8s_openapi::api::core::v1::Pod;
+use kube::{
+    ResourceExt as _,
+    api::{DeleteParams, ListParams, PostParams},
+};
+use pipeline_mover_api::session::{Event, PROCEED, Request};
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, Lines},
+    process::{Child, ChildStdin, ChildStdout},
+    time::sleep,
+};
+
+use super::{
+    cluster::Cluster,
+    progress::{POLL, Progress, START_MAX, note},
+};
+use crate::{
+    api::{
+        label,
+        mover::{COMPONENT, TASK},
+    },
+    controller::observe::{MainContainer, PodFacts},
+    kubernetes::pod::main_status,
+};
+
+pub(super) mod pod;
+
+/// How often to look for the cause after the connection has ended.
+const CAUSE_POLLS: u32 = 6;
+
+/// The connection to the pod.
+pub(super) struct Session<'a> {
+    cluster: &'a Cluster,
+    pod: &'a str,
+    kubectl: Child,
+    requests: ChildStdin,
+    events: Lines<BufReader<ChildStdout>>,
+    progress: Progress,
+}
+
+/// Starts `pod`, sends it `request`, and lets `work` handle the events.
+pub(super) async fn run<T>(
+    cluster: &Cluster,
+    pod: &Pod,
+    request: &Request,
+    work: impl AsyncFnOnce(&mut Session<'_>) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let command = pod::connect_command(pod)?;
+    remove_leftovers(cluster, pod).await?;
+    with_pod(cluster, pod, async |name| {
+        wait_until_running(cluster, name).await?;
+        let mut session = Session::open(cluster, name, command)?;
+        session.send(&serde_json::to_string(request)?).await;
+        work(&mut session).await
+    })
+    .await
+}
+
+/// Creates a pod, and deletes it when `work` ends or the user interrupts.
+pub(super) async fn with_pod<T>(
+    cluster: &Cluster,
+    pod: &Pod,
+    work: impl AsyncFnOnce(&str) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let created = cluster.pods.create(&PostParams::default(), pod).await;
+    let name = created.context("creating a temporary pod")?.name_any();
+    let result = tokio::select! {
+        biased;
+        Ok(()) = tokio::signal::ctrl_c() => Err(Interrupted.into()),
+        result = Box::pin(work(&name)) => result,
+    };
+    if let Err(error) = cluster.pods.delete(&name, &DeleteParams::default()).await {
+        note(&format!("Could not delete pod/{name}: {error}"));
+    }
+    // The handler above has replaced the signal's default action.
+    tokio::spawn(async {
+        if tokio::signal::ctrl_c().await.is_ok() {
+            std::process::exit(130);
+        }
+    });
+    result
+}
+
+/// The user pressed Ctrl-C.
+#[derive(Debug, thiserror::Error)]
+#[error("interrupted")]
+pub(super) struct Interrupted;
+
+/// Deletes the finished pods of commands that could not clean up. Fails if one that changes the group still runs.
+async fn remove_leftovers(cluster: &Cluster, pod: &Pod) -> anyhow::Result<()> {
+    let mut selector = pod.labels().clone();
+    selector.retain(|key, _| [label::PIPELINE, label::COMPONENT, TASK].contains(&key.as_str()));
+    let is_reader = selector.get(TASK).is_some_and(|task| task == pod::WRITES);
+    let same_task = ListParams::default().labels(&label::query(&selector));
+    let found = cluster
+        .pods
+        .list(&same_task)
+        .await
+        .context("listing pods")?;
+    for other in found.iter().filter_map(PodFacts::of) {
+        let name = &other.name;
+        if other.is_over() || other.main == MainContainer::Stopped {
+            cluster
+                .pods
+                .delete(name, &DeleteParams::default())
+                .await
+                .ok();
+        } else {
+            ensure!(
+                is_reader || other.terminating,
+                "pod/{name} of another command is still running; wait for it, or stop it with: kubectl delete pod {name}"
+            );
+        }
+    }
+    Ok(())
+}
+
+async fn wait_until_running(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
+    let mut progress = Progress::new();
+    loop {
+        let pod = cluster.pods.get(name).await;
+        let pod = pod.with_context(|| format!("reading pod/{name}"))?;
+        if let Some(cause) = cause_of_end(&pod) {
+            bail!("pod/{name} ended: {cause}");
+        }
+        let facts = PodFacts::of(&pod).context("the pod has no name")?;
+        if facts.main == MainContainer::Running {
+            return Ok(());
+        }
+        let state = facts.trouble.as_deref().unwrap_or("starting");
+        ensure!(
+            progress.elapsed() < START_MAX,
+            "pod/{name} did not start: {state}"
+        );
+        progress.show(format!("pod/{name}: {state}"));
+        sleep(POLL).await;
+    }
+}
+
+/// Why a pod has ended, with the remedy.
+fn cause_of_end(pod: &Pod) -> Option<String> {
+    let status = pod.status.as_ref()?;
+    let ended = main_status(pod).and_then(|it| it.state.as_ref()?.terminated.as_ref());
+    let Some(ended) = ended else {
+        let cause = status.message.as_deref().unwrap_or("its installer failed");
+        return (status.phase.as_deref() == Some("Failed")).then(|| cause.to_owned());
+    };
+    let message = ended.message.as_deref().unwrap_or_default().trim();
+    Some(if ended.reason.as_deref() == Some("OOMKilled") {
+        "it ran out of memory; raise --scratch-memory, or spec.backup.resources for a search"
+            .to_owned()
+    } else if message.contains("unrecognized subcommand") {
+        "its operator image is older than this command. Upgrade the operator; for a drill, also restart the Pipeline or pass --image"
+            .to_owned()
+    } else {
+        format!("exit code {}. {message}", ended.exit_code)
+    })
+}
+
+impl<'a> Session<'a> {
+    fn open(cluster: &'a Cluster, pod: &'a str, command: Vec<String>) -> anyhow::Result<Self> {
+        let words = ["exec", "--stdin", pod, "--container", COMPONENT, "--"].map(str::to_owned);
+        let mut kubectl = cluster
+            .kubectl
+            .spawn(&words.into_iter().chain(command).collect::<Vec<_>>())?;
+        let pipes = kubectl.stdin.take().zip(kubectl.stdout.take());
+        let (requests, events) = pipes.context("kubectl has no pipes")?;
+        Ok(Self {
+            cluster,
+            pod,
+            kubectl,
+            requests,
+            events: BufReader::new(events).lines(),
+            progress: Progress::new(),
+        })
+    }
+
+    /// If the connection is lost, [`Self::next`] reports the cause.
+    async fn send(&mut self, line: &str) {
+        let line = format!("{line}\n");
+        self.requests.write_all(line.as_bytes()).await.ok();
+    }
+
+    /// Confirms the plan, or ends the drill.
+    pub(super) async fn proceed(&mut self) {
+        self.send(PROCEED).await;
+    }
+
+    /// The next result. Progress is printed, and a failure becomes an error.
+    pub(super) async fn next(&mut self) -> anyhow::Result<Event> {
+        while let Some(line) = self
+            .events
+            .next_line()
+            .await
+            .context("reading from kubectl")?
+        {
+            // A later mover may send more kinds of events.
+            match serde_json::from_str(&line) {
+                Ok(Event::Progress(state)) => self.progress.show(state),
+                Ok(Event::Failed(cause)) => bail!(cause),
+                Ok(event) => return Ok(event),
+                Err(_) => {}
+            }
+        }
+        Err(Box::pin(self.cause_of_loss()).await)
+    }
+
+    async fn cause_of_loss(&mut self) -> anyhow::Error {
+        let (name, mut complaint) = (self.pod, String::new());
+        if let Some(mut stderr) = self.kubectl.stderr.take() {
+            stderr.read_to_string(&mut complaint).await.ok();
+        }
+        for _ in 0..CAUSE_POLLS {
+            sleep(POLL).await;
+            if let Ok(pod) = self.cluster.pods.get(name).await
+                && let Some(cause) = cause_of_end(&pod)
+            {
+                return anyhow!("pod/{name} ended: {cause}");
+            }
+        }
+        anyhow!("kubectl exec into pod/{name} ended: {}", complaint.trim())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_pod_that_ends_early_gets_a_remedy() {
+        let cause = |state| {
+            let status = json!({ "name": COMPONENT, "state": state, "image": "", "imageID": "", "ready": false, "restartCount": 0 });
+            let metadata = json!({ "labels": { (label::COMPONENT): COMPONENT } });
+            let pod = json!({ "metadata": metadata, "status": { "containerStatuses": [status] } });
+            cause_of_end(&serde_json::from_value(pod).unwrap())
+        };
+        assert_eq!(cause(json!({ "running": {} })), None);
+        for (ended, remedy) in [
+            (
+                json!({ "exitCode": 137, "reason": "OOMKilled" }),
+                "--scratch-memory",
+            ),
+            (
+                json!({ "exitCode": 2, "message": "error: unrecognized subcommand 'serve'" }),
+                "Upgrade the operator",
+            ),
+        ] {
+            assert!(
+                cause(json!({ "terminated": ended }))
+                    .unwrap()
+                    .contains(remedy)
+            );
+        }
+    }
+}
