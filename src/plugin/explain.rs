@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::{
     cluster::told_at,
-    screen::{DUKE, Overview, PodLine},
+    screen::{Candidate, DUKE, Overview, PodLine},
     table::age,
 };
 use crate::controller::report::event::OF_STEPS;
@@ -26,6 +26,9 @@ pub(super) struct Explanation<'a> {
     is_current: bool,
     /// Those that are not as wanted.
     conditions: Vec<Complaint<'a>>,
+    /// What each data pod holds, while the group has no master.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    candidates: &'a [Candidate],
     /// Why the operator does not take its next steps yet.
     waiting_for: &'a [String],
     /// The newest first.
@@ -57,6 +60,7 @@ impl<'a> Explanation<'a> {
         Self {
             is_current: overview.is_current,
             conditions: overview.conditions.iter().map(complaint).collect(),
+            candidates: &overview.candidates,
             waiting_for: &overview.waiting_for,
             steps_taken: steps_taken(events).collect(),
         }
@@ -76,6 +80,8 @@ pub(super) fn text(overview: &Overview, events: &[Event], now: Timestamp) -> Str
     let conditions = overview.conditions.iter();
     parts.extend(conditions.map(|known| condition(known, overview, now)));
     parts.extend(overview.pods.iter().filter_map(|line| pod(line, now)));
+    parts.extend(Candidate::table(&overview.candidates));
+    parts.extend(list("Notes", &overview.notes));
     parts.extend(list("Pending steps", &overview.waiting_for));
     if let [headline] = parts.as_mut_slice() {
         headline.push_str("No problems or pending steps.\n");

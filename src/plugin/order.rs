@@ -12,7 +12,7 @@ use kube::{
 };
 use serde_json::json;
 
-use super::cluster::Cluster;
+use super::{cluster::Cluster, screen::Candidate};
 use crate::{
     api::{
         Pipeline,
@@ -78,8 +78,9 @@ pub(super) fn question(pipeline: &Pipeline, pod: &str) -> anyhow::Result<String>
                 "no decision is needed yet, because {name} may still recover without loss: {why}"
             );
         }
+        let candidates = Candidate::table(&Candidate::all(pipeline)).unwrap_or_default();
         return Ok(format!(
-            "{name} has no master: {why}\n\
+            "{name} has no master: {why}\n{candidates}\
              This promotes {pod}. Writes that exist only on other pods are lost permanently."
         ));
     }
@@ -257,6 +258,14 @@ mod tests {
         );
         let said = question(&tea(&none), "pipeline-tea-1").unwrap();
         assert!(said.contains("pipeline-tea-0 has 5 keys"), "{said}");
+        let mut counted = tea(&none);
+        let nodes = json!([{ "pod": "a", "revision": "", "keys": 7, "offset": 90 }, { "pod": "b", "revision": "" }]);
+        counted.status.as_mut().unwrap().nodes = serde_json::from_value(nodes).unwrap();
+        let said = question(&counted, "pipeline-tea-1").unwrap();
+        assert!(
+            said.contains("\na         7         90\nb         unknown   unknown\n"),
+            "{said}"
+        );
         let lost = condition("DataLost", "True", "7 of 9 keys are gone");
         let said = question(&tea(&lost), "pipeline-tea-1").unwrap();
         assert!(said.starts_with("7 of 9 keys are gone"), "{said}");

@@ -16,9 +16,13 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use self::progress::Progress;
-use super::{arguments::promote::PromoteArguments, ask, cluster::Cluster, order::MANAGER, say};
+use super::{
+    arguments::promote::PromoteArguments, ask, cluster::Cluster, order::MANAGER,
+    remedy::spent_standby as spent, say,
+};
 use crate::api::{Pipeline, Promote};
 
+mod obstacles;
 mod progress;
 mod service;
 
@@ -35,13 +39,24 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
     if arguments.cancel {
         return cancel(cluster, &pipeline).await;
     }
+    let is_spent = progress::is_promoted(&pipeline);
+    ensure!(
+        !(is_spent && arguments.prepare),
+        "do not fence the source: {}",
+        spent(name)
+    );
     service::check(cluster, &pipeline, &arguments.services).await?;
     if !progress::has_begun(&pipeline) {
+        let warnings = obstacles::check(&service::extended(&pipeline, &arguments.services))?;
         if arguments.force {
-            confirm(&progress::risk(&pipeline), arguments.yes)?;
+            let warnings = warnings.iter().map(|it| ["Warning: ", it, "\n"].concat());
+            confirm(
+                &(warnings.collect::<String>() + &progress::risk(&pipeline)),
+                arguments.yes,
+            )?;
             request(cluster, &pipeline, Promote::Force).await?;
         } else if standby.promote == Promote::Never {
-            say(&progress::check(&pipeline, arguments.yes)?)?;
+            say(&progress::check(&pipeline, &warnings, arguments.yes)?)?;
             request(cluster, &pipeline, Promote::WhenFenced).await?;
             say(&format!(
                 "Requested the promotion. To withdraw it, run: kubectl pipeline promote {name} --cancel\n"
@@ -49,8 +64,14 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
         }
     }
     let Some(promoted) = wait(cluster, name, arguments.prepare).await? else {
-        return say("Ready for the cut-over.\n");
+        return say(&format!(
+            "Ready for the cut-over. To start it, {}.\n",
+            progress::FENCE
+        ));
     };
+    if is_spent {
+        say(&format!("Note: {}\n", spent(name)))?;
+    }
     service::take_over(cluster, &promoted, &arguments.services).await
 }
 
@@ -72,10 +93,12 @@ async fn wait(
         if let Ok(Ok(found)) = timeout(READ_TIMEOUT, cluster.pipelines.get_opt(name)).await {
             let pipeline = found.with_context(|| format!("pipeline/{name} was deleted"))?;
             let progress = Progress::of(&pipeline)?;
+            if until_fence && progress == Progress::Fence {
+                return Ok(None);
+            }
             show(format!("{progress}\n"))?;
             match progress {
                 Progress::Promoted(_) => return Ok(Some(pipeline)),
-                Progress::Fence if until_fence => return Ok(None),
                 Progress::Fence | Progress::Waiting(_) => sleep(POLL_INTERVAL).await,
             }
         } else {

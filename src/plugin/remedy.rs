@@ -68,6 +68,14 @@ pub(super) const PASSING: &[Reason] = &[
     Reason::TooFewReplicas,
 ];
 
+/// What to do about a `spec.standby` that was promoted.
+pub(super) fn spent_standby(name: &str) -> String {
+    format!(
+        "spec.standby of pipeline/{name} is spent. The group was promoted and follows no source. Remove the section; \
+         only then can a new one start a fail-back."
+    )
+}
+
 /// The remedy for a reason of the Pipeline `name`; `None` if the condition's message contains it.
 ///
 /// `settling` names a data pod that is starting or stopping. Its data may still become available,

@@ -11,15 +11,18 @@ use kube::ResourceExt as _;
 use serde::Serialize;
 
 use super::{
-    remedy::remedy,
-    table::{age, columns},
+    remedy::{remedy, spent_standby},
+    table::{age, columns, table},
 };
 use crate::{
     api::{
-        ExternalEndpoint, FollowStatus, Node, Phase, Pipeline, PipelineStatus, SyncProgress,
+        ExternalEndpoint, FollowStage, FollowStatus, Node, Phase, Pipeline, PipelineStatus,
+        Plaintext, SyncProgress,
         condition::ConditionType,
+        external::Target,
+        follow,
         label::{self, Component},
-        mover::Task,
+        mover,
     },
     controller::observe::PodFacts,
 };
@@ -47,6 +50,15 @@ pub(super) struct Overview {
     pub(super) pods: Vec<PodLine>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     external: Vec<ExternalEndpoint>,
+    /// What each data pod holds, while a user may have to choose one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) candidates: Vec<Candidate>,
+    /// Whether the group serves plaintext, if it serves TLS.
+    #[serde(skip)]
+    plaintext: Option<Plaintext>,
+    /// What a reader of the conditions alone would miss.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) notes: Vec<String>,
     /// The data pods that have yet to be replaced.
     pending_restart: Vec<String>,
     /// Why the operator does not take its next steps yet.
@@ -67,6 +79,41 @@ struct Master {
     before: Option<String>,
     /// Why it became master.
     cause: Option<String>,
+}
+
+/// A data pod of a group without a master.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Candidate {
+    pod: String,
+    /// Unknown while the server does not respond.
+    keys: Option<i64>,
+    offset: Option<i64>,
+}
+
+impl Candidate {
+    /// None while the group has a master or follows a source, when the status does not keep these figures current.
+    pub(super) fn all(pipeline: &Pipeline) -> Vec<Self> {
+        let status = pipeline.status.iter();
+        let leaderless = status.filter(|it| it.master.is_none() && follow::under_way(it).is_none());
+        let candidate = |node: &Node| Self {
+            pod: node.pod.clone(),
+            keys: node.keys,
+            offset: node.offset,
+        };
+        let mut all: Vec<Self> = leaderless.flat_map(|it| &it.nodes).map(candidate).collect();
+        if all.iter().all(|it| it.keys.is_none()) {
+            all.clear();
+        }
+        all
+    }
+
+    pub(super) fn table(all: &[Self]) -> Option<String> {
+        let figure = |it: Option<i64>| it.map_or_else(|| "unknown".to_owned(), |it| it.to_string());
+        let rows = all
+            .iter()
+            .map(|it| [it.pod.clone(), figure(it.keys), figure(it.offset)]);
+        table(["DATA ON", "KEYS", "OFFSET"], rows)
+    }
 }
 
 /// Who could replace it.
@@ -109,7 +156,11 @@ impl Overview {
         };
         let line = |pod: &Pod| PodLine::of(pod, node(pod));
         // Conditions report on mover pods.
-        let members = pods.iter().filter(|pod| Task::of(pod.labels()).is_none());
+        let members = pods.iter().filter(|pod| {
+            pod.labels()
+                .get(label::COMPONENT)
+                .is_none_or(|it| it != mover::COMPONENT)
+        });
         let mut lines: Vec<PodLine> = members.filter_map(line).collect();
         // Data pods first.
         lines.sort_by(|one, other| {
@@ -142,6 +193,9 @@ impl Overview {
             standby: status.standby.filter(|it| it.stage.is_under_way()),
             pods: lines,
             external: status.external,
+            plaintext: pipeline.spec.tls.as_ref().map(|tls| tls.plaintext),
+            notes: notes(pipeline),
+            candidates: Candidate::all(pipeline),
             pending_restart: status.pending_restart,
             waiting_for: status.waiting_for,
             conditions: status.conditions.into_iter().filter(is_wrong).collect(),
@@ -166,7 +220,9 @@ impl Overview {
             self.headline(),
             self.following()
                 .unwrap_or_else(|| self.leader(now) + &self.prospects()),
+            self.notes.iter().flat_map(|note| [note, "\n"]).collect(),
             self.table(now),
+            Candidate::table(&self.candidates).unwrap_or_default(),
             self.external_table(),
             complaints.collect::<Vec<_>>().concat(),
         ];
@@ -266,7 +322,16 @@ impl Overview {
         let port = |port: Option<u16>| port.map_or_else(|| "-".to_owned(), |it| it.to_string());
         let lines = self.external.iter().map(|it| {
             let target = it.pod.as_ref().unwrap_or(&it.target).clone();
-            [target, it.host.clone(), port(it.port), port(it.tls_port)]
+            // The Dukes have one port for both.
+            let (plain, tls) = match self
+                .plaintext
+                .filter(|_| it.target == Target::Sentinel.as_str())
+            {
+                Some(Plaintext::Allowed) => (it.port, it.port),
+                Some(Plaintext::Denied) => (None, it.port),
+                None => (it.port, it.tls_port),
+            };
+            [target, it.host.clone(), port(plain), port(tls)]
         });
         columns(&std::iter::once(headings).chain(lines).collect::<Vec<_>>())
     }
@@ -289,6 +354,21 @@ impl Overview {
         let rows: Vec<[String; 6]> = std::iter::once(headings).chain(lines).collect();
         columns(&rows)
     }
+}
+
+fn notes(pipeline: &Pipeline) -> Vec<String> {
+    let spec = &pipeline.spec;
+    let stage = pipeline
+        .status
+        .as_ref()
+        .and_then(|it| Some(it.standby.as_ref()?.stage));
+    let is_spent = spec.standby.is_some() && stage == Some(FollowStage::Promoted);
+    let notes = [
+        spec.read_only
+            .then(|| "The group rejects writes, because spec.readOnly is set.".to_owned()),
+        is_spent.then(|| spent_standby(&pipeline.name_any())),
+    ];
+    notes.into_iter().flatten().collect()
 }
 
 impl Master {

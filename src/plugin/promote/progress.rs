@@ -10,6 +10,9 @@ use crate::api::{
     FollowStage, FollowStatus, Pipeline, Promote, condition::ConditionType, follow::AWAITS_FENCE,
 };
 
+/// How to fence a source.
+pub(super) const FENCE: &str = "fence the source: set spec.readOnly on a Pipeline, or min-replicas-to-write 999 on every other server";
+
 /// The state of a requested promotion.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) enum Progress {
@@ -38,7 +41,7 @@ impl Progress {
             return Ok(Self::Waiting("waiting for the operator".to_owned()));
         };
         if let Some(master) = &status.master
-            && standby(pipeline).is_some_and(|it| it.stage == FollowStage::Promoted)
+            && is_promoted(pipeline)
         {
             let loss =
                 condition(pipeline, ConditionType::DataLost).filter(|it| it.status == "True");
@@ -71,11 +74,20 @@ pub(super) fn has_begun(pipeline: &Pipeline) -> bool {
         .is_some_and(|it| matches!(it.stage, FollowStage::Promoting | FollowStage::Promoted))
 }
 
-/// Describes the result of the checks before a cut-over.
+/// Whether the promotion has finished.
+pub(super) fn is_promoted(pipeline: &Pipeline) -> bool {
+    standby(pipeline).is_some_and(|it| it.stage == FollowStage::Promoted)
+}
+
+/// Describes the result of the checks before a cut-over. `warnings` come from the spec, and the others from the status.
 ///
 /// # Errors
 /// When the standby is not following, or has warnings that are not accepted.
-pub(super) fn check(pipeline: &Pipeline, accepts_warnings: bool) -> anyhow::Result<String> {
+pub(super) fn check(
+    pipeline: &Pipeline,
+    warnings: &[String],
+    accepts_warnings: bool,
+) -> anyhow::Result<String> {
     let name = pipeline.name_any();
     let following = condition(pipeline, ConditionType::Following).filter(|_| is_current(pipeline));
     let (Some(following), Some(standby)) = (following, standby(pipeline)) else {
@@ -94,12 +106,13 @@ pub(super) fn check(pipeline: &Pipeline, accepts_warnings: bool) -> anyhow::Resu
         seconds => format!("at least {seconds} s"),
     };
     let summary = format!("pipeline/{name} follows {source} with a lag of {lag}.");
-    if standby.findings.is_empty() {
+    let warnings = [&standby.findings, warnings].concat();
+    if warnings.is_empty() {
         return Ok(format!(
-            "{summary}\nChecks passed: version, memory, modules, rights.\n"
+            "{summary}\nChecks passed: version, memory, modules, rights, settings.\n"
         ));
     }
-    let warnings = standby.findings.join("\n  ");
+    let warnings = warnings.join("\n  ");
     ensure!(
         accepts_warnings,
         "checks failed:\n  {warnings}\nFix them, or pass --yes to continue."
@@ -117,7 +130,7 @@ pub(super) fn risk(pipeline: &Pipeline) -> String {
                 .to_owned()
         }
         Some(Some(time)) => format!(
-            "The standby lost its source at {:.0}. Later writes are lost.",
+            "The standby has the source's writes up to {:.0}. Later ones are lost.",
             time.0
         ),
     };
@@ -187,7 +200,7 @@ mod tests {
             let standby = json!({ "stage": "Following", "findings": findings });
             let status =
                 json!({ "standby": standby, "conditions": conditions("Following", following) });
-            let result = check(&pipeline("Never", status), yes);
+            let result = check(&pipeline("Never", status), &[], yes);
             assert_eq!(result.is_ok(), passes, "{result:?}");
             assert!(format!("{result:?}").contains(words), "{result:?}");
         }
@@ -212,7 +225,7 @@ mod tests {
             json!({ "stage": "Promoted", "lagSeconds": 0, "lastContact": "2027-01-01T12:00:00Z" });
         let status = json!({ "standby": standby, "master": "pod-0", "conditions": conditions("DataLost", "True") });
         let shop = pipeline("Force", status);
-        assert!(risk(&shop).contains("at 2027-01-01T12:00:00Z"));
+        assert!(risk(&shop).contains("up to 2027-01-01T12:00:00Z"));
         let outcome = Progress::of(&shop).unwrap().to_string();
         assert_eq!(
             outcome,

@@ -94,7 +94,8 @@ async fn replace(
         .collect())
 }
 
-fn extended(pipeline: &Pipeline, services: &[AdditionalService]) -> Pipeline {
+/// The Pipeline as it is once it has taken the Services over.
+pub(super) fn extended(pipeline: &Pipeline, services: &[AdditionalService]) -> Pipeline {
     let mut pipeline = pipeline.clone();
     let additional = &mut pipeline.spec.services.additional;
     for service in services {
