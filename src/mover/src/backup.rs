@@ -6,7 +6,7 @@ mod verify;
 
 use jiff::Timestamp;
 use object_store::WriteMultipart;
-use pipeline_mover_api::backup::{Completed, Config, Summary};
+use pipeline_mover_api::backup::{Completed, Config, Options, Summary};
 use pipeline_mover_api::{Cause, Failure, catalogue::Backup};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -22,9 +22,17 @@ const PARTS_PLANNED: u64 = 5000;
 const UPLOADING_BYTES_MAX: usize = 32 << 20;
 const RECENT_MAX: usize = 10;
 
-pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> Result<Completed, Failure> {
+pub(crate) async fn run(
+    config: &Config,
+    options: &Options,
+    stop: &CancellationToken,
+) -> Result<Completed, Failure> {
     let store = Store::open(&config.store)?;
-    unless_stopped(stop, owner::claim(&store, &config.owner)).await?;
+    if options.inherits {
+        unless_stopped(stop, owner::inherit(&store, &config.owner)).await?;
+    } else {
+        unless_stopped(stop, owner::claim(&store, &config.owner)).await?;
+    }
     let snapshot = unless_stopped(stop, Snapshot::request(config)).await?;
     let id = manifest::new_id(snapshot.time);
     info!(id, position = %snapshot.position, "uploading the snapshot");
