@@ -111,7 +111,7 @@ fn change(wanted: Object, seen: &Observation, memory: &mut Memory) -> Option<Ste
     };
     Some(Step::new(
         adopt,
-        format!("{id} has lost its owner reference"),
+        format!("{id} has this Pipeline's labels, but no owner"),
     ))
 }
 

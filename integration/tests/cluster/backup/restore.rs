@@ -244,9 +244,8 @@ async fn recover_to_time(group: &Group<'_>) -> Result<()> {
     listed(group, "backups demo --all", |it| it.flushes.len() == 2).await?;
 
     let early = "restore demo --into early --to-time 2020-01-01T00:00:00Z";
-    fails_with(group, early, "TargetNotRecoverable").await?;
-    ensure!(group.scene.view("early").await?.master.is_empty());
-    group.scene.delete_pipeline("early").await?;
+    fails_with(group, early, "is not recoverable").await?;
+    ensure!(group.scene.pipelines().get_opt("early").await?.is_none());
     plugin(group, &format!("restore demo --to-time {time}")).await?;
     let restored = contents(group, "demo-restored", "*").await?;
     ensure!(restored == before, "{restored}\ninstead of\n{before}");

@@ -71,7 +71,13 @@ fn unfinished(now: &Situation<'_>, decisions: &Decisions<'_>) -> Option<(Reason,
         return Some((Reason::PodsStuck, why));
     }
     let waiting = pods(now).find(|facts| !facts.ready)?;
-    let why = waiting.trouble.as_deref().unwrap_or("it is starting");
+    let is_server = now.servers().any(|(pod, _)| pod.facts.uid == waiting.uid);
+    let usual = if is_server && now.is_following() {
+        "its server is not in sync with the source"
+    } else {
+        "it is starting"
+    };
+    let why = waiting.trouble.as_deref().unwrap_or(usual);
     let why = format!("{} is not ready: {why}", waiting.name);
     Some((Reason::PodsStarting, why))
 }

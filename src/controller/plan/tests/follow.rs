@@ -511,3 +511,24 @@ fn a_read_only_group_is_ready_once_its_master_is_fenced() {
     let (reason, _, phase) = scene.said(ConditionType::MasterAvailable);
     assert_eq!((reason.as_str(), phase), ("ReadOnly", Phase::Ready));
 }
+
+#[test]
+fn a_standby_names_the_settings_that_applications_would_lose() {
+    let mut scene = standby();
+    let mut findings = |settings: Value| {
+        let mut status = link(HISTORY);
+        status["sourceSettings"] = settings;
+        mover_reports(&mut scene, &status);
+        pass(&mut scene);
+        scene.seen.status.standby.clone().unwrap().findings
+    };
+    let same =
+        json!({"databases": "4", "maxmemory-policy": "noeviction", "notify-keyspace-events": ""});
+    assert_eq!(findings(same), [""; 0]);
+    let other = json!({"databases": "64", "maxmemory-policy": "volatile-lru", "notify-keyspace-events": "xE"});
+    let found = findings(other);
+    assert_eq!(found.len(), 3, "{found:?}");
+    assert!(
+        found[1].contains(r#"maxmemory-policy "volatile-lru", but this group has "noeviction""#)
+    );
+}

@@ -13,3 +13,4 @@ mod bucket;
 mod layout;
 mod lifecycle;
 mod restore;
+mod session;
