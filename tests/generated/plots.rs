@@ -23,14 +23,10 @@ const PLOTS: [Plot; 4] = [
     Plot {
         file: "outage",
         title: "Write gap after killing the master",
-        numbers: [1, 3],
+        numbers: [1, 2],
         rows: &[
-            ("kill −9 of the master → next write, Duke", "Duke", BLUE),
-            (
-                "kill −9 of the master → next write, Sentinel",
-                "Redis Sentinel",
-                GREY,
-            ),
+            ("Pipeline, 0 MB, kill | 20", "Duke", BLUE),
+            ("Sentinel, 0 MB, kill | 20", "Redis Sentinel", GREY),
         ],
     },
     Plot {

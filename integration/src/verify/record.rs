@@ -29,7 +29,7 @@ const END: &str = "<!-- end -->\n";
 /// Starts a line that selects columns.
 const COLUMNS: &str = "<!-- columns: ";
 /// Cells that suites print, and the book's terms for them.
-const TERMS: [(&str, &str); 13] = [
+const TERMS: [(&str, &str); 11] = [
     ("stock", "Sentinel"),
     ("duke", "Duke"),
     ("closed", "managed"),
@@ -38,14 +38,9 @@ const TERMS: [(&str, &str); 13] = [
     ("anything", "any"),
     ("orders", "switchovers"),
     ("moves", "switchovers"),
-    ("ordered move", "switchover"),
     ("the Dukes", "Sentinel protocol"),
     ("the Service", "Service"),
     ("the Service, anew for each write", "Service, reconnecting"),
-    (
-        "the same, stock Sentinel at down-after 1 s",
-        "kill −9 of the master → next write, Sentinel",
-    ),
 ];
 
 /// The Markdown tables in what a suite prints. Those with the same head are one.

@@ -12,5 +12,6 @@ mod benchmark;
 mod bucket;
 mod layout;
 mod lifecycle;
+mod released;
 mod restore;
 mod session;
