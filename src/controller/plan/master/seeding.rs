@@ -185,7 +185,12 @@ pub(crate) fn is_half_seeded(now: &Situation<'_>) -> bool {
 /// Why a majority of Dukes that holds the master for lost makes nobody master, in their words: whoever
 /// is left may have less than a master that can come back.
 fn refusal<'s>(now: &Situation<'s>) -> Option<&'s str> {
-    let is_stuck = now.has_majority() && now.master_is_down() && !now.is_replacing_master();
+    // The Dukes have the last copy saved before they promote it.
+    let is_saving = now
+        .servers()
+        .any(|(_, it)| it.role != Role::Master && it.usage.fork_percent.is_some());
+    let is_stuck =
+        now.has_majority() && now.master_is_down() && !now.is_replacing_master() && !is_saving;
     now.remembering()
         .map(|(_, report)| report.reason.as_str())
         .find(|reason| is_stuck && !reason.is_empty())

@@ -4,8 +4,8 @@
 //! everything else. A pod whose mark matches the StatefulSet is resized, then labelled with the new revision. Any other mark
 //! leaves the pod to the rolling update. All state is in the pods, so any operator can continue.
 //!
-//! [`crate::controller::plan::config::sizing`] derives `maxmemory` from the lowest limit of the spec and all pods. It therefore falls before the first
-//! limit does, and rises after the last one.
+//! [`crate::controller::plan::config::sizing`] derives `maxmemory` from the lowest limit of the spec and all pods.
+//! It therefore falls before the first limit does, and rises after the last one.
 
 use std::cmp::Reverse;
 

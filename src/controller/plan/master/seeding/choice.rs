@@ -150,11 +150,7 @@ pub(super) fn is_time_to_ask(now: &Situation<'_>, waited: Duration) -> bool {
         PATIENCE
     };
     // Older Dukes report a master with a full disk as down. More space repairs that without a loss.
-    let needs_space = now.is_master_full();
-    // The Dukes have the last copy saved before they promote it.
-    let is_saving =
-        now.has_majority() && now.servers().any(|(_, it)| it.usage.fork_percent.is_some());
-    waited >= patience && !pods().any(is_stopping) && !needs_space && !is_saving
+    waited >= patience && !pods().any(is_stopping) && !now.is_master_full()
 }
 
 fn is_starting(pod: &DataPod) -> bool {

@@ -205,10 +205,10 @@ fn no_data_loss_is_offered_while_the_last_copy_is_being_saved() {
         let duke = scene.report(index);
         (duke.flags, duke.reason) = (vec!["o_down".into()], "a replica is saving".into());
     }
-    scene.plan();
-    scene.wait(Duration::from_hours(1));
     for (progress, expected) in [(Some(40), "FailingOver"), (None, "NeedsDecision")] {
         server(&mut scene, 1).usage.fork_percent = progress;
+        scene.plan();
+        scene.wait(Duration::from_hours(1));
         assert_eq!(scene.said(ConditionType::MasterAvailable).0, expected);
     }
 }
