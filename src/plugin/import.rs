@@ -22,17 +22,22 @@ mod chart;
 mod conversion;
 mod follow;
 mod input;
+mod known_chart;
 mod manifest;
 mod omission;
+mod ot_chart;
 mod placement;
 mod pods;
 mod redis_failover;
 mod redis_ha;
 mod redis_replication;
 mod server;
+mod server_version;
 mod source;
 mod tree;
 mod validate;
+mod valkey_chart;
+mod wrapper;
 
 /// The result of an import.
 #[derive(Debug)]
@@ -75,9 +80,11 @@ pub(super) fn read_as_standby(text: &str, name: &str) -> anyhow::Result<Import> 
 fn convert(text: &str, name: &str, extend: fn(&mut Conversion)) -> anyhow::Result<Import> {
     let mut omitted = Omissions::default();
     let objects = redis_replication::with_sentinels(input::objects(text, &mut omitted)?);
+    let (flux_sources, objects): (Vec<_>, Vec<_>) =
+        objects.into_iter().partition(wrapper::is_flux_source);
     let (mut pipelines, mut names) = (Vec::new(), BTreeSet::new());
     for object in objects {
-        for mut conversion in source::convert(object, name, &mut omitted)? {
+        for mut conversion in source::convert(object, name, &flux_sources, &mut omitted)? {
             extend(&mut conversion);
             let draft = conversion.finish(&mut omitted);
             let pipeline = validate::pipeline(draft, &mut omitted)?;
@@ -94,8 +101,7 @@ fn convert(text: &str, name: &str, extend: fn(&mut Conversion)) -> anyhow::Resul
     if pipelines.is_empty() {
         let details: Vec<String> = omitted.0.iter().map(ToString::to_string).collect();
         bail!(
-            "nothing to convert; expected a RedisReplication, a RedisFailover, or the values of the redis-ha chart or \
-             Bitnami's Redis or Valkey chart\n{}",
+            "nothing to convert; expected a RedisReplication, a RedisFailover, or the values of a supported chart\n{}",
             details.join("\n")
         );
     }

@@ -3,13 +3,7 @@
 //! The charts differ only in some names, such as `master` and `primary`. Absent values take the
 //! chart's defaults where those matter to clients or data.
 
-use serde_json::Value;
-
-use super::{
-    conversion::Conversion,
-    follow, placement, pods, server,
-    tree::{self, join},
-};
+use super::{conversion::Conversion, follow, placement, pods, server, tree::join};
 use crate::api::MASTER_NAME;
 
 mod access;
@@ -25,7 +19,7 @@ const INTERNAL: &str = "nameOverride fullnameOverride kubeVersion apiVersions gl
     rbac volumePermissions defaultInitContainers kubectl podSecurityContext.enabled containerSecurityContext.enabled \
     sentinel.image sentinel.persistence sentinel.persistentVolumeClaimRetentionPolicy getMasterTimeout getPrimaryTimeout \
     automateClusterRecovery redisShutdownWaitFailover valkeyShutdownWaitFailover replicaSyncCheck createMaster createPrimary \
-    podDisruptionBudget initialCheckTimeout staticID \
+    podDisruptionBudget initialCheckTimeout staticID dhParamsFilename \
     metrics.image metrics.service.enabled redisTargetHost valkeyTargetHost serviceMonitor.port podMonitor.port";
 
 /// Defaults of the charts, for which a Pipeline uses its own.
@@ -49,10 +43,7 @@ const UNSUPPORTED: &[(&str, &str)] = &[
         "sentinel.configuration",
         "set the failover timings in spec.duke",
     ),
-    (
-        "existingClaim",
-        "each data pod has its own PVC; restore the data into data-pipeline-<NAME>-0 first",
-    ),
+    ("existingClaim", server::EXISTING_CLAIM),
     (
         "metrics.service",
         "there is no separate Service for metrics; scrape the pods with spec.monitoring.podMonitor",
@@ -87,18 +78,6 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ),
 ];
 
-/// Whether the values have a key that is typical of these charts.
-pub(super) fn is_known(values: &Value) -> bool {
-    let keys = "architecture commonConfiguration master primary replica slave usePassword cluster.enabled sentinel.enabled \
-        auth.enabled auth.password auth.existingSecret global.redis global.valkey metrics.enabled tls.enabled";
-    let has = |key| tree::get(values, key).is_some();
-    let is_bitnami =
-        tree::first_text(values, &["image.repository"]).is_some_and(|it| it.contains("bitnami"));
-    let is_umbrella = has("redis") || has("valkey") || has("redis-ha");
-    server::may_be_server(values)
-        && (is_bitnami || (!is_umbrella && keys.split_whitespace().any(has)))
-}
-
 /// One of the two charts.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Chart {
@@ -107,25 +86,6 @@ pub(super) enum Chart {
 }
 
 impl Chart {
-    /// The chart that the values identify, if they do.
-    pub(super) fn of(values: &Value) -> Option<Self> {
-        let repository = tree::first_text(values, &["image.repository"]).unwrap_or_default();
-        let is = |product: &str, role: &str| {
-            let keys = [
-                role,
-                &format!("sentinel.{role}Set"),
-                &join("global", product),
-            ];
-            (repository.contains("bitnami") && repository.contains(product))
-                || keys.iter().any(|key| tree::get(values, key).is_some())
-        };
-        if is("valkey", "primary") {
-            Some(Self::Valkey)
-        } else {
-            is("redis", "master").then_some(Self::Redis)
-        }
-    }
-
     /// The section of the server that accepts writes.
     fn master(self) -> &'static str {
         match self {
@@ -172,7 +132,7 @@ pub(super) fn convert(mut job: Conversion, chart: Chart) -> Conversion {
         server::load_balancer(&mut job, &join(master, "service"), "type");
     }
     image(&mut job, chart);
-    configuration::convert(&mut job, master);
+    configuration::convert(&mut job, master, has_sentinels);
     workload::convert(&mut job, &sections);
     placement::share_with_dukes(&mut job);
     access::convert(&mut job, chart, has_sentinels);

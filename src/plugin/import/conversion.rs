@@ -31,7 +31,13 @@ pub(super) struct Conversion {
     origin: String,
     /// The settings that have not been handled yet.
     source: Value,
+    /// The `(from, to)` paths of values that were moved within the source, oldest first.
+    renames: Vec<(String, String)>,
     pub(super) metadata: Value,
+    /// Helm's name for the release, if it differs from the name in `metadata`.
+    pub(super) helm_name: Option<String>,
+    /// The server release series that the chart installs when the values name none.
+    pub(super) default_series: Option<&'static str>,
     spec: Value,
     pub(super) endpoints: Endpoints,
     pub(super) omitted: Omissions,
@@ -43,7 +49,10 @@ impl Conversion {
         Self {
             origin,
             source,
+            renames: Vec::new(),
             metadata,
+            helm_name: None,
+            default_series: None,
             spec: json!({}),
             endpoints: Endpoints::default(),
             omitted: Omissions::default(),
@@ -100,10 +109,18 @@ impl Conversion {
         tree::remove(&mut self.source, path).is_some_and(|it| !tree::is_empty(&it))
     }
 
-    /// Moves a value within the source.
+    /// Moves a value within the source. Reports keep using the path that the user wrote.
     pub(super) fn rename(&mut self, from: &str, to: &str) {
         if let Some(value) = tree::remove(&mut self.source, from) {
             tree::insert(&mut self.source, to, value);
+            self.renames.push((from.to_owned(), to.to_owned()));
+        }
+    }
+
+    /// Adds a chart's default to the source, unless the user set a value.
+    pub(super) fn default_to(&mut self, path: &str, value: impl Into<Value>) {
+        if self.peek(path).is_none_or(Value::is_null) {
+            tree::insert(&mut self.source, path, value.into());
         }
     }
 
@@ -130,7 +147,14 @@ impl Conversion {
     }
 
     pub(super) fn omit(&mut self, path: &str, why: impl Into<String>) {
-        self.omitted.add(tree::join(&self.origin, path), why);
+        let mut path = path.to_owned();
+        for (from, to) in self.renames.iter().rev() {
+            let rest = path.strip_prefix(to.as_str());
+            if let Some(rest) = rest.filter(|it| it.is_empty() || it.starts_with(['.', '['])) {
+                path = format!("{from}{rest}");
+            }
+        }
+        self.omitted.add(tree::join(&self.origin, &path), why);
     }
 
     /// A value of the Pipeline so far.

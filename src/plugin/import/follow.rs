@@ -21,10 +21,14 @@ pub(super) fn redis_failover(job: &Conversion) -> Endpoints {
     }
 }
 
-pub(super) fn redis_replication(job: &Conversion) -> Endpoints {
+pub(super) fn redis_replication(job: &Conversion, is_standalone: bool) -> Endpoints {
     let address = |role| format!("{}-{role}:{SERVER_PORT}", name(job));
     let has_replicas = setting(job, "spec.clusterSize", "") != "1";
-    let source = json!({ "address": address("master"), "replicaAddress": has_replicas.then(|| address("replica")) });
+    let source = if is_standalone {
+        json!({ "address": format!("{}:{SERVER_PORT}", name(job)) })
+    } else {
+        json!({ "address": address("master"), "replicaAddress": has_replicas.then(|| address("replica")) })
+    };
     Endpoints {
         source,
         ..Endpoints::default()
@@ -84,6 +88,19 @@ pub(super) fn bitnami(job: &Conversion, is_valkey: bool) -> Endpoints {
         source,
         chart_certificate: Some(format!("{name}-crt")),
         chart_password: Some((name, format!("{chart}-password"))),
+    }
+}
+
+pub(super) fn valkey(job: &Conversion) -> Endpoints {
+    let name = full_name(job, "valkey");
+    let address = |suffix, port| format!("{name}{suffix}:{}", setting(job, port, SERVER_PORT));
+    let has_replica_service = setting(job, "replica.enabled", "") == "true"
+        && setting(job, "replica.service.enabled", "") != "false";
+    let replicas = has_replica_service.then(|| address("-read", "replica.service.port"));
+    Endpoints {
+        source: json!({ "address": address("", "service.port"), "replicaAddress": replicas }),
+        chart_password: Some((format!("{name}-auth"), "default-password".to_owned())),
+        chart_certificate: None,
     }
 }
 
@@ -148,7 +165,8 @@ fn name(job: &Conversion) -> &str {
 
 /// The prefix of a release's objects, by Helm's convention.
 fn full_name(job: &Conversion, chart: &str) -> String {
-    let (release, chart) = (name(job), setting(job, "nameOverride", chart));
+    let release = job.helm_name.as_deref().unwrap_or_else(|| name(job));
+    let chart = setting(job, "nameOverride", chart);
     let default = if release.contains(&chart) {
         release.to_owned()
     } else {
@@ -179,7 +197,7 @@ mod tests {
                 json!({ "address": "tea-master:6379", "replicaAddress": "tea-replica:6379" }),
             ),
             (
-                "{ sentinel: { enabled: true }, auth: { existingSecret: pw, existingSecretPasswordKey: k } }",
+                "{ chart: bitnami/redis, sentinel: { enabled: true }, auth: { existingSecret: pw, existingSecretPasswordKey: k } }",
                 json!({
                     "sentinel": { "addresses": ["shop-redis:26379"], "secretName": "pw", "passwordKey": "k" },
                     "secretName": "pw",
@@ -187,12 +205,41 @@ mod tests {
                 }),
             ),
             (
-                "{ primary: { service: { ports: { valkey: 7000 } } }, nameOverride: shop, auth: { enabled: false } }",
+                "{ chart: bitnami/valkey, primary: { service: { ports: { valkey: 7000 } } }, nameOverride: shop, \
+                 auth: { enabled: false } }",
                 json!({ "address": "shop-primary:7000", "replicaAddress": "shop-replicas:6379" }),
             ),
             (
-                "{ architecture: standalone, fullnameOverride: db, auth: { enabled: false }, tls: { enabled: true } }",
+                "{ chart: bitnami/redis, architecture: standalone, fullnameOverride: db, \
+                 auth: { enabled: false }, tls: { enabled: true } }",
                 json!({ "address": "db-master:6379", "tls": { "secretName": "db-crt" } }),
+            ),
+            (
+                "{ kind: Redis, metadata: { name: tea }, spec: { kubernetesConfig: {} } }",
+                json!({ "address": "tea:6379" }),
+            ),
+            (
+                "{ redisReplication: { name: tea } }",
+                json!({ "address": "tea-master:6379", "replicaAddress": "tea-replica:6379" }),
+            ),
+            (
+                "{ replica: { enabled: true }, auth: { enabled: true, aclUsers: { default: { password: a } } } }",
+                json!({
+                    "address": "shop-valkey:6379",
+                    "replicaAddress": "shop-valkey-read:6379",
+                    "secretName": "shop-valkey-auth",
+                    "passwordKey": "default-password",
+                }),
+            ),
+            (
+                "{ kind: HelmRelease, metadata: { name: cache }, spec: { targetNamespace: tea, \
+                 values: { chart: valkey/valkey } } }",
+                json!({ "address": "tea-cache-valkey:6379" }),
+            ),
+            (
+                "{ kind: HelmRelease, spec: { releaseName: cache, targetNamespace: tea, \
+                 values: { chart: valkey/valkey } } }",
+                json!({ "address": "cache-valkey:6379" }),
             ),
             (
                 "{ hardAntiAffinity: true, auth: true }",
@@ -209,7 +256,7 @@ mod tests {
 
     #[test]
     fn a_generated_password_is_kept_with_a_warning() {
-        let import = read_as_standby("architecture: replication", "shop").unwrap();
+        let import = read_as_standby("chart: bitnami/redis", "shop").unwrap();
         let secret = json!({ "name": "shop-redis", "keys": ["redis-password"] });
         assert_eq!(json!(import.pipelines[0].spec)["auth"]["secret"], secret);
         let report = format!("{:?}", import.omitted);

@@ -6,6 +6,7 @@ use regex::RegexSet;
 use serde_json::{Value, json};
 
 use super::conversion::Conversion;
+use crate::api::label::{self, Component};
 
 /// Labels by which deployment tools track their objects. Such a tool could prune a Pipeline that had them.
 const TRACKING: [&str; 3] = [
@@ -13,6 +14,9 @@ const TRACKING: [&str; 3] = [
     "app.kubernetes.io/managed-by",
     "argocd.argoproj.io/instance",
 ];
+
+pub(super) const ANNOTATIONS: &str =
+    "not copied; put those that you need in spec.inheritedMetadata";
 
 /// Starts a conversion with the object's name, namespace and labels.
 pub(super) fn start(origin: String, object: Value) -> Conversion {
@@ -25,10 +29,7 @@ pub(super) fn start(origin: String, object: Value) -> Conversion {
         key.starts_with("kubectl.kubernetes.io/") || key.starts_with("meta.helm.sh/")
     };
     if annotations.is_some_and(|all| !all.keys().all(is_generated)) {
-        job.omit(
-            "metadata.annotations",
-            "not copied; put those that you need in spec.inheritedMetadata",
-        );
+        job.omit("metadata.annotations", ANNOTATIONS);
     }
     for key in ["apiVersion", "kind", "metadata", "status"] {
         job.discard(key);
@@ -37,7 +38,7 @@ pub(super) fn start(origin: String, object: Value) -> Conversion {
 }
 
 /// Both operators copy the resource's labels to its pods.
-fn labels(job: &mut Conversion) {
+pub(super) fn labels(job: &mut Conversion) {
     let mut labels: BTreeMap<String, String> = job.take("metadata.labels").unwrap_or_default();
     for key in TRACKING {
         if labels.remove(key).is_some() {
@@ -59,5 +60,8 @@ fn labels(job: &mut Conversion) {
         };
         labels.retain(|key, _| allowed.is_match(key));
     }
+    // The operator sets these on its objects, as the old operators did.
+    let own = label::all("", Component::Data);
+    labels.retain(|key, _| !own.contains_key(key));
     job.set("inheritedMetadata.labels", json!(labels));
 }

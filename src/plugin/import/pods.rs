@@ -23,6 +23,24 @@ pub(super) const UNSUPPORTED: &[(&str, &str)] = &[
         "the PodMonitor is created in the Pipeline's namespace; check that Prometheus selects it",
     ),
     (
+        "scrapeTimeout relabelings relabellings metricRelabelings podTargetLabels honorLabels sampleLimit targetLimit \
+         telemetryPath serviceMonitor.timeout serviceMonitor.annotations podMonitor.annotations",
+        "the built-in PodMonitor has no such option; if you need it, disable spec.monitoring.podMonitor and create your own",
+    ),
+    (
+        "master.annotations primary.annotations replica.annotations sentinel.annotations redis.annotations \
+         secretAnnotations authSecretAnnotations configmap.labels",
+        "to label or annotate all of the Pipeline's objects, use spec.inheritedMetadata",
+    ),
+    (
+        "podAffinityPreset",
+        "write the rule in spec.pipeline.affinity",
+    ),
+    (
+        "exporter.script",
+        "mount the script with podTemplate and name it in spec.pipeline.exporter.args",
+    ),
+    (
         "restore",
         "to start from an RDB file or a running server, set spec.bootstrap.rdb or spec.standby",
     ),

@@ -10,7 +10,7 @@ use crate::api::{MASTER_NAME, label::Component};
 const UNNEEDED: &str = "nameOverride fullnameOverride global.compatibility podManagementPolicy updateStrategy minReadySeconds \
     configmapTest rbac init splitBrainDetection podDisruptionBudget livenessProbe readinessProbe startupProbe \
     automountToken=false runAsUser=1000 fsGroup=1000 pullPolicy=IfNotPresent redis.port=6379 sentinel.port=26379 \
-    sentinel.quorum=2 sentinel.authKey resolveHostnames announceHostnames tlsReplication config.maxmemory=0 \
+    sentinel.quorum=2 sentinel.authKey sentinel.authClients resolveHostnames announceHostnames tlsReplication config.maxmemory=0 \
     config.down-after-milliseconds=10000 config.failover-timeout=180000 config.parallel-syncs=5 config.maxclients=10000 \
     exporter.image exporter.tag exporter.port=9121 exporter.portName exporter.address scrapePath=/metrics disableAPICheck \
     hostPath.chown restore.timeout restore.existingSecret=false prometheusRule.interval podSecurityPolicy source=false \
@@ -50,22 +50,6 @@ const UNSUPPORTED: &[(&str, &str)] = &[
         "set the failover timings in spec.duke",
     ),
 ];
-
-/// Whether the values have a key that identifies this chart.
-pub(super) fn is_known(values: &Value) -> bool {
-    let keys = [
-        "haproxy",
-        "hardAntiAffinity",
-        "persistentVolume",
-        "redis.config",
-        "redis.masterGroupName",
-        "sentinel.config",
-    ];
-    let has_key = keys.iter().any(|key| tree::get(values, key).is_some());
-    server::may_be_server(values)
-        && !values["auth"].is_object()
-        && (has_key || values["auth"].is_boolean())
-}
 
 pub(super) fn convert(mut job: Conversion) -> Conversion {
     job.endpoints = follow::redis_ha(&job);
@@ -164,7 +148,7 @@ fn access(job: &mut Conversion) {
         }
         job.prune("port=0");
     }
-    for path in paths.into_iter().chain(["tls"]) {
+    for path in paths.into_iter().chain(["tls", "redis.authClients"]) {
         job.discard(path);
     }
 }

@@ -1,4 +1,4 @@
-//! Converts a `RedisReplication` of OT-CONTAINER-KIT's operator, with its `RedisSentinel`.
+//! Converts the resources of OT-CONTAINER-KIT's operator: a `RedisReplication` with its `RedisSentinel`, or a single `Redis`.
 
 use serde_json::{Value, json};
 
@@ -11,11 +11,11 @@ use crate::api::{MASTER_NAME, label::Component};
 
 /// Defaults, and settings of the old workloads and images.
 const UNNEEDED: &str = "updateStrategy podManagementPolicy ignoreAnnotations minReadySeconds livenessProbe readinessProbe pdb \
-    serviceType=ClusterIP whenScaled=Retain whenDeleted=Retain redisExporter.image redisExporter.port=9121 sentinel.image \
+    serviceType=ClusterIP sentinel.persistentVolumeClaimRetentionPolicy redisExporter.image redisExporter.port=9121 sentinel.image \
     sentinel.imagePullPolicy redisPort=6379 redisReplicationName redisReplicationPassword resolveHostnames announceHostnames \
     quorum=2 parallelSyncs=1 failoverTimeout=10000 downAfterMilliseconds=5000";
 
-const ADDITIONAL: &str = "spec.redisConfig.additionalRedisConfig";
+pub(super) const ADDITIONAL: &str = "spec.redisConfig.additionalRedisConfig";
 
 const UNSUPPORTED: &[(&str, &str)] = &[
     (
@@ -29,11 +29,14 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("acl", "declare each user in spec.auth.users"),
     ("service", server::EXPOSED),
     ("initContainer", "add it to podTemplate.spec.initContainers"),
-    (
-        "persistentVolumeClaimRetentionPolicy",
-        "scaling down keeps the PVCs; delete them yourself",
-    ),
 ];
+
+/// Whether a resource is a `Redis` or a `RedisReplication`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Topology {
+    Standalone,
+    Replicated,
+}
 
 /// Embeds each `RedisSentinel` in the `RedisReplication` that it monitors, and its ConfigMap too.
 pub(super) fn with_sentinels(mut objects: Vec<Value>) -> Vec<Value> {
@@ -87,9 +90,17 @@ fn embed_config_maps(objects: &mut [Value]) {
     }
 }
 
-pub(super) fn convert(origin: String, object: Value) -> Conversion {
-    let mut job = manifest::start(origin, object);
-    job.endpoints = follow::redis_replication(&job);
+pub(super) fn convert(origin: String, object: Value, topology: Topology) -> Conversion {
+    convert_spec(manifest::start(origin, object), topology)
+}
+
+/// Converts the settings under `spec`.
+pub(super) fn convert_spec(mut job: Conversion, topology: Topology) -> Conversion {
+    job.endpoints = follow::redis_replication(&job, topology == Topology::Standalone);
+    if topology == Topology::Standalone {
+        job.set("pipeline.replicas", 1);
+        job.set("duke.replicas", 1);
+    }
     job.prune(UNNEEDED);
     section(&mut job, "spec", Component::Data);
     if job.peek("spec.sentinel").is_some() {
@@ -149,11 +160,10 @@ fn data(job: &mut Conversion) {
         "spec.storage.keepAfterDelete",
         "pipeline.storage.keepAfterDeletion",
     );
-    let on_deletion =
-        job.text("spec.kubernetesConfig.persistentVolumeClaimRetentionPolicy.whenDeleted");
-    if on_deletion.as_deref() == Some("Delete") {
-        job.set("pipeline.storage.keepAfterDeletion", false);
-    }
+    server::retention(
+        job,
+        "spec.kubernetesConfig.persistentVolumeClaimRetentionPolicy",
+    );
     // That operator enables the AOF whenever there is a volume.
     if job.result(server::CLAIM).is_some() {
         job.set("pipeline.customConfig", json!(["appendonly yes"]));

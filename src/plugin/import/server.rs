@@ -14,6 +14,10 @@ pub(super) const COMMANDS: &str = "the default user can run all data commands, i
                                    with spec.auth.users";
 pub(super) const EXPOSED: &str =
     "these Service options are not converted; see spec.services and spec.networking.external";
+pub(super) const VERSION_UNKNOWN: &str =
+    "the server version is unknown; set spec.pipeline.image to the running version or a newer one";
+pub(super) const EXISTING_CLAIM: &str =
+    "each data pod has its own PVC; restore the data into data-pipeline-<NAME>-0 first";
 pub(super) const CLAIM: &str = "pipeline.storage.persistentVolumeClaim";
 /// The Valkey version for sources that name none.
 const VALKEY_VERSION: &str = "8.1";
@@ -48,11 +52,12 @@ pub(super) fn tag(image: &str) -> Option<&str> {
 
 /// Replaces a vendor's image, which needs its start script, with the official one of the same series.
 pub(super) fn official_image(job: &mut Conversion, from: &str, is_valkey: bool, tag: Option<&str>) {
+    let tag = tag.or(job.default_series);
     let numbers = tag.and_then(|tag| tag.trim_start_matches('v').split(['-', '@']).next());
     let numbers = numbers.filter(|it| it.starts_with(|c: char| c.is_ascii_digit()));
     let series = numbers.map(|it| it.split('.').take(2).collect::<Vec<_>>().join("."));
     if series.is_none() {
-        job.omit(from, "the server version is unknown; set spec.pipeline.image to the running version or a newer one");
+        job.omit(from, VERSION_UNKNOWN);
     }
     let repository = if is_valkey {
         "valkey/valkey"
@@ -135,6 +140,17 @@ pub(super) fn chart_claim(job: &mut Conversion, sections: &[String], default_siz
         storage_class(job, &join(from, "storageClass"));
     }
     storage_class(job, "global.storageClass");
+}
+
+/// Converts a StatefulSet's `persistentVolumeClaimRetentionPolicy`.
+pub(super) fn retention(job: &mut Conversion, from: &str) {
+    if job.text(&join(from, "whenDeleted")).as_deref() == Some("Delete") {
+        job.set("pipeline.storage.keepAfterDeletion", false);
+    }
+    let path = join(from, "whenScaled");
+    if job.text(&path).as_deref() == Some("Delete") {
+        job.omit(&path, "scaling down keeps the PVCs; delete them yourself");
+    }
 }
 
 fn storage_class(job: &mut Conversion, from: &str) {

@@ -1,38 +1,25 @@
 //! Identifies an object's source, looking inside Flux, Argo CD and umbrella-chart wrappers.
 
-use anyhow::Context as _;
 use serde_json::{Value, json};
 
 use super::{
     chart::{self, Chart},
     conversion::Conversion,
-    input,
+    known_chart::{self, KnownChart, Reference},
     omission::Omissions,
-    redis_failover, redis_ha, redis_replication,
+    ot_chart, redis_failover, redis_ha,
+    redis_replication::{self, Topology},
+    server_version,
     tree::{self, first_text},
+    valkey_chart,
+    wrapper::{self, Release},
 };
-
-const ELSEWHERE: &str = "these values are not in the input; import the output of `helm get values RELEASE --all`, or inline them";
-const UNRECOGNISED: &str = "not recognised as Bitnami Redis, Bitnami Valkey or redis-ha values; import the complete values, as \
-                            printed by `helm get values RELEASE --all`";
-
-/// Chart values, with what their wrapper says about them.
-#[derive(Clone, Default)]
-struct Release {
-    /// Precedes paths in messages.
-    origin: String,
-    /// The chart's name, if known.
-    chart: String,
-    /// Whether the chart is known to come from Bitnami.
-    is_bitnami: bool,
-    metadata: Value,
-    values: Value,
-}
 
 /// Converts every Redis deployment that the object describes.
 pub(super) fn convert(
     object: Value,
     name: &str,
+    flux_sources: &[Value],
     omitted: &mut Omissions,
 ) -> anyhow::Result<Vec<Conversion>> {
     let kind = first_text(&object, &["kind"]).unwrap_or_default();
@@ -42,216 +29,131 @@ pub(super) fn convert(
     );
     let releases = match kind {
         "RedisFailover" => return Ok(vec![redis_failover::convert(origin, object)]),
-        "RedisReplication" => return Ok(vec![redis_replication::convert(origin, object)]),
-        "HelmRelease" => vec![flux(origin, &object, omitted)],
-        "Application" => argo(&origin, &object, omitted)?,
+        "RedisReplication" => {
+            return Ok(vec![redis_replication::convert(
+                origin,
+                object,
+                Topology::Replicated,
+            )]);
+        }
+        // Other operators have a kind of this name too.
+        "Redis" if object["spec"]["kubernetesConfig"].is_object() => {
+            return Ok(vec![redis_replication::convert(
+                origin,
+                object,
+                Topology::Standalone,
+            )]);
+        }
+        "HelmRelease" => vec![wrapper::flux(origin, &object, flux_sources, omitted)],
+        "Application" => wrapper::argo(&origin, &object, omitted)?,
         "" => vec![Release {
             metadata: json!({ "name": name }),
             values: object,
             ..Release::default()
         }],
         _ => {
-            omitted.add(
-                kind,
-                "this kind is not converted; apply it separately if you still need it",
-            );
+            omitted.add(kind, unsupported_kind(kind));
             Vec::new()
         }
     };
-    let mut conversions = Vec::new();
-    for release in releases {
-        let found = release.convert();
-        if found.is_empty() {
-            omitted.add(tree::join(&release.origin, "values"), UNRECOGNISED);
-        }
-        conversions.extend(found);
-    }
-    Ok(conversions)
+    let conversions = releases.iter().flat_map(|it| convert_release(it, omitted));
+    Ok(conversions.collect())
 }
 
-impl Release {
-    fn convert(&self) -> Vec<Conversion> {
-        let mut found = Vec::new();
-        self.convert_subcharts(&self.origin, &self.values, &mut found);
-        if found.is_empty() {
-            found.extend(self.convert_itself());
+fn unsupported_kind(kind: &str) -> &'static str {
+    match kind {
+        "RedisSentinel" => "import it in one file with the RedisReplication that it monitors",
+        "RedisCluster" | "ValkeyCluster" => {
+            "a Pipeline is one replication group and cannot replace a sharded cluster"
         }
-        found
-    }
-
-    fn convert_itself(&self) -> Option<Conversion> {
-        let start = || {
-            Conversion::new(
-                self.origin.clone(),
-                self.values.clone(),
-                self.metadata.clone(),
-            )
-        };
-        let named = match self.chart.as_str() {
-            "redis-ha" => return Some(redis_ha::convert(start())),
-            "redis" => Some(Chart::Redis),
-            "valkey" => Some(Chart::Valkey),
-            "" => None,
-            _ => return None,
-        };
-        let is_certain = self.is_bitnami && named.is_some();
-        if !is_certain && redis_ha::is_known(&self.values) {
-            return Some(redis_ha::convert(start()));
+        "Redis" | "Valkey" => {
+            "this operator's resources are not supported; write the Pipeline yourself and copy the data with spec.standby"
         }
-        if !is_certain && !chart::is_known(&self.values) {
-            return None;
-        }
-        let (mut conversion, evident) = (start(), Chart::of(&self.values));
-        let chart = evident.or(named).unwrap_or(Chart::Redis);
-        if !is_certain && evident.is_none() {
-            let why = format!(
-                "assumed to be Bitnami's {chart:?} chart; set this value to bitnami/redis or bitnami/valkey to confirm"
-            );
-            conversion.omit("image.repository", why);
-        }
-        Some(chart::convert(conversion, chart))
-    }
-
-    fn convert_subcharts(&self, origin: &str, values: &Value, found: &mut Vec<Conversion>) {
-        for (key, inner) in values.as_object().into_iter().flatten() {
-            if !inner.is_object() || key == "global" || inner["enabled"] == false {
-                continue;
-            }
-            let origin = tree::join(origin, key);
-            if !["redis", "redis-ha", "valkey"].contains(&key.as_str()) {
-                self.convert_subcharts(&origin, inner, found);
-                continue;
-            }
-            let mut values = inner.clone();
-            tree::remove(&mut values, "enabled");
-            for shared in [
-                "defaultStorageClass",
-                "imagePullSecrets",
-                "imageRegistry",
-                "storageClass",
-            ] {
-                if let Some(value) = self.values["global"].get(shared) {
-                    let path = tree::join("global", shared);
-                    tree::remove(&mut values, &path);
-                    tree::insert(&mut values, &path, value.clone());
-                }
-            }
-            let subchart = Self {
-                origin,
-                chart: key.clone(),
-                is_bitnami: false,
-                metadata: self.metadata.clone(),
-                values,
-            };
-            found.extend(subchart.convert_itself());
-        }
+        _ => "this kind is not converted; apply it separately if you still need it",
     }
 }
 
-fn flux(origin: String, object: &Value, omitted: &mut Omissions) -> Release {
-    let spec = &object["spec"];
-    report(
-        &origin,
-        object,
-        &["spec.valuesFrom", "spec.chart.spec.valuesFiles"],
-        omitted,
+/// Converts the release's subcharts, or else the release itself.
+fn convert_release(release: &Release, omitted: &mut Omissions) -> Vec<Conversion> {
+    let mut subcharts = Vec::new();
+    if !release.values[known_chart::KEY].is_string() {
+        find_subcharts(release, &release.origin, &release.values, &mut subcharts);
+    }
+    let (mut found, mut refused) = (Vec::new(), Vec::new());
+    for subchart in subcharts {
+        match convert_values(&subchart) {
+            Ok(conversion) => found.push(conversion),
+            Err(why) => refused.push((subchart.origin, why)),
+        }
+    }
+    if found.is_empty() {
+        match convert_values(release) {
+            Ok(conversion) => return vec![conversion],
+            Err(why) if refused.is_empty() => {
+                refused.push((tree::join(&release.origin, "values"), why));
+            }
+            Err(_) => {}
+        }
+    }
+    for (origin, why) in refused {
+        omitted.add(origin, why);
+    }
+    found
+}
+
+fn convert_values(release: &Release) -> Result<Conversion, String> {
+    let known = known_chart::identify(&release.values, &release.chart)?;
+    let mut job = Conversion::new(
+        release.origin.clone(),
+        release.values.clone(),
+        release.metadata.clone(),
     );
-    if !tree::is_empty(&spec["postRenderers"]) {
-        omitted.add(
-            tree::join(&origin, "spec.postRenderers"),
-            "patches are not converted; use podTemplate",
-        );
-    }
-    // A `chartRef` has a name of the user's choice, which can only rule a chart out.
-    let other = first_text(spec, &["chartRef.name"])
-        .filter(|it| !it.contains("redis") && !it.contains("valkey"));
-    Release {
-        origin,
-        chart: chart_name(first_text(spec, &["chart.spec.chart", "chart.name"]).or(other)),
-        is_bitnami: spec["chart"].to_string().contains("bitnami"),
-        metadata: json!({
-            "name": first_text(object, &["spec.releaseName", "metadata.name"]),
-            "namespace": first_text(object, &["spec.targetNamespace", "metadata.namespace"]),
-        }),
-        values: spec["values"].clone(),
-    }
+    job.discard(known_chart::KEY);
+    job.helm_name.clone_from(&release.helm_name);
+    job.default_series = server_version::series(known, &release.chart.version);
+    Ok(match known {
+        KnownChart::BitnamiRedis => chart::convert(job, Chart::Redis),
+        KnownChart::BitnamiValkey => chart::convert(job, Chart::Valkey),
+        KnownChart::RedisHa => redis_ha::convert(job),
+        KnownChart::Valkey => valkey_chart::convert(job),
+        KnownChart::OtRedis => ot_chart::convert(job, Topology::Standalone),
+        KnownChart::OtReplication => ot_chart::convert(job, Topology::Replicated),
+    })
 }
 
-fn argo(origin: &str, object: &Value, omitted: &mut Omissions) -> anyhow::Result<Vec<Release>> {
-    let spec = &object["spec"];
-    let sources = spec["sources"]
-        .as_array()
-        .map_or_else(|| std::slice::from_ref(&spec["source"]), Vec::as_slice);
-    let mut releases = Vec::new();
-    // A source with `ref` only supplies value files to the others.
-    for source in sources.iter().filter(|it| it["ref"].is_null()) {
-        report(
-            origin,
-            source,
-            &["helm.valueFiles", "helm.fileParameters", "path"],
-            omitted,
-        );
-        let helm = &source["helm"];
-        let mut values = helm["valuesObject"].clone();
-        if let Some(text) = helm["values"].as_str().filter(|_| values.is_null()) {
-            let objects =
-                input::objects(text, omitted).with_context(|| format!("{origin}.helm.values"))?;
-            values = objects.into_iter().next().unwrap_or_default();
+fn find_subcharts(parent: &Release, origin: &str, values: &Value, found: &mut Vec<Release>) {
+    for (key, inner) in values.as_object().into_iter().flatten() {
+        if !inner.is_object() || key == "global" || inner["enabled"] == false {
+            continue;
         }
-        for parameter in helm["parameters"].as_array().into_iter().flatten() {
-            let (name, text) = (
-                tree::text(&parameter["name"]),
-                tree::text(&parameter["value"]),
-            );
-            if name.contains(['[', '\\']) || name.split('.').count() > input::DEPTH_MAX {
-                omitted.add(
-                    tree::join(origin, &name),
-                    "this parameter syntax is not supported; move it to valuesObject",
-                );
-                continue;
+        let origin = tree::join(origin, key);
+        if !known_chart::is_name(key) {
+            find_subcharts(parent, &origin, inner, found);
+            continue;
+        }
+        let mut values = inner.clone();
+        tree::remove(&mut values, "enabled");
+        for shared in [
+            "defaultStorageClass",
+            "imagePullSecrets",
+            "imageRegistry",
+            "storageClass",
+        ] {
+            if let Some(value) = parent.values["global"].get(shared) {
+                let path = tree::join("global", shared);
+                tree::remove(&mut values, &path);
+                tree::insert(&mut values, &path, value.clone());
             }
-            let typed = text.parse::<Value>().ok();
-            let typed = typed
-                .filter(|it| (it.is_boolean() || it.is_i64()) && parameter["forceString"] != true);
-            tree::insert(&mut values, &name, typed.unwrap_or(Value::String(text)));
         }
-        releases.push(Release {
-            origin: origin.to_owned(),
-            chart: chart_name(first_text(source, &["chart"])),
-            is_bitnami: ["repoURL", "chart"].iter().any(|key| source[key].to_string().contains("bitnami")),
-            metadata: json!({
-                "name": first_text(helm, &["releaseName"]).or_else(|| first_text(object, &["metadata.name"])),
-                "namespace": first_text(spec, &["destination.namespace"]),
-            }),
+        found.push(Release {
+            origin,
+            chart: Reference {
+                name: key.clone(),
+                ..Reference::default()
+            },
+            helm_name: parent.helm_name.clone(),
+            metadata: parent.metadata.clone(),
             values,
         });
-    }
-    Ok(releases)
-}
-
-fn chart_name(path: Option<&str>) -> String {
-    path.and_then(|it| it.rsplit('/').next())
-        .unwrap_or_default()
-        .to_owned()
-}
-
-/// Reports references to values outside the input, by name.
-fn report(origin: &str, object: &Value, paths: &[&str], omitted: &mut Omissions) {
-    for path in paths {
-        let Some(value) = tree::get(object, path) else {
-            continue;
-        };
-        for item in value
-            .as_array()
-            .map_or_else(|| std::slice::from_ref(value), Vec::as_slice)
-        {
-            if !tree::is_empty(item) {
-                let name = item.as_str().or_else(|| item["name"].as_str());
-                omitted.add(
-                    format!("{origin}.{path}[{}]", name.unwrap_or_default()),
-                    ELSEWHERE,
-                );
-            }
-        }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 
+mod charts;
 mod sources;
 
 /// What is printed, and what is told beside it.
@@ -195,11 +196,6 @@ fn what_a_chart_leaves_open_costs_no_data_and_is_told() {
             "image: { repository: bitnami/redis }",
             "auth: {}",
             "auth.password: a new password is generated",
-        ),
-        (
-            "replica: { replicaCount: 3 }",
-            "kind: Pipeline",
-            "image.repository: assumed to be Bitnami's Redis chart",
         ),
     ] {
         let shown = shown(values);

@@ -8,10 +8,15 @@ use crate::plugin::import::{conversion::Conversion, omission::Omissions, server,
 const COMMON: &str = "appendonly yes\nsave \"\"";
 
 /// Converts the configuration files and server flags.
-pub(super) fn convert(job: &mut Conversion, master: &str) {
+pub(super) fn convert(job: &mut Conversion, master: &str, has_sentinels: bool) {
     // An empty value replaces the default too.
     let is_set = job.peek("commonConfiguration").is_some();
-    let common = is_set.then(|| server::directives(job, "commonConfiguration").join("\n"));
+    let mut common = is_set.then(|| server::directives(job, "commonConfiguration").join("\n"));
+    // With Sentinel, the charts include the common file after the replicas' file, but still before the flags.
+    if has_sentinels {
+        let first = server::directives(job, "replica.configuration").join("\n");
+        common = Some(format!("{first}\n{}", common.as_deref().unwrap_or(COMMON)));
+    }
     let [of_master, of_replicas] = [master, "replica"].map(|section| {
         let mut text = server::directives(job, &tree::join(section, "configuration")).join("\n");
         let flags: Vec<Value> = job

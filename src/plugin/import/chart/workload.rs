@@ -49,6 +49,9 @@ pub(super) fn convert(job: &mut Conversion, sections: &[&str]) {
     for from in sections {
         section(job, from);
     }
+    if let [_, replica] = sections {
+        report_extra_node(job, replica);
+    }
     if pods::chart_exporter(job, "metrics") {
         resources(job, "metrics", "pipeline.exporter");
         pod_metadata(job, "metrics");
@@ -60,6 +63,24 @@ pub(super) fn convert(job: &mut Conversion, sections: &[&str]) {
             &[("containerSecurityContext", "securityContext")],
         );
         pods::alerts(job, "metrics.prometheusRule");
+    }
+}
+
+/// The charts' anti-affinity applies within each section, so their master can share a node with a replica.
+fn report_extra_node(job: &mut Conversion, replica: &str) {
+    if job
+        .result("pipeline.hardAntiAffinity")
+        .is_some_and(|it| it == true)
+    {
+        let count = job
+            .result("pipeline.replicas")
+            .map(tree::text)
+            .unwrap_or_default();
+        let why = format!(
+            "the master can no longer share a node with a replica, so the Pipeline needs {count} nodes; if you have fewer, \
+             lower spec.pipeline.replicas or remove spec.pipeline.hardAntiAffinity"
+        );
+        job.omit(&join(replica, "podAntiAffinityPreset"), why);
     }
 }
 
@@ -113,10 +134,8 @@ fn section(job: &mut Conversion, from: &str) {
     affinity_presets(job, from);
     placement::convert(job, from, kind);
     let retention = join(from, "persistentVolumeClaimRetentionPolicy");
-    if job.is_enabled(&retention, false)
-        && job.text(&join(&retention, "whenDeleted")).as_deref() == Some("Delete")
-    {
-        job.set("pipeline.storage.keepAfterDeletion", false);
+    if job.is_enabled(&retention, false) {
+        server::retention(job, &retention);
     }
 }
 

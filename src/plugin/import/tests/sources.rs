@@ -13,7 +13,7 @@ const FAILOVER: &str = "kind: RedisFailover\nmetadata: {name: shop}\n";
 /// Checks that the first Pipeline has the fields of `expected`, where `null` means absent, and that
 /// the report consists of one line for each of `reported`.
 #[track_caller]
-fn check(text: &str, expected: &str, reported: &[&str]) {
+pub(super) fn check(text: &str, expected: &str, reported: &[&str]) {
     fn contains(actual: &Value, expected: &Value) -> bool {
         match expected.as_object() {
             Some(fields) => fields.iter().all(|(key, it)| contains(&actual[key], it)),
@@ -297,7 +297,8 @@ fn no_message_quotes_a_password() {
         "master: {extraFlags: [--requirepass canary, --masterauth=canary]}",
         "master: {extraEnvVars: [{name: REDIS_PASSWORD, value: canary}]}",
     ] {
-        assert!(!shown(text).contains("canary"), "{text}");
+        let text = format!("chart: bitnami/redis\n{text}");
+        assert!(!shown(&text).contains("canary"), "{text}");
     }
 }
 
@@ -411,7 +412,7 @@ fn only_an_exporter_older_than_the_default_is_replaced() {
 #[test]
 fn a_redis_ha_affinity_string_can_name_its_own_release() {
     let values = "image: {repository: redis, tag: 7.2.4}
-auth: false
+chart: dandydev/redis-ha
 affinity: |
   podAntiAffinity:
     requiredDuringSchedulingIgnoredDuringExecution:

@@ -1,0 +1,200 @@
+//! Identifies the chart that a set of values belongs to. Many charts share keys such as `auth.enabled`,
+//! so values that do not identify exactly one supported chart are refused.
+
+use serde_json::Value;
+
+use super::{server, tree};
+
+/// The key with which a user names the chart inside its values.
+pub(super) const KEY: &str = "chart";
+
+/// A chart whose values can be converted.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum KnownChart {
+    BitnamiRedis,
+    BitnamiValkey,
+    RedisHa,
+    Valkey,
+    OtRedis,
+    OtReplication,
+}
+
+/// What a wrapper, such as a `HelmRelease`, declares about a chart. Unknown parts are empty.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reference {
+    pub(super) name: String,
+    /// The name and URL of the chart's repository.
+    pub(super) repository: String,
+    /// A version or a range.
+    pub(super) version: String,
+}
+
+/// How to recognise one chart. All lists are space-separated.
+///
+/// A *marker* is a set of paths joined by `+`, which must all be present. In place of a path, `NAME`
+/// requires that a wrapper names the chart, and `@NAME` that the image is Bitnami's of that name.
+struct Signature {
+    chart: KnownChart,
+    /// As in `helm install`.
+    title: &'static str,
+    /// Parts of the repository's usual names and URLs.
+    publishers: &'static str,
+    /// Markers that other charts are not known to have.
+    markers: &'static str,
+    /// Markers that other charts share. They count only if every top-level key is in `keys`.
+    weak_markers: &'static str,
+    keys: &'static str,
+}
+
+const OT_PUBLISHERS: &str = "ot-container-kit ot-helm opstree";
+
+const SIGNATURES: [Signature; 6] = [
+    Signature {
+        chart: KnownChart::BitnamiRedis,
+        title: "bitnami/redis",
+        publishers: "bitnami",
+        markers: "@redis global.redis sentinel.masterSet master+architecture master+replica master+sentinel \
+            master+commonConfiguration master+usePassword master+cluster.enabled cluster.slaveCount \
+            NAME+master NAME+replica.replicaCount NAME+commonConfiguration NAME+usePassword",
+        weak_markers: "master+auth master.disableCommands",
+        keys: "auth commonAnnotations commonLabels fullnameOverride global image master metrics nameOverride \
+            networkPolicy pdb rbac serviceAccount sysctl tls volumePermissions",
+    },
+    Signature {
+        chart: KnownChart::BitnamiValkey,
+        title: "bitnami/valkey",
+        publishers: "bitnami",
+        markers: "@valkey global.valkey sentinel.primarySet primary+replica.replicaCount primary+sentinel \
+            primary+commonConfiguration primary.disableCommands \
+            NAME+primary NAME+replica.replicaCount NAME+commonConfiguration",
+        weak_markers: "",
+        keys: "",
+    },
+    Signature {
+        chart: KnownChart::RedisHa,
+        title: "dandydev/redis-ha",
+        publishers: "dandydev",
+        markers: "NAME redis.masterGroupName haproxy+redis.config hardAntiAffinity+redis.config \
+            hardAntiAffinity+sentinel persistentVolume+redis.config redis.config+sentinel.config",
+        weak_markers: "haproxy hardAntiAffinity redis.config sentinel.config authKey redisPassword \
+            auth+existingSecret+replicas auth+persistentVolume",
+        keys: "additionalAffinities affinity auth authKey containerSecurityContext emptyDir existingSecret exporter \
+            extraContainers extraInitContainers extraLabels extraVolumes fullnameOverride global haproxy hardAntiAffinity \
+            hostPath image imagePullSecrets init labels nameOverride networkPolicy nodeSelector persistentVolume \
+            podAnnotations podDisruptionBudget podManagementPolicy priorityClassName prometheusRule rbac redis redisPassword \
+            replicas restore securityContext sentinel serviceAccount serviceLabels splitBrainDetection sysctlImage tls \
+            tolerations topologySpreadConstraints",
+    },
+    Signature {
+        chart: KnownChart::Valkey,
+        title: "valkey/valkey",
+        publishers: "valkey.io valkey-io valkey-helm",
+        markers: "auth.aclUsers auth.aclConfig auth.usersExistingSecret valkeyLogLevel dataStorage+valkeyConfig \
+            replica.enabled+valkeyConfig NAME+dataStorage NAME+replica.enabled",
+        weak_markers: "valkeyConfig dataStorage.requestedSize replica.enabled+replica.persistence.size",
+        keys: "affinity auth clusterDomain commonLabels dataStorage deploymentStrategy env extraContainers \
+            extraInitContainers extraValkeyConfigs extraValkeySecrets extraVolumeMounts extraVolumes fullnameOverride global \
+            image imagePullSecrets initResources livenessProbe metrics nameOverride networkPolicy nodeSelector podAnnotations \
+            podDisruptionBudget podLabels podSecurityContext priorityClassName readinessProbe replica resources \
+            securityContext service serviceAccount startupProbe tls tolerations topologySpreadConstraints valkeyConfig",
+    },
+    Signature {
+        chart: KnownChart::OtRedis,
+        title: "ot-helm/redis",
+        publishers: OT_PUBLISHERS,
+        markers: "redisStandalone NAME+storageSpec",
+        weak_markers: "",
+        keys: "",
+    },
+    Signature {
+        chart: KnownChart::OtReplication,
+        title: "ot-helm/redis-replication",
+        publishers: OT_PUBLISHERS,
+        markers: "redisReplication NAME+storageSpec",
+        weak_markers: "",
+        keys: "",
+    },
+];
+
+/// Whether a supported chart has this name.
+pub(super) fn is_name(name: &str) -> bool {
+    SIGNATURES.iter().any(|it| it.name() == name)
+}
+
+/// The chart of these values, or the reason for refusing them.
+pub(super) fn identify(values: &Value, reference: &Reference) -> Result<KnownChart, String> {
+    let all = || titles(&SIGNATURES.each_ref());
+    if let Some(title) = values[KEY].as_str() {
+        let named = SIGNATURES.iter().find(|it| it.title == title.trim());
+        return named.map(|it| it.chart).ok_or_else(|| {
+            format!(
+                "`{KEY}` does not name a supported chart; these are {}",
+                all()
+            )
+        });
+    }
+    let name = &reference.name;
+    let mut candidates: Vec<&Signature> = SIGNATURES.iter().collect();
+    candidates.retain(|it| name.is_empty() || it.name() == name);
+    if candidates.is_empty() {
+        return Err(format!(
+            "the chart {name} is not supported; the supported charts are {}",
+            all()
+        ));
+    }
+    let is_published = |it: &&&Signature| !name.is_empty() && it.is_in(&reference.repository);
+    if let Some(published) = candidates.iter().find(is_published) {
+        return Ok(published.chart);
+    }
+    candidates.retain(|it| it.fits(values, reference));
+    match candidates.as_slice() {
+        [only] => Ok(only.chart),
+        [] => Err(format!(
+            "not recognised as the values of a supported chart. If they are for one of {}, add a line such as \
+             `{KEY}: bitnami/redis` to them, or import the output of `helm get values RELEASE --all`. For Flux, also \
+             import the source that the HelmRelease refers to. For any other chart, write the Pipeline yourself",
+            all()
+        )),
+        [first, ..] => Err(format!(
+            "these values have keys of several charts: {}. Add a line such as `{KEY}: {}` to them",
+            titles(&candidates),
+            first.title
+        )),
+    }
+}
+
+fn titles(signatures: &[&Signature]) -> String {
+    let titles: Vec<&str> = signatures.iter().map(|it| it.title).collect();
+    titles.join(", ")
+}
+
+impl Signature {
+    fn name(&self) -> &'static str {
+        self.title.rsplit('/').next().unwrap_or_default()
+    }
+
+    fn is_in(&self, repository: &str) -> bool {
+        let repository = repository.to_lowercase();
+        let mut publishers = self.publishers.split_whitespace();
+        publishers.any(|it| repository.contains(it))
+    }
+
+    fn fits(&self, values: &Value, reference: &Reference) -> bool {
+        let image = tree::first_text(values, &["image.repository"]).unwrap_or_default();
+        let has = |term: &str| match term.strip_prefix('@') {
+            Some(name) => image.contains("bitnami") && image.rsplit('/').next() == Some(name),
+            None if term == "NAME" => !reference.name.is_empty(),
+            None => tree::get(values, term).is_some(),
+        };
+        let has_any = |markers: &str| {
+            let mut markers = markers.split_whitespace();
+            markers.any(|marker| marker.split('+').all(has))
+        };
+        let is_own = |key: &String| self.keys.split_whitespace().any(|it| it == key);
+        // A repository that was not recognised may publish a similar chart.
+        let is_plausible = reference.repository.is_empty()
+            && values.as_object().is_some_and(|it| it.keys().all(is_own));
+        server::may_be_server(values)
+            && (has_any(self.markers) || (is_plausible && has_any(self.weak_markers)))
+    }
+}

@@ -1,0 +1,128 @@
+//! Converts the values of OT-CONTAINER-KIT's `redis` and `redis-replication` charts.
+//!
+//! Each chart renders one resource of that project's operator, so the values are rearranged into that
+//! resource's `spec` and converted like it.
+
+use serde_json::Value;
+
+use super::{
+    conversion::Conversion,
+    manifest,
+    redis_replication::{self, ADDITIONAL, Topology},
+    server,
+    tree::join,
+};
+
+/// Defaults, and settings of the old workloads and images.
+const UNNEEDED: &str = "recreateStatefulSetOnUpdateInvalid maxMemoryPercentOfLimit=0 imagePullPolicy=IfNotPresent \
+    redisExporter.tag sentinel.tag runAsUser=1000 fsGroup=1000 scrapeTimeout=10s";
+
+/// Top-level values that the charts copy into `spec` under the same name.
+const COPIED: &str = "TLS acl affinity env initContainer nodeSelector pdb podManagementPolicy podSecurityContext \
+    priorityClassName redisExporter securityContext sentinel serviceAccountName sidecars tolerations topologySpreadConstraints";
+
+const IMAGE: &str = "opstree/redis";
+const SERVER: &str = "spec.kubernetesConfig";
+
+pub(super) fn convert(mut job: Conversion, topology: Topology) -> Conversion {
+    let section = match topology {
+        Topology::Standalone => "redisStandalone",
+        Topology::Replicated => "redisReplication",
+    };
+    if let Some(name) = job.text(&join(section, "name")) {
+        job.metadata["name"] = name.into();
+    }
+    job.rename("labels", "metadata.labels");
+    manifest::labels(&mut job);
+    if job.discard("annotations") {
+        job.omit("annotations", manifest::ANNOTATIONS);
+    }
+    job.prune(UNNEEDED);
+    image(&mut job, section);
+    secret(&mut job, &join(section, "redisSecret"));
+    if topology == Topology::Replicated {
+        job.default_to(&join(section, "clusterSize"), 3);
+    }
+    if job.is_enabled("sentinel", false) {
+        secret(&mut job, "sentinel.redisSecret");
+    }
+    if job
+        .peek("TLS.secret.secretName")
+        .is_none_or(|name| name == "")
+    {
+        job.discard("TLS");
+    }
+    storage(&mut job);
+    extra_objects(&mut job);
+    rearrange(&mut job, section);
+    redis_replication::convert_spec(job, topology)
+}
+
+fn image(job: &mut Conversion, section: &str) {
+    let path = join(section, "image");
+    let name = match (job.text(&path), job.text(&join(section, "tag"))) {
+        (name, Some(tag)) => format!("{}:{tag}", name.as_deref().unwrap_or(IMAGE)),
+        // With the chart's tag, another name is a mirror of the chart's image.
+        (_, None) => IMAGE.to_owned(),
+    };
+    job.replace(&path, name.into());
+}
+
+fn secret(job: &mut Conversion, path: &str) {
+    let parts = ["secretName", "secretKey"].map(|key| job.text(&join(path, key)));
+    match parts {
+        [Some(name), Some(key)] => {
+            job.replace(&join(path, "name"), name.into());
+            job.replace(&join(path, "key"), key.into());
+        }
+        [None, None] => {}
+        _ => job.omit(
+            path,
+            "the chart needs both secretName and secretKey, so it set no password; to require one, set spec.auth",
+        ),
+    }
+}
+
+/// The charts create a PVC unless the values delete the default with `null`.
+fn storage(job: &mut Conversion) {
+    let template = "storageSpec.volumeClaimTemplate";
+    if !["storageSpec", template]
+        .iter()
+        .any(|path| job.peek(path).is_some_and(Value::is_null))
+    {
+        job.default_to(&join(template, "spec.resources.requests.storage"), "1Gi");
+    }
+}
+
+/// Converts the objects that the charts render in addition to the resource.
+fn extra_objects(job: &mut Conversion) {
+    if job.is_enabled("externalConfig", false) {
+        let lines = server::directives(job, "externalConfig.data");
+        job.replace(ADDITIONAL, lines.into());
+    }
+    if job.is_enabled("externalService", false) {
+        job.discard("externalService");
+        job.omit("externalService", server::EXPOSED);
+    }
+    if job.is_enabled("serviceMonitor", false) {
+        job.set("monitoring.podMonitor.enabled", true);
+        job.copy_keys("serviceMonitor", "monitoring.podMonitor", "interval");
+        job.copy("serviceMonitor.extraLabels", "monitoring.podMonitor.labels");
+    }
+}
+
+fn rearrange(job: &mut Conversion, section: &str) {
+    for key in COPIED.split_whitespace() {
+        job.rename(key, &join("spec", key));
+    }
+    job.rename("storageSpec", "spec.storage");
+    job.rename(section, SERVER);
+    for (key, to) in [
+        ("clusterSize", "spec"),
+        ("dynamicConfig", "spec.redisConfig"),
+        ("maxMemoryPercentOfLimit", "spec.redisConfig"),
+        ("serviceType", "spec.kubernetesConfig.service"),
+    ] {
+        job.rename(&join(SERVER, key), &join(to, key));
+    }
+}

@@ -1,0 +1,116 @@
+//! Converts the ACL users of the Valkey project's chart. No password reaches the output or a report.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::{
+    api::rights,
+    plugin::import::{
+        conversion::Conversion,
+        server,
+        tree::{self, join},
+    },
+};
+
+const USERS: &str = "auth.aclUsers";
+const CHART_SECRET: &str = "the Pipeline reads this from the chart's Secret, which uninstalling deletes; copy it and refer to the copy";
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+struct User {
+    permissions: String,
+    password: Value,
+    password_key: Option<String>,
+}
+
+/// Returns whether clients need a password.
+pub(super) fn convert(job: &mut Conversion) -> bool {
+    if !job.is_enabled("auth", false) {
+        return false;
+    }
+    job.set("auth", json!({}));
+    if !server::directives(job, "auth.aclConfig").is_empty() {
+        job.omit("auth.aclConfig", "declare each user in spec.auth.users");
+    }
+    let existing = job.text("auth.usersExistingSecret");
+    let users: BTreeMap<String, User> = job.take(USERS).unwrap_or_default();
+    if existing.is_none() || !users.contains_key("default") {
+        job.omit(&join(USERS, "default.password"), server::PASSWORD);
+    }
+    for (name, user) in &users {
+        let path = join(USERS, name);
+        let key = user
+            .password_key
+            .as_deref()
+            .filter(|it| !it.is_empty())
+            .unwrap_or(name);
+        if existing.is_some() && !tree::is_empty(&user.password) {
+            let why = format!(
+                "there is no fallback password; check that auth.usersExistingSecret has the key {key}"
+            );
+            job.omit(&join(&path, "password"), why);
+        }
+        let secret = existing
+            .as_ref()
+            .map(|it| json!({ "name": it, "keys": [key] }));
+        if name == "default" {
+            job.set("auth.secret", secret);
+            if !is_unrestricted(&user.permissions) {
+                job.omit(&join(&path, "permissions"), server::COMMANDS);
+            }
+            continue;
+        }
+        let Some(permissions) = permissions(job, &path, &user.permissions) else {
+            continue;
+        };
+        let secret = secret.unwrap_or_else(|| {
+            job.omit(&join(&path, "password"), CHART_SECRET);
+            let chart_secret = job
+                .endpoints
+                .chart_password
+                .as_ref()
+                .map(|(secret, _)| secret);
+            json!({ "name": chart_secret, "keys": [format!("{name}-password")] })
+        });
+        let user = json!({ "name": name, "passwordSecret": secret, "permissions": permissions });
+        job.set("auth.users", json!([user]));
+    }
+    true
+}
+
+/// Whether the rules grant all commands on all keys.
+fn is_unrestricted(rules: &str) -> bool {
+    let has = |grants: [&str; 2]| rules.split_whitespace().any(|it| grants.contains(&it));
+    let denies = rules
+        .split_whitespace()
+        .any(|it| it.starts_with('-') || it == "off");
+    has(["~*", "allkeys"]) && has(["+@all", "allcommands"]) && !denies
+}
+
+/// The rules that a Pipeline's user can have, or `None` if the user is left out.
+fn permissions(job: &mut Conversion, user: &str, rules: &str) -> Option<String> {
+    let is_allowed = |rule: &&str| {
+        rights::is_rule(rule) && rule.strip_prefix('+').and_then(rights::denied).is_none()
+    };
+    let rules = rules.split_whitespace().filter(|rule| *rule != "on");
+    let (kept, dropped): (Vec<&str>, Vec<&str>) = rules.partition(is_allowed);
+    let path = join(user, "permissions");
+    // The rules inside a selector must not become rules of the whole user.
+    if kept.is_empty()
+        || dropped
+            .iter()
+            .any(|rule| *rule == "off" || rule.contains('('))
+    {
+        job.omit(&path, "this user is disabled, has selectors or has no usable rule; declare it in spec.auth.users if you need it");
+        return None;
+    }
+    if !dropped.is_empty() {
+        job.omit(
+            &path,
+            "passwords, replication and administrative commands were removed from these rules",
+        );
+    }
+    Some(kept.join(" "))
+}
