@@ -1,20 +1,26 @@
 # shellcheck shell=bash
-# Stands in for `docker build` and `docker push` on a machine without a container engine.
+# Stands in for `docker build`, `docker push` and `kind load docker-image` on a machine without a container engine.
 #
 # buildah follows the Dockerfile. Its base image is made here under the usual name: Debian with a C compiler, plus mounts of the
-# host's Rust toolchain and crates. A push writes $WORK/image.tar. Debian's files and compiled crates are kept in
-# $CARGO_BUILD_BUILD_DIR, and the build inherits all CARGO_BUILD_* and CARGO_PROFILE_* variables.
+# host's Rust toolchain and crates. A push or load writes $WORK/image.tar. Debian's files and the build's caches are kept in
+# $CARGO_BUILD_BUILD_DIR, or else in $WORK. The build inherits all CARGO_BUILD_* and CARGO_PROFILE_* variables.
 set -e
 
 rust=$(rustc --print sysroot)
 cargo_home=${CARGO_HOME:-$HOME/.cargo}
+cache=${CARGO_BUILD_BUILD_DIR:-$WORK}
 
 buildah() {
-    command buildah --root "$WORK/storage" --runroot "$WORK/run" --storage-driver vfs "$@"
+    # buildah keeps cache mounts in its temporary folder.
+    TMPDIR=$cache command buildah --root "$WORK/storage" --runroot "$WORK/run" --storage-driver vfs "$@"
 }
 
 make_base() {
-    local debian=$CARGO_BUILD_BUILD_DIR/bookworm.tar name
+    local debian=$cache/bookworm.tar base name
+    base=$(sed -n 's/^FROM \(.*\) AS build$/\1/p' Dockerfile)
+    if buildah inspect --type image "$base" > /dev/null 2>&1; then
+        return
+    fi
     if [ ! -e "$debian" ]; then
         mmdebstrap --quiet --variant=essential --include=gcc,libc6-dev bookworm "$WORK/debian.tar" || return
         mv "$WORK/debian.tar" "$debian"
@@ -26,7 +32,7 @@ make_base() {
     buildah from --quiet --name base scratch &&
         buildah add --quiet base "$debian" / &&
         buildah config "${settings[@]}" base &&
-        buildah commit --quiet --rm base "$(sed -n 's/^FROM \(.*\) AS build$/\1/p' Dockerfile)"
+        buildah commit --quiet --rm base "$base"
 }
 
 build() {
@@ -35,7 +41,7 @@ build() {
         buildah build --isolation chroot --pull-never \
             --volume "$rust:$rust:ro" \
             --volume "$cargo_home/registry:$cargo_home/registry" \
-            --volume "$CARGO_BUILD_BUILD_DIR:$CARGO_BUILD_BUILD_DIR" "$@"
+            --volume "$cache:$cache" "$@"
 }
 
 docker() {
@@ -43,5 +49,12 @@ docker() {
         build) build "${@:2}" ;;
         push) buildah push --quiet "$2" "docker-archive:$WORK/image.tar:$2" ;;
         *) echo "nothing stands in for docker $1" >&2 && return 2 ;;
+    esac
+}
+
+kind() {
+    case "$1 $2" in
+        "load docker-image") docker push "$3" ;;
+        *) echo "nothing stands in for kind $1" >&2 && return 2 ;;
     esac
 }
