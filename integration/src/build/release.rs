@@ -9,7 +9,6 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use pipeline_operator::api::image::OPERATOR;
 use sha2::{Digest, Sha256};
 use tokio::process::Command;
 
@@ -30,6 +29,7 @@ mod bill;
 pub mod bundle;
 mod krew;
 mod program;
+mod repository;
 
 use self::program::Platform;
 
@@ -50,6 +50,12 @@ pub struct Plan {
     /// The URL below which the files will be published, for the krew manifest. Without it, krew needs `--archive`.
     #[arg(long, default_value = ".")]
     download_url: String,
+    /// The repository to which the image will be pushed, without a tag. The manifest, chart and bundle then refer to it.
+    #[arg(long, default_value = repository::default(), value_parser = repository::parse)]
+    repository: String,
+    /// A folder with macOS builds of the plugin to include: `kubectl-pipeline-darwin-amd64` and `-arm64`.
+    #[arg(long, value_name = "FOLDER")]
+    macos_plugins: Option<PathBuf>,
 }
 
 /// Makes a release.
@@ -72,34 +78,47 @@ pub async fn run(plan: &Plan) -> Result<()> {
     progress::say(&format!("releases {VERSION} from commit {}", source.commit));
     let platforms = program::platforms().await?;
     ensure!(!platforms.is_empty(), "no platform can be built for");
+    let mut plugins: Vec<_> = platforms
+        .iter()
+        .map(|it| ("linux", it.architecture))
+        .collect();
+    if let Some(folder) = &plan.macos_plugins {
+        plugins.extend(krew::copy_macos_plugins(folder, &output)?);
+    }
+    let image = format!("{}:{VERSION}", plan.repository);
 
-    let digest = make_image(&source, &platforms, &output).await?;
+    let digest = make_image(&source, &platforms, &image, &output).await?;
     for platform in &platforms {
         platform.start_programs(&output).await?;
     }
     if plan.twice {
         let again = place::folder(work.join("again"))?;
         let elsewhere = Source::export(&again, &source.commit).await?;
-        let second = make_image(&elsewhere, &platforms, &again).await?;
+        let second = make_image(&elsewhere, &platforms, &image, &again).await?;
         ensure!(digest == second, "two builds differ: {digest}, {second}");
         progress::say("a second build in another folder gave the same image");
     }
-    let architectures: Vec<&str> = platforms.iter().map(|it| it.architecture).collect();
-    krew::write(&source.folder, &architectures, &plan.download_url, &output)?;
+    krew::write(&source.folder, &plugins, &plan.download_url, &output)?;
     bill::write(&source, &output).await?;
+    repository::relocate(&source.folder, &plan.repository)?;
     write_manifests(&source, &output).await?;
     let folder = output.join("bundle");
     bundle::write(&source.folder, &folder)?;
     bundle::validate(&folder).await?;
-    write_bundle_image(&folder, &output)?;
+    write_bundle_image(&folder, &plan.repository, &output)?;
     write_checksums(&output)?;
-    progress::print(&format!("{OPERATOR}@{digest}"));
+    progress::print(&format!("{image}@{digest}"));
     progress::print(&output.display().to_string());
     Ok(())
 }
 
 /// Builds the programs, leaves them and the image in `output`, and returns the image's digest.
-async fn make_image(source: &Source, platforms: &[&Platform], output: &Path) -> Result<String> {
+async fn make_image(
+    source: &Source,
+    platforms: &[&Platform],
+    image_name: &str,
+    output: &Path,
+) -> Result<String> {
     let mut variants = Vec::new();
     for platform in platforms {
         let built = platform.build(source).await?;
@@ -126,11 +145,11 @@ async fn make_image(source: &Source, platforms: &[&Platform], output: &Path) -> 
         ..Config::default()
     };
     let file = output.join(format!("pipelineoperator-{VERSION}.oci.tar"));
-    oci::write(&file, OPERATOR, variants, &config)
+    oci::write(&file, image_name, variants, &config)
 }
 
 /// The bundle as catalogues take it: its files in an image.
-fn write_bundle_image(folder: &Path, output: &Path) -> Result<()> {
+fn write_bundle_image(folder: &Path, repository: &str, output: &Path) -> Result<()> {
     let mut layer = Layer::default();
     for file in files(folder)? {
         let path = file
@@ -144,8 +163,7 @@ fn write_bundle_image(folder: &Path, output: &Path) -> Result<()> {
     };
     let architecture = "amd64";
     let file = output.join(format!("pipelineoperator-bundle-{VERSION}.oci.tar"));
-    let (repository, tag) = OPERATOR.rsplit_once(':').context("the image has a tag")?;
-    let name = format!("{repository}-bundle:{tag}");
+    let name = format!("{repository}-bundle:{VERSION}");
     let variants = vec![Variant {
         architecture,
         layer,

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, fs, path::Path, process::Stdio};
 use anyhow::{Context, Result, ensure};
 use pipeline_operator::api::{
     crd, crd_yaml,
-    image::{EXPORTER, OPERATOR, REDIS},
+    image::{EXPORTER, REDIS},
 };
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -110,6 +110,7 @@ fn role_rules(objects: &[Value], is_own: impl Fn(&Value) -> bool) -> Vec<Value> 
 /// The `ClusterServiceVersion`: what is installed, and what catalogues show of it.
 fn service_version(objects: &[Value], examples: &[Value]) -> Result<Value> {
     let deployment = named(objects, "Deployment", NAME)?;
+    let image = &deployment["spec"]["template"]["spec"]["containers"][0]["image"];
     let home = &deployment["metadata"]["namespace"];
     let role = named(objects, "ClusterRole", NAME)?;
     let mut everywhere = role["rules"].as_array().context("it has rules")?.clone();
@@ -139,7 +140,7 @@ fn service_version(objects: &[Value], examples: &[Value]) -> Result<Value> {
                 "alm-examples": serde_json::to_string_pretty(examples)?,
                 "capabilities": "Seamless Upgrades",
                 "categories": "Database",
-                "containerImage": OPERATOR,
+                "containerImage": image,
                 "description": SUMMARY,
                 // Any earlier version may be replaced by this one.
                 "olm.skipRange": format!("<{VERSION}"),
@@ -170,7 +171,7 @@ fn service_version(objects: &[Value], examples: &[Value]) -> Result<Value> {
                 },
             },
             "relatedImages": [
-                { "name": NAME, "image": OPERATOR },
+                { "name": NAME, "image": image },
                 { "name": "redis", "image": REDIS },
                 { "name": "exporter", "image": EXPORTER },
             ],
