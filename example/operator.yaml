@@ -39,6 +39,10 @@ spec:
       name: Last Failover
       priority: 1
       type: date
+    - jsonPath: .status.backup.backups[0].time
+      name: Last Backup
+      priority: 1
+      type: date
     - jsonPath: .status.serverVersion
       name: Version
       priority: 1
@@ -319,7 +323,7 @@ spec:
                     type: object
                   resources:
                     description: >-
-                      Resources of the backup and archiver pods. Defaults to requests of 50m CPU and
+                      Resources of the pods that use `store`. Defaults to requests of 50m CPU and
                       64Mi.
                     nullable: true
                     properties:
@@ -419,6 +423,11 @@ spec:
                           x-kubernetes-int-or-string: true
                         type: object
                     type: object
+                  restoreWhenEmpty:
+                    description: |-
+                      Restore the newest state in `store` before serving, if the group is new or has lost all of its
+                      data, and continue to back up to the same prefix. Defaults to `false`.
+                    type: boolean
                   schedule:
                     description: Schedule in cron format. Defaults to `0 3 * * *`.
                     nullable: true
@@ -4234,11 +4243,31 @@ spec:
                 description: Progress of `spec.bootstrap`.
                 nullable: true
                 properties:
+                  backupStore:
+                    description: The part that the store of `spec.backup` has in a restore.
+                    nullable: true
+                    properties:
+                      isSource:
+                        default: false
+                        description: Whether the data comes from that store.
+                        type: boolean
+                      latest:
+                        description: >-
+                          The time of the newest state that a Pipeline of this namespace and name has
+                          stored there.
+                        format: date-time
+                        nullable: true
+                        type: string
+                      store:
+                        default: ""
+                        description: The store's location.
+                        type: string
+                    type: object
                   fenced:
                     description: Whether a standby's source rejects writes.
                     type: boolean
                   findings:
-                    description: Problems to fix before promoting a standby.
+                    description: Problems to fix before promoting a standby, or the writes that a restore lacks.
                     items:
                       type: string
                     type: array
@@ -4289,11 +4318,31 @@ spec:
                 description: Progress of `spec.standby`.
                 nullable: true
                 properties:
+                  backupStore:
+                    description: The part that the store of `spec.backup` has in a restore.
+                    nullable: true
+                    properties:
+                      isSource:
+                        default: false
+                        description: Whether the data comes from that store.
+                        type: boolean
+                      latest:
+                        description: >-
+                          The time of the newest state that a Pipeline of this namespace and name has
+                          stored there.
+                        format: date-time
+                        nullable: true
+                        type: string
+                      store:
+                        default: ""
+                        description: The store's location.
+                        type: string
+                    type: object
                   fenced:
                     description: Whether a standby's source rejects writes.
                     type: boolean
                   findings:
-                    description: Problems to fix before promoting a standby.
+                    description: Problems to fix before promoting a standby, or the writes that a restore lacks.
                     items:
                       type: string
                     type: array

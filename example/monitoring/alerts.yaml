@@ -124,7 +124,10 @@ groups:
           summary: The certificate of Pipeline {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.pipeline }} expires in {{ $value | humanizeDuration }}.
           runbook_url: docs/runbooks/PipelineCertificateExpires.md
       - alert: PipelineIsNotBackedUp
-        expr: max by (namespace, exported_namespace, pipeline) (pipeline_operator_pipeline_condition{condition="BackedUp"}) == 0
+        expr: |
+          max by (namespace, exported_namespace, pipeline) (pipeline_operator_pipeline_condition{condition="BackedUp"}) == 0
+          or time() - max by (namespace, exported_namespace, pipeline) (pipeline_operator_pipeline_last_backup_timestamp_seconds)
+            > max by (namespace, exported_namespace, pipeline) (pipeline_operator_pipeline_backup_max_age_seconds)
         for: 30m
         labels:
           severity: warning
@@ -133,7 +136,7 @@ groups:
           runbook_url: docs/runbooks/PipelineIsNotBackedUp.md
       - alert: PipelineIsNotArchiving
         expr: max by (namespace, exported_namespace, pipeline) (pipeline_operator_pipeline_condition{condition="Archiving"}) == 0
-        for: 10m
+        for: 5m
         labels:
           severity: warning
         annotations:
