@@ -140,8 +140,9 @@ pub enum Command {
     },
     /// Convert another operator's manifests or a chart's values to Pipelines.
     ///
-    /// Reads `RedisFailover` and `RedisReplication` manifests, and values of the Bitnami Redis, Bitnami Valkey and redis-ha
-    /// charts, also inside Flux, Argo CD and umbrella charts. Prefer the output of `helm get values RELEASE --all`.
+    /// Reads `RedisFailover`, `RedisReplication` and `Redis` manifests, and values of the Bitnami, Valkey project,
+    /// OT-CONTAINER-KIT and redis-ha charts, also inside Flux, Argo CD and umbrella charts. Prefer the output of
+    /// `helm get values RELEASE --all`. If values do not identify their chart, add a line such as `chart: bitnami/redis`.
     ///
     /// The command copies no data and does not change the cluster. The exit code is 0 for a complete conversion, 3 if standard
     /// error lists settings to review, and 1 for unusable input.
