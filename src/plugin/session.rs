@@ -39,6 +39,8 @@ pub(super) struct Session<'a> {
     requests: ChildStdin,
     events: Lines<BufReader<ChildStdout>>,
     progress: Progress,
+    warnings: Vec<String>,
+    is_confirmed: bool,
 }
 
 /// Starts `pod`, sends it `request`, and lets `work` handle the events.
@@ -67,12 +69,13 @@ pub(super) async fn with_pod<T>(
 ) -> anyhow::Result<T> {
     let created = cluster.pods.create(&PostParams::default(), pod).await;
     let name = created.context("creating a temporary pod")?.name_any();
-    let result = tokio::select! {
+    let result: anyhow::Result<T> = tokio::select! {
         biased;
         Ok(()) = tokio::signal::ctrl_c() => Err(Interrupted.into()),
         result = Box::pin(work(&name)) => result,
     };
-    if let Err(error) = cluster.pods.delete(&name, &DeleteParams::default()).await {
+    let is_detached = matches!(&result, Err(error) if error.is::<Detached>());
+    if !is_detached && let Err(error) = cluster.pods.delete(&name, &DeleteParams::default()).await {
         note(&format!("Could not delete pod/{name}: {error}"));
     }
     // The handler above has replaced the signal's default action.
@@ -88,6 +91,13 @@ pub(super) async fn with_pod<T>(
 #[derive(Debug, thiserror::Error)]
 #[error("interrupted")]
 pub(super) struct Interrupted;
+
+/// The connection to a pod was lost after its work was confirmed.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the connection was lost, but the pod continues; its status is Completed if it succeeds: kubectl get pod {0} --watch"
+)]
+struct Detached(String);
 
 /// Deletes the finished pods of commands that could not clean up. Fails if one that changes the group still runs.
 async fn remove_leftovers(cluster: &Cluster, pod: &Pod) -> anyhow::Result<()> {
@@ -175,6 +185,8 @@ impl<'a> Session<'a> {
             requests,
             events: BufReader::new(events).lines(),
             progress: Progress::new(),
+            warnings: Vec::new(),
+            is_confirmed: false,
         })
     }
 
@@ -186,7 +198,15 @@ impl<'a> Session<'a> {
 
     /// Confirms the plan, or ends the drill.
     pub(super) async fn proceed(&mut self) {
+        self.is_confirmed = true;
         self.send(PROCEED).await;
+    }
+
+    /// Prints the warnings that came with the last plan or result.
+    pub(super) fn show_warnings(&mut self) {
+        for warning in self.warnings.drain(..) {
+            note(&format!("Warning: {warning}"));
+        }
     }
 
     /// The next result. Progress is printed, and a failure becomes an error.
@@ -200,6 +220,7 @@ impl<'a> Session<'a> {
             // A later mover may send more kinds of events.
             match serde_json::from_str(&line) {
                 Ok(Event::Progress(state)) => self.progress.show(state),
+                Ok(Event::Warning(text)) => self.warnings.push(text),
                 Ok(Event::Failed(cause)) => bail!(cause),
                 Ok(event) => return Ok(event),
                 Err(_) => {}
@@ -220,6 +241,9 @@ impl<'a> Session<'a> {
             {
                 return anyhow!("pod/{name} ended: {cause}");
             }
+        }
+        if self.is_confirmed {
+            return Detached(name.to_owned()).into();
         }
         anyhow!("kubectl exec into pod/{name} ended: {}", complaint.trim())
     }

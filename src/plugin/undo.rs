@@ -59,6 +59,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: &UndoArguments) -> anyhow:
             anyhow::bail!("the pod sent no plan");
         };
         say(&describe(&keys, &plan, arguments))?;
+        session.show_warnings();
         if arguments.dry_run || plan.counts.restore + plan.counts.delete == 0 {
             return Ok(());
         }
@@ -83,7 +84,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: &UndoArguments) -> anyhow:
     .await;
     if has_begun && result.is_err() {
         note(&format!(
-            "The undo is incomplete. To finish it, repeat the command with {absolute}"
+            "To finish an incomplete undo, repeat the command with {absolute}"
         ));
     }
     result
@@ -161,6 +162,7 @@ pub(super) async fn apply(session: &mut Session<'_>) -> anyhow::Result<(Vec<Key>
     let (keys, Event::Applied(counts)) = listed(session).await? else {
         anyhow::bail!("the pod reported no result");
     };
+    session.show_warnings();
     Ok((keys, counts))
 }
 

@@ -19,9 +19,11 @@ use pipeline_mover_api::Position;
 use pipeline_mover_api::restore::Target;
 use pipeline_mover_api::session::{Action, Counts, Event, Key, Start, Undo, UndoPlan};
 
-use self::copy::{BATCH_KEYS, Copier, Item, Scan, batches, databases, exist, measure, select};
+use self::copy::{
+    BATCH_KEYS, Copier, Item, Scan, batches, check_room, databases, exist, measure, select,
+};
 use self::damage::{Damage, State};
-use self::follower::{Follower, GAP, current_archive, position_of};
+use self::follower::{Follower, GAP, Pacer, current_archive, position_of};
 use crate::changes::archive::{Archive, end_of, position};
 use crate::changes::command::quote;
 use crate::connection::Connection;
@@ -29,7 +31,7 @@ use crate::scratch::Scratch;
 use crate::session::Session;
 use crate::store::Store;
 
-/// The keys to write, for each database.
+/// The keys to write, each with its database. Deletions come first, because they free memory.
 type Work = Vec<(u32, Vec<Item>)>;
 
 pub(crate) async fn run(undo: &Undo, folder: &Path, session: &mut Session) -> Result<Event> {
@@ -59,11 +61,13 @@ pub(crate) async fn run(undo: &Undo, folder: &Path, session: &mut Session) -> Re
     let stream = follower
         .attach(&undo.live, &store, &mut copier.master, session)
         .await?;
+    let pacer = Pacer::new(&store, &mut copier.master).await?;
     let repair = Repair {
         undo,
         follower,
         stream,
         copier,
+        pacer,
         kept: Listing::new(undo),
     };
     Ok(Event::Applied(
@@ -171,7 +175,24 @@ async fn plan(
                 items.push(item);
             }
         }
-        work.push((database, items));
+        let (restored, deleted): (Vec<_>, Vec<_>) =
+            items.into_iter().partition(|it| it.bytes.is_some());
+        work.insert(0, (database, deleted));
+        work.push((database, restored));
+    }
+    let added: u64 = work
+        .iter()
+        .flat_map(|(_, items)| items)
+        .filter_map(|it| it.bytes)
+        .sum();
+    if added > 0 {
+        let memory = copier.master.info("memory").await?;
+        check_room(
+            &memory,
+            memory.number("used_memory").unwrap_or(0) + added,
+            session,
+        )
+        .await;
     }
     let plan = UndoPlan {
         counts: listing.counts,
@@ -222,6 +243,7 @@ struct Repair<'a> {
     /// The master's replication stream.
     stream: Connection,
     copier: Copier,
+    pacer: Pacer<'a>,
     /// The keys that were written since the plan.
     kept: Listing,
 }
@@ -233,6 +255,7 @@ impl Repair<'_> {
             self.copier.select(*database).await?;
             for batch in batches(items) {
                 self.write(*database, batch, session).await?;
+                self.pacer.pace(&mut self.copier.master, session).await?;
                 let done = self.copier.counts.restore + self.copier.counts.delete;
                 session
                     .progress(format!("repaired {done} of {total} keys"))
@@ -241,7 +264,7 @@ impl Repair<'_> {
         }
         Ok(Counts {
             keep: self.kept.counts.keep,
-            ..self.copier.finish()?
+            ..self.copier.finish(session).await?
         })
     }
 

@@ -46,6 +46,7 @@ pub(super) async fn run(
             "This replaces the {now} keys of pipeline/{name} with the {then} that it had at {time}, and its functions.\n\
              Stop the applications first: they would see a mix of both states, and their writes may be overwritten.\n"
         ))?;
+        session.show_warnings();
         if arguments.dry_run {
             return Ok(());
         }
@@ -60,7 +61,8 @@ pub(super) async fn run(
     .await;
     if let Some(option) = begun.filter(|_| result.is_err()) {
         note(&format!(
-            "The group has a mix of both states. To finish, repeat the command with {option}"
+            "An incomplete rollback leaves a mix of both states. To finish it, repeat the command with {option} --no-backup. \
+             A second backup would hold that mix, and could prune the target."
         ));
     }
     result

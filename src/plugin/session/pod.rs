@@ -44,6 +44,16 @@ const INSTALLER: &str = "installer";
 const MOVER_BYTES: u64 = 256 << 20;
 /// The directives without which a server cannot load the group's data.
 const DATA_DIRECTIVES: [&str; 3] = ["databases", "loadmodule", "proto-max-bulk-len"];
+/// The prefixes of those that tune encodings, without which the data can need several times the memory.
+const ENCODING_DIRECTIVES: [&str; 7] = [
+    "hash-max-",
+    "hll-",
+    "list-compress-",
+    "list-max-",
+    "set-max-",
+    "stream-node-",
+    "zset-max-",
+];
 
 /// A pod that runs `pipeline-mover serve`.
 pub(in crate::plugin) struct Worker {
@@ -244,7 +254,12 @@ pub(in crate::plugin) fn with_store(
         serde_json::from_str(text).context("reading the CronJob's configuration")?;
     let resolved = resolve(pipeline, &Defaults::default())?;
     let directives = resolved.data.custom.iter();
-    let directives = directives.filter(|it| DATA_DIRECTIVES.contains(&it.name.as_str()));
+    let directives = directives.filter(|it| {
+        let is_encoding = ENCODING_DIRECTIVES
+            .iter()
+            .any(|prefix| it.name.starts_with(prefix));
+        is_encoding || DATA_DIRECTIVES.contains(&it.name.as_str())
+    });
     let server = Server {
         program: image::server_program(main.image.as_deref().unwrap_or_default()).to_owned(),
         directives: directives.map(|it| it.line.clone()).collect(),
@@ -345,7 +360,10 @@ mod tests {
     fn pipeline() -> Pipeline {
         let spec = json!({
             "auth": { "secret": { "name": "logins", "keys": ["new", "old"] } },
-            "pipeline": { "config": { "databases": 64, "maxmemory": "1gb" }, "modules": { "load": [{ "path": "/modules/json.so" }] } },
+            "pipeline": {
+                "config": { "databases": 64, "set-max-intset-entries": 9, "maxmemory": "1gb" },
+                "modules": { "load": [{ "path": "/modules/json.so" }] },
+            },
         });
         serde_json::from_value(json!({ "metadata": { "name": "shop", "uid": "1" }, "spec": spec }))
             .unwrap()
@@ -411,7 +429,7 @@ mod tests {
         worker.reserve_memory(&master(), None).unwrap();
         assert_eq!(
             (&*worker.server.program, worker.server.directives.len()),
-            ("valkey-server", 2)
+            ("valkey-server", 3)
         );
         let spec = json!(worker.pod.spec);
         assert_eq!(

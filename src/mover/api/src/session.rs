@@ -144,6 +144,8 @@ pub struct Rollback {
 pub enum Event {
     /// What the pod is doing.
     Progress(String),
+    /// Something to know about the following plan or result.
+    Warning(String),
     /// Why it gave up, and the remedy.
     Failed(String),
     /// The drill's writes are being acknowledged.

@@ -3,11 +3,13 @@
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use duke_resp::Frame;
-use pipeline_mover_api::session::Counts;
+use pipeline_mover_api::session::{Counts, Event};
 
 use crate::changes::UNDO_CHANNEL;
 use crate::changes::command::quote;
+use crate::client::Info;
 use crate::connection::Connection;
+use crate::session::Session;
 
 /// A transaction blocks the master's other clients, so it is kept short.
 pub(super) const BATCH_KEYS: usize = 500;
@@ -118,6 +120,22 @@ pub(super) fn batches(items: &[Item]) -> Vec<&[Item]> {
     batches
 }
 
+/// Warns if the master, described by `INFO memory`, may not have room for this much data.
+pub(super) async fn check_room(master: &Info, needed: u64, session: &mut Session) {
+    let limit = master.number("maxmemory").unwrap_or(0);
+    if limit > 0 && needed > limit {
+        let consequence = match master.get("maxmemory_policy") {
+            Some("noeviction") => "refuse the remaining keys",
+            _ => "evict other keys",
+        };
+        let (needed, limit) = (needed.div_ceil(1 << 20), limit >> 20);
+        let text = format!(
+            "The master may need {needed} MiB, but maxmemory is {limit} MiB. It would then {consequence}."
+        );
+        session.queue(&Event::Warning(text)).await;
+    }
+}
+
 pub(super) struct Copier {
     pub(super) scratch: Connection,
     pub(super) master: Connection,
@@ -125,6 +143,8 @@ pub(super) struct Copier {
     /// The group's `proto-max-bulk-len`.
     payload_max: usize,
     too_large: Vec<String>,
+    /// The master's `evicted_keys` before the first write.
+    evicted: Option<u64>,
 }
 
 impl Copier {
@@ -147,6 +167,7 @@ impl Copier {
                 .context("unexpected reply to CONFIG GET")?
                 .try_into()?,
             too_large: Vec::new(),
+            evicted: None,
         })
     }
 
@@ -190,6 +211,9 @@ impl Copier {
         values: &[Value<'_>],
         marker: Option<&str>,
     ) -> Result<bool> {
+        if self.evicted.is_none() {
+            self.evicted = Some(self.evictions().await?);
+        }
         let master = &mut self.master;
         master.queue(&["MULTI"]);
         if let Some(marker) = marker {
@@ -214,10 +238,14 @@ impl Copier {
                 None => master.queue(&[b"UNLINK".as_slice(), key]),
             }
         }
-        let reply = master
-            .call(&["EXEC"])
-            .await
-            .context("writing to the master")?;
+        let reply = master.call(&["EXEC"]).await.map_err(|error| {
+            let is_full = error.to_string().contains("OOM");
+            error.context(if is_full {
+                "the master is full; raise maxmemory or the memory limit, at least for the repair"
+            } else {
+                "writing to the master"
+            })
+        })?;
         let Some(results) = reply.as_array() else {
             return Ok(false);
         };
@@ -237,6 +265,27 @@ impl Copier {
         self.wait_for_replicas().await.map(|()| true)
     }
 
+    /// Deletes keys without a transaction, which Redis 7 refuses while it is full.
+    pub(super) async fn delete(&mut self, keys: &[Vec<u8>]) -> Result<()> {
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let mut words = vec![b"UNLINK".as_slice()];
+        words.extend(keys.iter().map(Vec::as_slice));
+        let reply = self.master.call(&words).await?;
+        self.counts.delete += reply.as_integer().unwrap_or(0).unsigned_abs();
+        self.wait_for_replicas().await
+    }
+
+    async fn evictions(&mut self) -> Result<u64> {
+        Ok(self
+            .master
+            .info("stats")
+            .await?
+            .number("evicted_keys")
+            .unwrap_or(0))
+    }
+
     async fn wait_for_replicas(&mut self) -> Result<()> {
         let info = self.master.info("replication").await?;
         // Movers announce port 0, and never acknowledge a write.
@@ -250,7 +299,15 @@ impl Copier {
             .map(drop)
     }
 
-    pub(super) fn finish(self) -> Result<Counts> {
+    pub(super) async fn finish(mut self, session: &mut Session) -> Result<Counts> {
+        let after = self.evictions().await?;
+        let evicted = after.saturating_sub(self.evicted.unwrap_or(after));
+        if evicted > 0 {
+            let text = format!(
+                "The master evicted {evicted} keys during the repair, which can include restored ones."
+            );
+            session.queue(&Event::Warning(text)).await;
+        }
         ensure!(
             self.too_large.is_empty(),
             "all other keys were written, but these exceed proto-max-bulk-len: {}. Raise it and client-query-buffer-limit",

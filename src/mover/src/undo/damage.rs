@@ -11,7 +11,7 @@ use crate::changes::pattern::is_selected;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum State {
-    /// Its last write lies in the period. If that write set an expiry time, this is it, in milliseconds.
+    /// Its last write lies in the period. If the period gave it an expiry time, this is it, in milliseconds.
     Damaged(Option<i64>),
     /// An application wrote it after the period.
     Rewritten,
@@ -86,7 +86,11 @@ impl<'a> Damage<'a> {
             );
             let keys = self.keys.entry(database).or_default();
             if self.is_in_period {
-                keys.insert(key.to_vec(), State::Damaged(deadline(write)));
+                let earlier = match keys.get(key) {
+                    Some(State::Damaged(earlier)) if keeps_expiry(write) => *earlier,
+                    _ => None,
+                };
+                keys.insert(key.to_vec(), State::Damaged(deadline(write).or(earlier)));
             } else if let Some(state) = keys.get_mut(key) {
                 *state = match *state {
                     _ if write.undo.as_deref() == Some(self.marker.as_bytes()) => State::Repaired,
@@ -154,6 +158,16 @@ fn deadline(write: &Decoder) -> Option<i64> {
         b"pexpireat" => command.number(2),
         b"set" => command.number(command.option(3, "PXAT")? + 1),
         _ => None,
+    }
+}
+
+/// Whether a write changes its keys in place, so that their expiry times remain.
+fn keeps_expiry(write: &Decoder) -> bool {
+    match write.name.as_slice() {
+        b"set" => write.command().option(3, "KEEPTTL").is_some(),
+        b"bitop" | b"copy" | b"del" | b"move" | b"mset" | b"persist" | b"rename" | b"renamenx"
+        | b"sort" | b"unlink" => false,
+        name => !name.ends_with(b"store"),
     }
 }
 

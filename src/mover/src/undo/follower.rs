@@ -20,6 +20,8 @@ use crate::store::Store;
 /// Longer than the archiver's longest interval.
 const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(90);
 const ARCHIVE_POLL: Duration = Duration::from_millis(100);
+/// Several full segments, which the archiver stores without waiting for its interval.
+const STRETCH_BYTES_MIN: u64 = 16 << 20;
 const ATTACH_ATTEMPTS: u32 = 5;
 pub(super) const GAP: &str = "the archive has a gap since then, so it cannot show which keys were written. \
     See kubectl pipeline backups, and restore a copy or use restore --in-place";
@@ -42,6 +44,15 @@ pub(super) async fn current_archive<'a>(
     let present = position_of(&master.info("replication").await?)?;
     // The archiver stores heartbeats only once a minute, but a message at its next interval.
     master.call(&["PUBLISH", UNDO_CHANNEL, ""]).await?;
+    archive_with(store, &present, session).await
+}
+
+/// Opens the archive once it reaches a position.
+async fn archive_with<'a>(
+    store: &'a Store,
+    position: &Position,
+    session: &mut Session,
+) -> Result<Archive<'a>> {
     let begun = Instant::now();
     loop {
         let archive = Archive::open(store).await?;
@@ -49,7 +60,7 @@ pub(super) async fn current_archive<'a>(
             .timeline
             .runs
             .iter()
-            .any(|run| run.contains(&present))
+            .any(|run| run.contains(position))
         {
             return Ok(archive);
         }
@@ -58,9 +69,48 @@ pub(super) async fn current_archive<'a>(
             "the archive does not reach the master's latest writes; see the condition Archiving"
         );
         session
-            .progress("waiting for the archive to reach the present".to_owned())
+            .progress("waiting for the archive to catch up".to_owned())
             .await;
         sleep(ARCHIVE_POLL.max(begun.elapsed() / 10)).await;
+    }
+}
+
+/// Keeps a large repair from outrunning the archiver, which would leave a gap once the backlog overflows.
+pub(super) struct Pacer<'a> {
+    store: &'a Store,
+    /// What the archive has to reach before the next stretch is written. `None` if the group is not being archived.
+    checkpoint: Option<Position>,
+}
+
+impl<'a> Pacer<'a> {
+    pub(super) async fn new(store: &'a Store, master: &mut Connection) -> Result<Self> {
+        let present = position_of(&master.info("replication").await?)?;
+        let end = Archive::open(store).await.ok().and_then(|it| it.end());
+        let is_archived = end.is_some_and(|end| end.history == present.history);
+        Ok(Self {
+            store,
+            checkpoint: is_archived.then_some(present),
+        })
+    }
+
+    /// Call this after each transaction.
+    pub(super) async fn pace(
+        &mut self,
+        master: &mut Connection,
+        session: &mut Session,
+    ) -> Result<()> {
+        let Some(checkpoint) = &self.checkpoint else {
+            return Ok(());
+        };
+        let info = master.info("replication").await?;
+        let present = position_of(&info)?;
+        let stretch = (info.number("repl_backlog_size").unwrap_or(0) / 4).max(STRETCH_BYTES_MIN);
+        if present.offset > checkpoint.offset + stretch {
+            // Finishing the repair matters more than an archiver that has stopped.
+            let keeps_up = archive_with(self.store, checkpoint, session).await.is_ok();
+            self.checkpoint = keeps_up.then_some(present);
+        }
+        Ok(())
     }
 }
 

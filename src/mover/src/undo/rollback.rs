@@ -6,11 +6,12 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use jiff::Timestamp;
 use pipeline_mover_api::restore::Target;
 use pipeline_mover_api::session::{Event, Rollback, RollbackPlan};
 
-use super::copy::{Copier, Item, Scan, batches, databases, exist, measure};
-use super::follower::current_archive;
+use super::copy::{Copier, Scan, batches, check_room, databases, exist, measure};
+use super::follower::{Pacer, current_archive};
 use crate::changes::archive::Archive;
 use crate::connection::Connection;
 use crate::scratch::Scratch;
@@ -24,28 +25,22 @@ pub(crate) async fn run(
 ) -> Result<Event> {
     let mut master = Connection::to_master(&rollback.live).await?;
     let keys_now = master.info("keyspace").await?.keys();
-    if let Target::Time(time) = rollback.target {
-        // The archive of an idle group is up to a minute behind.
-        let store = Store::open(&rollback.store)?;
-        let archive = Archive::open(&store).await?;
-        if archive
-            .timeline
-            .runs
-            .last()
-            .is_some_and(|run| run.to.time < time)
-        {
-            current_archive(&store, &mut master, session).await?;
-        }
+    let memory = master.info("memory").await?;
+    let store = Store::open(&rollback.store)?;
+    if is_ahead_of_archive(&rollback.target, &store).await? {
+        current_archive(&store, &mut master, session).await?;
     }
     drop(master);
     let mut scratch = Scratch::start(folder, &rollback.server).await?;
     let status = scratch
         .restore(&rollback.store, rollback.target.clone(), session)
         .await?;
+    let earlier = scratch.connect().await?.info("default").await?;
+    check_room(&memory, earlier.number("used_memory").unwrap_or(0), session).await;
     let plan = RollbackPlan {
         backup: status.backup.map(|backup| backup.id),
         time: status.time,
-        keys_then: scratch.connect().await?.info("keyspace").await?.keys(),
+        keys_then: earlier.keys(),
         keys_now,
     };
     let total = plan.keys_then;
@@ -53,6 +48,7 @@ pub(crate) async fn run(
 
     let master = Connection::to_master(&rollback.live).await?;
     let mut copier = Copier::new(scratch.connect().await?, master).await?;
+    let mut pacer = Pacer::new(&store, &mut copier.master).await?;
     // Deleting first keeps the master's memory low.
     for database in databases(&mut copier.master).await? {
         copier.select(database).await?;
@@ -63,7 +59,11 @@ pub(crate) async fn run(
         let mut scan = Scan::new();
         while let Some(keys) = scan.next(&mut copier.scratch).await? {
             let items = measure(&mut copier.scratch, &keys).await?;
-            write(&mut copier, &items).await?;
+            for batch in batches(&items) {
+                let values = copier.read(batch).await?;
+                copier.commit(&values, None).await?;
+                pacer.pace(&mut copier.master, session).await?;
+            }
             let done = copier.counts.restore;
             session
                 .progress(format!("restored {done} of {total} keys"))
@@ -76,7 +76,24 @@ pub(crate) async fn run(
         .context("unexpected reply to FUNCTION DUMP")?;
     let words = [b"FUNCTION".as_slice(), b"RESTORE", functions, b"FLUSH"];
     copier.master.call(&words).await?;
-    Ok(Event::Applied(copier.finish()?))
+    Ok(Event::Applied(copier.finish(session).await?))
+}
+
+/// Whether the target may lie in what the archiver has yet to store. Otherwise an older flush could count as the last.
+async fn is_ahead_of_archive(target: &Target, store: &Store) -> Result<bool> {
+    let time = match target {
+        Target::Time(time) => *time,
+        Target::BeforeLastFlush | Target::LatestTime => Timestamp::MAX,
+        Target::LatestBackup | Target::Backup(_) | Target::Before(_) | Target::Rdb(_) => {
+            return Ok(false);
+        }
+    };
+    let archive = Archive::open(store).await?;
+    Ok(archive
+        .timeline
+        .runs
+        .last()
+        .is_some_and(|run| run.to.time < time))
 }
 
 /// Deletes the keys of the selected database that the stored state lacks.
@@ -88,18 +105,10 @@ async fn delete_newer(copier: &mut Copier, session: &mut Session) -> Result<()> 
             .into_iter()
             .zip(present)
             .filter(|(_, is_present)| !is_present);
-        let items: Vec<_> = newer.map(|(key, _)| Item { key, bytes: None }).collect();
-        write(copier, &items).await?;
+        let newer: Vec<_> = newer.map(|(key, _)| key).collect();
+        copier.delete(&newer).await?;
         let done = copier.counts.delete;
         session.progress(format!("deleted {done} newer keys")).await;
-    }
-    Ok(())
-}
-
-async fn write(copier: &mut Copier, items: &[Item]) -> Result<()> {
-    for batch in batches(items) {
-        let values = copier.read(batch).await?;
-        copier.commit(&values, None).await?;
     }
     Ok(())
 }

@@ -21,6 +21,7 @@ struct Session {
     serve: Child,
     connect: Child,
     events: Lines<BufReader<ChildStdout>>,
+    warnings: Vec<String>,
     folder: TempDir,
 }
 
@@ -45,6 +46,7 @@ impl Session {
             serve,
             connect,
             events,
+            warnings: Vec::new(),
             folder,
         };
         session.send(&serde_json::to_string(request).unwrap());
@@ -58,7 +60,9 @@ impl Session {
     fn next(&mut self) -> Event {
         loop {
             let event = serde_json::from_str(&self.events.next().unwrap().unwrap()).unwrap();
-            if !matches!(event, Event::Progress(_)) {
+            if let Event::Warning(text) = event {
+                self.warnings.push(text);
+            } else if !matches!(event, Event::Progress(_)) {
                 return event;
             }
         }

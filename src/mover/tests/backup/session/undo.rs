@@ -90,7 +90,7 @@ fn later_writes_are_kept_unless_asked_and_a_repetition_changes_nothing() {
     let archiver = bed.archive();
     let from = boundary(&bed, &archiver);
     bed.master
-        .run("MSET key:1 bad key:2 bad key:3 bad key:4 bad other good; PEXPIRE key:5 1500");
+        .run("MSET key:1 bad key:2 bad key:3 bad key:4 bad other good; PEXPIRE key:5 1500; APPEND key:5 bad");
     let to = boundary(&bed, &archiver);
     successor.catch_up(&bed.master);
     bed.fail_over(successor);
@@ -251,10 +251,16 @@ fn only_a_confirmed_undo_continues_without_the_plugin() {
         UnixStream::connect(session.folder.path().join("server")).is_err()
     });
 
-    let (mut refused, ..) = plan(&undo);
     bed.master.run("CONFIG SET maxmemory 1");
+    let (mut refused, ..) = plan(&undo);
+    assert!(
+        refused
+            .warnings
+            .concat()
+            .contains("refuse the remaining keys")
+    );
     refused.send(PROCEED);
-    refused.assert_fails("OOM");
+    refused.assert_fails("raise maxmemory");
     bed.master.run("CONFIG SET maxmemory 0");
 
     let (mut session, ..) = plan(&undo);
@@ -303,4 +309,38 @@ fn a_rollback_replaces_all_keys_and_functions() {
     );
     assert_eq!(session.apply().delete, 1);
     assert_eq!(bed.master.contents(), before);
+}
+
+fn roll_back(bed: &Bed, target: Target) -> Counts {
+    let mut session = Session::start(&Request::Rollback(Rollback {
+        live: live(bed),
+        store: bed.config.store.clone(),
+        server: server(),
+        target,
+    }));
+    let event = session.next();
+    assert!(matches!(event, Event::RollbackPlanned(_)), "{event:?}");
+    session.apply()
+}
+
+#[test]
+fn a_rollback_frees_a_full_master() {
+    let bed = Bed::new("");
+    let before = bed.master.contents();
+    bed.back_up();
+    bed.master
+        .run("DEBUG POPULATE 400 junk 100000; CONFIG SET maxmemory 20mb");
+    assert_eq!(roll_back(&bed, Target::LatestBackup).delete, 400);
+    assert_eq!(bed.master.contents(), before);
+}
+
+#[test]
+fn a_rollback_waits_for_the_last_flush_to_be_archived() {
+    let bed = Bed::new("");
+    let archiver = bed.start_archiver(1000);
+    bed.back_up_for(&archiver);
+    bed.master.run("FLUSHALL; SET kept 1");
+    archiver.catch_up(&bed.master);
+    bed.master.run("FLUSHALL");
+    assert_eq!(roll_back(&bed, Target::BeforeLastFlush).restore, 1);
 }
