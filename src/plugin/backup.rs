@@ -58,7 +58,8 @@ pub(super) async fn run(
             Box::pin(back_up(&cluster, &pipeline, no_wait)).await
         }
         BackupCommand::Backups { name, all, output } => {
-            Box::pin(list::run(&cluster?, manifest, name, all, output)).await
+            let image = options.list.image.as_deref();
+            Box::pin(list::run(&cluster?, manifest, name, all, image, output)).await
         }
         BackupCommand::Restore(arguments) if options.restore.in_place => {
             Box::pin(in_place::run(&cluster?, &arguments, &options.restore)).await
@@ -68,7 +69,7 @@ pub(super) async fn run(
                 cluster,
                 manifest,
                 &arguments,
-                options.restore.yes,
+                &options.restore,
             ))
             .await
         }

@@ -136,6 +136,9 @@ pub(super) struct ListOptions {
     /// Read the Pipeline from its manifest, if it no longer exists. Implies --all.
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(super) file: Option<PathBuf>,
+    /// Operator image that reads the store of --file. Defaults to that of the cluster's operator.
+    #[arg(long, requires = "file", value_hint = ValueHint::Other)]
+    pub(super) image: Option<String>,
 }
 
 #[derive(Args, Debug, Default)]
@@ -144,6 +147,9 @@ pub(super) struct RestoreOptions {
     /// Roll the running group back instead of creating a Pipeline. Its Services, password and CA stay the same.
     #[arg(long, requires = "target", conflicts_with_all = ["file", "into", "no_wait"])]
     pub(super) in_place: bool,
+    /// Operator image that reads the store of --file. Defaults to that of the cluster's operator.
+    #[arg(long, requires = "file", value_hint = ValueHint::Other)]
+    pub(super) image: Option<String>,
     /// Skip the checks of a new Pipeline, or the confirmation prompt of --in-place.
     #[arg(long)]
     pub(super) yes: bool,

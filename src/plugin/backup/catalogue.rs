@@ -1,6 +1,6 @@
 //! Lists a store from a temporary pod, so that the user needs no credentials for it.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
 use k8s_openapi::api::{apps::v1::Deployment, core::v1::Pod};
@@ -15,28 +15,34 @@ use pipeline_mover_api::{
 
 use super::{cron_job, require_backups};
 use crate::{
-    api::{BackupSpec, BootstrapSpec, Pipeline, image::DUKE_VARIABLE, mover::COMPONENT},
+    api::{
+        BackupSpec, BootstrapSpec, Pipeline,
+        image::{DUKE, DUKE_VARIABLE},
+        mover::COMPONENT,
+    },
     controller::{
         observe::{MainContainer, PodFacts},
         resolve::{Defaults, resolve},
     },
     plugin::{
         cluster::Cluster,
-        progress::{POLL, Progress},
+        progress::{POLL, Progress, note},
         session::{pod, with_pod},
     },
     render::{self, follow::LinkState, network_policy::OPERATOR, tls},
 };
 
-/// The store of a Pipeline that is in the cluster, or only in a file. A failure of the store itself is a `Failure`.
+/// The store of a Pipeline that is in the cluster, or only in a file. `image` is the value of `--image`.
+/// A failure of the store itself is a `Failure`.
 pub(super) async fn read(
     cluster: &Cluster,
     pipeline: &Pipeline,
     is_from_file: bool,
+    image: Option<&str>,
     start_max: Duration,
 ) -> anyhow::Result<Catalogue> {
     let pod = if is_from_file {
-        Box::pin(admitted_pod(cluster, pipeline)).await?
+        Box::pin(admitted_pod(cluster, pipeline, image)).await?
     } else {
         render::backup::listing_pod(&cron_job(cluster, pipeline).await?)
     };
@@ -87,11 +93,19 @@ pub(super) fn bootstrap_from(backup: &BackupSpec) -> BootstrapSpec {
 }
 
 /// Without a CronJob to copy, the plugin has to find out what the operator would render.
-async fn admitted_pod(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<Pod> {
-    let mut defaults = Defaults::default();
-    if let Some(image) = operator_image(cluster).await {
-        defaults.duke_image = image;
-    }
+async fn admitted_pod(
+    cluster: &Cluster,
+    pipeline: &Pipeline,
+    image: Option<&str>,
+) -> anyhow::Result<Pod> {
+    let duke_image = match image {
+        Some(image) => image.to_owned(),
+        None => operator_image(cluster).await?,
+    };
+    let mut defaults = Defaults {
+        duke_image,
+        ..Defaults::default()
+    };
     let pod = listing_pod(pipeline, &defaults)?;
     let trial = PostParams {
         dry_run: true,
@@ -105,15 +119,26 @@ async fn admitted_pod(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<
     listing_pod(pipeline, &defaults)
 }
 
-async fn operator_image(cluster: &Cluster) -> Option<String> {
+/// The image gets the store's credentials, and any namespace can have a Deployment with the operator's label. So all must agree.
+async fn operator_image(cluster: &Cluster) -> anyhow::Result<String> {
     let all: Api<Deployment> = Api::all(cluster.client.clone());
     let operators = ListParams::default().labels(&format!("{}={}", OPERATOR.0, OPERATOR.1));
-    let found = all.list(&operators).await.ok()?.into_iter();
-    let containers = found
-        .filter_map(|it| it.spec.template.spec)
-        .flat_map(|it| it.containers);
-    let mut variables = containers.filter_map(|it| it.env).flatten();
-    variables.find(|it| it.name == DUKE_VARIABLE)?.value
+    let found = all.list(&operators).await;
+    let found = found.context("looking for the operator's image; name it with --image")?;
+    let templates = found.into_iter().filter_map(|it| it.spec.template.spec);
+    let variables = templates
+        .flat_map(|it| it.containers)
+        .filter_map(|it| it.env)
+        .flatten();
+    let named = variables.filter(|it| it.name == DUKE_VARIABLE);
+    let mut images: BTreeSet<String> = named.filter_map(|it| it.value).collect();
+    ensure!(
+        images.len() <= 1,
+        "the cluster has operators with the images {images:?}; choose one with --image"
+    );
+    let image = images.pop_first().unwrap_or_else(|| DUKE.to_owned());
+    note(&format!("Reading the store with the image {image}"));
+    Ok(image)
 }
 
 /// The pod of a restore from the Pipeline's store, changed to list it.

@@ -33,6 +33,7 @@ pub(super) async fn run(
     manifest: Option<Pipeline>,
     name: Option<String>,
     all: bool,
+    image: Option<&str>,
     output: Option<Format>,
 ) -> anyhow::Result<()> {
     let is_from_file = manifest.is_some();
@@ -45,7 +46,14 @@ pub(super) async fn run(
     };
     let mut listing = Listing::of(&pipeline)?;
     if all || is_from_file {
-        let found = Box::pin(catalogue::read(cluster, &pipeline, is_from_file, START_MAX)).await?;
+        let found = Box::pin(catalogue::read(
+            cluster,
+            &pipeline,
+            is_from_file,
+            image,
+            START_MAX,
+        ))
+        .await?;
         let stored = &mut listing.stored;
         let backups = found.backups.iter().rev();
         stored.backups = backups

@@ -20,6 +20,7 @@ use crate::{
     plugin::{
         arguments::{Format, backup::RestoreArguments},
         cluster::Cluster,
+        command_line::RestoreOptions,
         progress::{POLL, Progress, START_MAX, note},
         say,
         session::Interrupted,
@@ -45,7 +46,7 @@ pub(super) async fn run(
     cluster: anyhow::Result<Cluster>,
     manifest: Option<Pipeline>,
     arguments: &RestoreArguments,
-    skips_checks: bool,
+    options: &RestoreOptions,
 ) -> anyhow::Result<()> {
     let target = preflight::target(arguments, &Zoned::now())?;
     if let Some(source) = manifest.as_ref().filter(|_| arguments.dry_run) {
@@ -65,8 +66,9 @@ pub(super) async fn run(
     }
     let (name, is_from_file) = (derived.new.name_any(), arguments.file.is_some());
     let existing = unfinished(cluster, &derived.new).await?;
-    if !skips_checks {
-        Box::pin(check(cluster, &source, &derived, is_from_file)).await?;
+    if !options.yes {
+        let image = options.image.as_deref();
+        Box::pin(check(cluster, &source, &derived, is_from_file, image)).await?;
     }
     if existing.is_some() {
         Box::pin(correct(cluster, &derived.new, is_from_file)).await?;
@@ -182,8 +184,10 @@ async fn check(
     source: &Pipeline,
     derived: &Derived,
     is_from_file: bool,
+    image: Option<&str>,
 ) -> anyhow::Result<()> {
-    let checked = match catalogue::read(cluster, source, is_from_file, CHECK_START_MAX).await {
+    let checked = match catalogue::read(cluster, source, is_from_file, image, CHECK_START_MAX).await
+    {
         Ok(found) => preflight::check(
             &found,
             &derived.target,
@@ -263,7 +267,8 @@ fn derive(
         "pipeline/{name} takes no backups until you set its spec.backup, with a new prefix."
     )];
     if backup.restore_when_empty && name == original {
-        notes.push("With kubectl apply instead, restoreWhenEmpty restores the newest data and continues the backups.".to_owned());
+        let text = "Pause any GitOps tool until this ends: applying the manifest would let restoreWhenEmpty choose the newest data.";
+        notes.push(text.to_owned());
     }
     if spec.auth.as_ref().is_some_and(|auth| auth.secret.is_none()) {
         let secret = Names::new(&name).auth_secret();

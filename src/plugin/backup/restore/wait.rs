@@ -29,6 +29,8 @@ enum State {
     Running(String, Duration),
     Done(String),
     Failed(String),
+    /// `restoreWhenEmpty` has replaced the target.
+    Overruled,
 }
 
 /// Returns what was restored.
@@ -40,6 +42,10 @@ pub(super) async fn until_ready(cluster: &Cluster, name: &str) -> anyhow::Result
             State::Failed(cause) => bail!(
                 "{cause}\npipeline/{name} serves no data and keeps retrying. Fix the cause or repeat the command with another \
                  target, or run: kubectl delete pipeline {name}"
+            ),
+            State::Overruled => bail!(
+                "the manifest was applied meanwhile, so restoreWhenEmpty restores the newest data instead of the target. \
+                 When pipeline/{name} is Ready, repeat the command with --in-place instead of --file"
             ),
             State::Running(message, limit) => {
                 progress.show(message.clone());
@@ -78,6 +84,10 @@ fn state(pipeline: &Pipeline, now: Timestamp) -> State {
             .iter()
             .find(|it| it.type_ == kind.as_str())
     };
+    let own_store = status.and_then(|it| it.restore.as_ref()?.backup_store.as_ref());
+    if own_store.is_some_and(|it| it.is_source) {
+        return State::Overruled;
+    }
     let restored = find(ConditionType::Restored);
     let mut checked = find(ConditionType::SpecAccepted)
         .into_iter()
