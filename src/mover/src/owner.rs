@@ -21,6 +21,8 @@ struct Record {
     /// The UIDs of former owners, newest first. None of them can inherit the prefix again.
     #[serde(default)]
     predecessors: Vec<String>,
+    /// When the owner took the prefix over.
+    inherited: Option<Timestamp>,
 }
 
 pub(crate) async fn read(store: &Store) -> Result<Option<Owner>, Failure> {
@@ -28,7 +30,26 @@ pub(crate) async fn read(store: &Store) -> Result<Option<Owner>, Failure> {
 }
 
 /// Succeeds if the prefix belongs to `owner`, or had no owner.
+///
+/// A Pipeline that inherited the prefix and gave up `restoreWhenEmpty` before its first backup may have started empty. It is
+/// refused, because it would expire its predecessor's backups.
 pub(crate) async fn claim(store: &Store, owner: &Owner) -> Result<(), Failure> {
+    record_or_check(store, owner).await?;
+    let record = store.read_json::<Record>(KEY).await?;
+    let Some(inherited) = record.and_then(|record| record.inherited) else {
+        return Ok(());
+    };
+    let backups = Manifests::read(store).await?.backups();
+    if backups.last().is_none_or(|newest| newest.time >= inherited) {
+        return Ok(());
+    }
+    Err(Failure::new(
+        Cause::StoreOwnedByOther,
+        "The store has only the backups of a former Pipeline, and spec.backup.restoreWhenEmpty is no longer set",
+    ))
+}
+
+async fn record_or_check(store: &Store, owner: &Owner) -> Result<(), Failure> {
     let recorded = match read(store).await? {
         Some(recorded) => recorded,
         None if store.create_json(KEY, owner).await? => return Ok(()),
@@ -57,9 +78,10 @@ pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> 
     let Some(Record {
         owner,
         mut predecessors,
+        ..
     }) = record
     else {
-        return claim(store, heir).await;
+        return record_or_check(store, heir).await;
     };
     let last_write = last_write(store).await?;
     if last_write.is_some_and(|time| Timestamp::now().duration_since(time) < ABANDONED_AFTER) {
@@ -74,6 +96,7 @@ pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> 
     let record = Record {
         owner: heir.clone(),
         predecessors,
+        inherited: Some(Timestamp::now()),
     };
     store.replace_json(KEY, &record).await
 }
@@ -104,8 +127,10 @@ fn owned_by(owner: &Owner, detail: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::manifest::{self, Manifest};
     use crate::segment::{self, Header, Seal, tests::header};
     use crate::sequence;
+    use crate::timeline::tests::backup;
 
     fn owner(name: &str, uid: &str) -> Owner {
         Owner {
@@ -139,6 +164,22 @@ mod tests {
             );
         }
         assert_eq!(read(&store).await, Ok(Some(owner("shop", "4"))));
+    }
+
+    #[tokio::test]
+    async fn an_heir_keeps_the_store_without_the_field_only_once_it_has_a_backup() {
+        let (store, heir) = (Store::in_memory(), owner("shop", "2"));
+        claim(&store, &owner("shop", "1")).await.unwrap();
+        let later = Timestamp::now().as_second().cast_unsigned() + 3600;
+        for (second, succeeds) in [(1, false), (later, true)] {
+            let manifest = Manifest {
+                backup: backup(&"a".repeat(40), 0, second),
+                crc64: String::new(),
+            };
+            manifest::create(&store, &manifest).await.unwrap();
+            assert_eq!(inherit(&store, &heir).await, Ok(()));
+            assert_eq!(claim(&store, &heir).await.is_ok(), succeeds);
+        }
     }
 
     #[tokio::test]

@@ -69,10 +69,14 @@ impl Plan {
                 let plan = Self::of_backup(store, &manifests, &id).await?;
                 match Archive::open(store).await {
                     Ok(archive) => (plan, archive),
+                    Err(failure) if failure.cause == Cause::StoreUnavailable => {
+                        return Err(failure);
+                    }
                     // A backup is restorable whatever state the archive is in.
                     Err(failure) => {
                         warn!("{}", failure.message);
-                        return Ok(plan);
+                        let coverage = backups_coverage(store, &manifests.backups()).await?;
+                        return Ok(Self { coverage, ..plan });
                     }
                 }
             }
@@ -174,6 +178,17 @@ impl Plan {
     }
 }
 
+/// What the store holds, leaving the archive aside. A restore needs no readable owner.
+async fn backups_coverage(store: &Store, backups: &[Backup]) -> Result<Coverage, Failure> {
+    let mut coverage = Coverage::default();
+    coverage.latest = backups.last().map(|backup| backup.time);
+    coverage.owner = match owner::read(store).await {
+        Err(failure) if failure.cause == Cause::StoreUnavailable => return Err(failure),
+        read => read.ok().flatten(),
+    };
+    Ok(coverage)
+}
+
 /// Fails if the newest manifest is unreadable: an older backup must be the user's choice.
 fn latest_backup(manifests: &Manifests) -> Result<Backup, Failure> {
     let latest = manifests.backups().pop();
@@ -273,20 +288,13 @@ impl<'a> Archive<'a> {
     }
 
     async fn coverage(&self, plan: &Plan, target: &Target) -> Result<Coverage, Failure> {
-        let mut coverage = Coverage::default();
-        coverage.owner = owner::read(self.store).await.or_else(|failure| {
-            if failure.cause == Cause::ObjectDamaged {
-                Ok(None)
-            } else {
-                Err(failure)
-            }
-        })?;
+        let mut coverage = backups_coverage(self.store, &self.backups).await?;
         let archived = self
             .timeline
             .ranges(&self.backups)
             .last()
             .map(|range| range.to);
-        coverage.latest = archived.max(self.backups.last().map(|backup| backup.time));
+        coverage.latest = coverage.latest.max(archived);
         if matches!(target, Target::LatestBackup | Target::LatestTime) {
             coverage.omitted = plan
                 .time

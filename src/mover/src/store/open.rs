@@ -192,7 +192,8 @@ fn check_identity(prefix: &str, is_set: impl Fn(&str) -> bool) -> Result<(), Fai
                 "AWS_ACCESS_KEY_ID",
                 "AWS_METADATA_ENDPOINT",
             ],
-            "annotate it with eks.amazonaws.com/role-arn, or create an EKS Pod Identity association",
+            "annotate it with eks.amazonaws.com/role-arn, or create an EKS Pod Identity association. \
+             For the node's role or kube2iam, set AWS_METADATA_ENDPOINT in the pod template",
         ),
         "AZURE_" => (
             &[
@@ -202,7 +203,8 @@ fn check_identity(prefix: &str, is_set: impl Fn(&str) -> bool) -> Result<(), Fai
                 "AZURE_STORAGE_SAS_TOKEN",
                 "AZURE_MSI_ENDPOINT",
             ],
-            "annotate it with azure.workload.identity/client-id, and label the pod azure.workload.identity/use=true",
+            "annotate it with azure.workload.identity/client-id, and label the pod azure.workload.identity/use=true. \
+             For a managed identity, set AZURE_MSI_ENDPOINT in the pod template",
         ),
         _ => return Ok(()),
     };

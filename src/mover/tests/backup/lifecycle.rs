@@ -29,6 +29,7 @@ fn start_archiver(bed: &Bed, interval_millis: u64) -> Archiver {
     };
     let mut options = archive::Options::default();
     options.master = master;
+    options.inherits = true;
     Archiver::start("archive", &Extended::new(config, options))
 }
 

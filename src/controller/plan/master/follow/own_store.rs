@@ -81,7 +81,12 @@ pub(super) fn settle(now: &Situation<'_>, progress: &mut FollowStatus) -> Option
     let checked = |latest| checked(store, latest);
     let (next, finding) = match (purpose, &report) {
         (OwnStore::Restore, _) if has_data => {
-            skipped(None, "the servers already have data".to_owned())
+            let (progress, (reason, message)) =
+                skipped(None, "the servers already have data".to_owned());
+            let advice = format!(
+                "if {store} has newer data, run kubectl pipeline restore --in-place with --to-time"
+            );
+            (progress, (reason, format!("{message}; {advice}")))
         }
         (_, _) if is_empty && request.has_bootstrap => checked(None),
         (OwnStore::Restore, _) if is_empty => {
