@@ -92,11 +92,23 @@ impl Answer {
     }
 }
 
+/// Whether an entry of `ROLE` is a follower without a port, such as the archiver, which cannot become master.
+fn is_mover(replica: &Frame) -> bool {
+    let port = replica
+        .as_array()
+        .and_then(|fields| fields.get(1)?.as_text());
+    port.is_some_and(|port| &port[..] == b"0")
+}
+
 fn read_role(reply: &Frame) -> Option<Role> {
     let fields = reply.as_array()?;
     match (fields.first()?.as_text()?.as_ref(), fields) {
         (b"master", [_, _, replicas, ..]) => Some(Role::Master {
-            replicas: replicas.as_array()?.len(),
+            replicas: replicas
+                .as_array()?
+                .iter()
+                .filter(|it| !is_mover(it))
+                .count(),
         }),
         (b"slave", [_, host, port, state, ..]) => {
             let is_own = host.as_text()?.starts_with(NOBODY.0);
