@@ -270,14 +270,6 @@ pub enum Reason {
     ArchiveLagging,
     /// A backup, archiver or restore pod reported this failure.
     Mover(pipeline_mover_api::Cause),
-    /// The servers have a memory limit and no limit on clients' buffers.
-    NoClientLimit,
-    /// The master recently disconnected clients whose buffers reached a limit.
-    ClientsDisconnected,
-    /// A data directory is close to full.
-    DiskLow,
-    /// The PVC of a running pod is being deleted.
-    VolumeDeleted,
 }
 
 impl Reason {
@@ -362,11 +354,59 @@ impl Reason {
             Self::PruneFailed => "PruneFailed",
             Self::AwaitingBackup => "AwaitingBackup",
             Self::ArchiveLagging => "ArchiveLagging",
+            Self::Mover(cause) => cause.reason(),
+        }
+    }
+}
+
+/// The reasons that were added after [`Reason`] was released. A new variant there would break programs that match it.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum AddedReason {
+    /// The servers have a memory limit and no limit on clients' buffers.
+    NoClientLimit,
+    /// The master recently disconnected clients whose buffers reached a limit.
+    ClientsDisconnected,
+    /// A data directory is close to full.
+    DiskLow,
+    /// The PVC of a running pod is being deleted.
+    VolumeDeleted,
+}
+
+impl AddedReason {
+    /// All of them.
+    pub const ALL: &[Self] = &[
+        Self::NoClientLimit,
+        Self::ClientsDisconnected,
+        Self::DiskLow,
+        Self::VolumeDeleted,
+    ];
+
+    /// The word in the status, in events and in metric labels.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
             Self::NoClientLimit => "NoClientLimit",
             Self::ClientsDisconnected => "ClientsDisconnected",
             Self::DiskLow => "DiskLow",
             Self::VolumeDeleted => "VolumeDeleted",
-            Self::Mover(cause) => cause.reason(),
+        }
+    }
+
+    /// The verdict that counts for the phase. It has the nearest released reason.
+    pub(crate) fn verdict(self, message: String) -> Verdict {
+        let (kind, holds, reason) = match self {
+            Self::NoClientLimit | Self::ClientsDisconnected => {
+                (ConditionType::MemorySafe, false, Reason::NoHeadroom)
+            }
+            Self::DiskLow => (ConditionType::ResourcesAvailable, true, Reason::AsWanted),
+            Self::VolumeDeleted => (ConditionType::ResourcesAvailable, false, Reason::Blocked),
+        };
+        Verdict {
+            kind,
+            truth: holds.into(),
+            reason,
+            message,
         }
     }
 }

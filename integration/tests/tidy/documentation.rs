@@ -10,7 +10,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     JSONSchemaProps, JSONSchemaPropsOrArray,
 };
 use pipeline_operator::{
-    api::{Pipeline, crd},
+    api::{Pipeline, condition::AddedReason, crd},
     controller::resolve::{Defaults, resolve},
 };
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
@@ -203,7 +203,11 @@ fn every_condition_and_reason_is_explained() {
     let file = "src/api/condition.rs";
     let kinds = quoted(file, "impl ConditionType {", "\n}\n");
     let reasons = quoted(file, "Self::AsWanted =>", "\n}\n");
-    assert_explained("docs/conditions.md", &[kinds, reasons].concat());
+    let added = AddedReason::ALL.iter().map(|it| it.as_str().to_owned());
+    assert_explained(
+        "docs/conditions.md",
+        &[kinds, reasons, added.collect()].concat(),
+    );
 }
 
 #[test]

@@ -104,8 +104,12 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     record::keep(&mut status, now, memory);
     nodes::count(&mut status, now);
     show_decisions(&mut status, now, decisions);
-    let verdicts = verdicts(now, decisions, memory);
-    conclude(status, now, verdicts, None)
+    let mut verdicts = verdicts(now, decisions, memory);
+    let findings = resources::added(now, decisions.sizing, memory);
+    let added = conditions::substitute(&mut verdicts, findings);
+    let mut status = conclude(status, now, verdicts, None);
+    conditions::set_reasons(&mut status, &added);
+    status
 }
 
 /// The fields that need no valid spec.
@@ -166,7 +170,7 @@ fn verdicts(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> 
         sync::explain(replicas::in_sync(now), now, memory),
         configuration(now, decisions.settings),
         pods::updated(now, decisions),
-        resources::available(now, decisions.sizing, memory),
+        resources::available(now, decisions.sizing),
         spread::verdict(now),
     ];
     let optional = [

@@ -9,7 +9,7 @@ use kube::runtime::events::{Event, EventType};
 use crate::{
     api::{
         Phase, PipelineStatus,
-        condition::{ConditionType, Reason},
+        condition::{AddedReason, ConditionType, Reason},
         label,
     },
     controller::plan::{
@@ -37,13 +37,10 @@ pub const OF_STEPS: [&str; 9] = [
 ];
 
 /// Reasons that raise a warning although the group may be ready.
-const WARNINGS: [Reason; 10] = [
+const WARNINGS: [Reason; 7] = [
     Reason::AboveRequest,
-    Reason::ClientsDisconnected,
     Reason::DataSetAside,
-    Reason::DiskLow,
     Reason::MixedVersions,
-    Reason::NoClientLimit,
     Reason::NoHeadroom,
     Reason::NoMaxMemory,
     Reason::OomKilled,
@@ -244,7 +241,10 @@ fn of_condition(
         && !is_any(&[Reason::FailingOver, Reason::Seeding]);
     let is_news =
         known.status == "False" && (is_any(&FOR_A_PERSON) || is_any(&OF_SOURCE) || lacks_master);
-    (is_news || is_any(&OF_WORKLOAD) || is_any(&WARNINGS))
+    let is_added = AddedReason::ALL
+        .iter()
+        .any(|it| it.as_str() == known.reason);
+    (is_news || is_added || is_any(&OF_WORKLOAD) || is_any(&WARNINGS))
         .then(|| event(EventType::Warning, &known.reason, &known.message))
 }
 

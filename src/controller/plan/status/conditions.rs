@@ -3,7 +3,7 @@
 use crate::{
     api::{
         FollowStage, PipelineStatus,
-        condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
+        condition::{self, AddedReason, ConditionStatus, ConditionType, Reason, Verdict},
     },
     controller::plan::{mode::Activity, situation::Situation},
 };
@@ -87,6 +87,31 @@ pub(super) fn write(
     }
     condition::merge(&mut status.conditions, &verdicts, generation, time);
     verdicts
+}
+
+/// Puts each finding in place of a verdict that reports nothing, and returns the reasons for [`set_reasons`].
+pub(super) fn substitute(
+    verdicts: &mut [Verdict],
+    findings: Vec<(AddedReason, String)>,
+) -> Vec<(ConditionType, AddedReason)> {
+    let replace = |(reason, message): (AddedReason, String)| {
+        let found = reason.verdict(message);
+        let is_fine = |it: &&mut Verdict| it.kind == found.kind && it.reason == Reason::AsWanted;
+        let verdict = verdicts.iter_mut().find(is_fine)?;
+        *verdict = found;
+        Some((verdict.kind, reason))
+    };
+    findings.into_iter().filter_map(replace).collect()
+}
+
+/// Gives conditions their added reasons, which a [`Verdict`] cannot hold.
+pub(super) fn set_reasons(status: &mut PipelineStatus, added: &[(ConditionType, AddedReason)]) {
+    for (kind, reason) in added {
+        let mut conditions = status.conditions.iter_mut();
+        if let Some(condition) = conditions.find(|it| it.type_ == kind.as_str()) {
+            reason.as_str().clone_into(&mut condition.reason);
+        }
+    }
 }
 
 fn unknown(kind: ConditionType) -> Verdict {

@@ -4,7 +4,7 @@ use super::{failover, verdict};
 use crate::{
     api::{
         Phase, PipelineStatus,
-        condition::{ConditionStatus, ConditionType, Reason, Verdict},
+        condition::{AddedReason, ConditionStatus, ConditionType, Reason, Verdict},
     },
     controller::plan::{
         mode::{Activity, Halt},
@@ -147,7 +147,7 @@ pub const FOR_A_PERSON: [Reason; 14] = [
 ];
 
 /// Trouble that comes from the workload or from the data. It needs a person too.
-pub(crate) const OF_WORKLOAD: [Reason; 8] = [
+pub(crate) const OF_WORKLOAD: [Reason; 7] = [
     Reason::ConnectionsExhausted,
     Reason::DiskFull,
     Reason::Diverged,
@@ -155,7 +155,6 @@ pub(crate) const OF_WORKLOAD: [Reason; 8] = [
     Reason::MemoryFull,
     Reason::MemoryLimitTooLow,
     Reason::SyncFailing,
-    Reason::VolumeDeleted,
 ];
 
 fn is_for_a_person(reason: Reason) -> bool {
@@ -177,6 +176,7 @@ pub fn is_at_rest(status: &PipelineStatus) -> bool {
             Reason::SwitchoverRequired,
         ])
         .map(|reason| reason.as_str())
+        .chain([AddedReason::VolumeDeleted.as_str()])
         .collect();
     // `Ready` only sums up the others.
     let of_its_own = ConditionType::ALL

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{disk, verdict};
 use crate::{
-    api::condition::{ConditionType, Reason, Verdict},
+    api::condition::{AddedReason, ConditionType, Reason, Verdict},
     controller::{
         memory::Memory,
         observe::{Answer, DataPod, incident::Incident},
@@ -27,20 +27,11 @@ const LIMIT: &str = "spec.pipeline.resources.limits.memory";
 type Finding = Option<(Reason, String)>;
 
 /// Whether the servers have memory, connections and disk space left.
-pub(super) fn available(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Verdict {
+pub(super) fn available(now: &Situation<'_>, sizing: &Sizing) -> Verdict {
     let finding = disk::full(now)
         .map(|message| (Reason::DiskFull, message))
         .or_else(|| connections(now))
-        .or_else(|| memory_full(now, sizing))
-        .or_else(|| Some((Reason::VolumeDeleted, disk::deleted(now)?)));
-    if let (None, Some(warning)) = (&finding, disk::low(now, memory)) {
-        return verdict(
-            ConditionType::ResourcesAvailable,
-            true,
-            Reason::DiskLow,
-            warning,
-        );
-    }
+        .or_else(|| memory_full(now, sizing));
     let fine = "no server is out of memory, connections or disk space";
     of_finding(ConditionType::ResourcesAvailable, finding, fine)
 }
@@ -54,11 +45,24 @@ pub(super) fn memory_safe(
     let mut pods = now.seen.data.iter();
     let finding = pods.find_map(|pod| killed(now, pod, memory));
     let is_known = finding.is_some() || now.master_answers();
-    let finding = finding
-        .or_else(|| unprotected(now, sizing))
-        .or_else(|| clients(now, sizing, memory));
+    let finding = finding.or_else(|| unprotected(now, sizing));
     let fine = "the data fits into the memory of the pods";
     is_known.then(|| of_finding(ConditionType::MemorySafe, finding, fine))
+}
+
+/// The findings that have an added reason, most urgent first. They show where a condition has nothing worse to report.
+pub(super) fn added(
+    now: &Situation<'_>,
+    sizing: &Sizing,
+    memory: &Memory,
+) -> Vec<(AddedReason, String)> {
+    let of_disks = disk::deleted(now)
+        .map(|message| (AddedReason::VolumeDeleted, message))
+        .or_else(|| Some((AddedReason::DiskLow, disk::low(now, memory)?)));
+    of_disks
+        .into_iter()
+        .chain(clients(now, sizing, memory))
+        .collect()
 }
 
 /// A condition that holds unless something was found.
@@ -136,11 +140,11 @@ pub(super) fn oom_age(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Op
     by_kubelet.into_iter().chain(by_agent).min()
 }
 
-fn clients(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Finding {
+fn clients(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Option<(AddedReason, String)> {
     if sizing.lacks_client_limits() {
         let message = "the servers have a memory limit and no limit on clients' buffers, so slow readers or large replies can \
             get them OOM-killed; set spec.pipeline.memory.clientsPercent to 12";
-        return Some((Reason::NoClientLimit, message.to_owned()));
+        return Some((AddedReason::NoClientLimit, message.to_owned()));
     }
     // Redis before 7.4 does not count all of these, so the agents also read them from the log.
     let counted = memory
@@ -161,7 +165,7 @@ fn clients(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Finding {
             "{name} disconnected clients at a buffer limit within the last 5 minutes; look for slow readers and large \
              replies in its log and CLIENT LIST, or raise {LIMIT} or spec.pipeline.memory.clientsPercent"
         );
-        (Reason::ClientsDisconnected, message)
+        (AddedReason::ClientsDisconnected, message)
     })
 }
 
