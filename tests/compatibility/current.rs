@@ -162,7 +162,7 @@ pub(crate) fn surface() -> Surface {
     surface.add("event reasons", event_reasons());
     surface.add_metrics(&metrics());
     surface.add_command("command pipeline-operator", &cli::Arguments::command());
-    surface.add_command("command kubectl pipeline", &plugin::Arguments::command());
+    surface.add_command("command kubectl pipeline", &plugin::command());
     let chart = serde_json::from_str(&read("charts/pipelineoperator/values.schema.json"));
     surface.add_schema("chart values", &chart.expect("the schema is JSON"));
     let values = serde_saphyr::from_str(&read("charts/pipelineoperator/values.yaml"));

@@ -8,7 +8,7 @@
 //! | `rust.txt` | Public Rust items, in the same format; see [`rust`] |
 //! | `program.rs` | A program that uses its libraries |
 //! | `examples.yaml` | The Pipelines in its `example/` folder |
-//! | `stored.json` | A Pipeline and its Secrets, read after a failover from a test cluster; the keys protect nothing |
+//! | `stored.json` | A Pipeline and its Secrets, read after a failover from a test cluster; the keys protect nothing. 85a70445 has none |
 //!
 //! `accepted.txt` lists the differences that are allowed, each by name. The tests named `released` in `sentinel/tests` and
 //! `src/mover/tests/backup` cover Duke's command line, and the mover's command line and store.
@@ -83,7 +83,9 @@ fn assert_compatible(current: &Surface, file: &str, releases: &[&str], remedy: &
     fs::write(copy, current.to_string()).expect("the copy is written");
     let accepted = read("tests/compatibility/accepted.txt");
     for release in releases {
-        let mut breaks = current.breaks(&Surface::parse(&recorded(release, file)));
+        let record = recorded(release, file);
+        assert!(record.contains(':'), "{release}/{file} records nothing");
+        let mut breaks = current.breaks(&Surface::parse(&record));
         breaks.retain(|found| !accepted.lines().any(|line| accepts(line, found)));
         assert!(
             breaks.is_empty(),

@@ -1,7 +1,8 @@
 //! A set of public names, and the comparison of two such sets.
 //!
 //! The text form has one line for each subject, `subject: word word`. Words may be added but not removed. The opposite holds
-//! for a word that ends in `!`, which marks a field or an argument as required. Limits and CEL rules may be added only for new fields.
+//! for a word that ends in `!`, which marks a field or an argument as required.
+//! Defaults, limits and CEL rules may be added only for new fields.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -190,45 +191,67 @@ impl Surface {
             let required = now.difference(before).filter_map(|it| it.strip_suffix('!'));
             breaks.extend(required.map(|word| format!("{subject} now requires {word}")));
         }
-        breaks.extend(self.new_limits(released));
+        breaks.extend(self.new_constraints(released));
         breaks
     }
 
-    /// The limits and rules that were added to released fields, except for rules that name a new field or value.
-    fn new_limits(&self, released: &Self) -> Vec<String> {
+    /// The defaults, limits and rules that were added to released fields. A rule passes if it names something new in its object.
+    fn new_constraints(&self, released: &Self) -> Vec<String> {
         if !released.0.keys().any(|it| it.ends_with(" limits")) {
-            // That release was recorded without limits.
+            // That release was recorded without them.
             return Vec::new();
         }
-        let added = |subject: &str| {
-            let before = released.0.get(subject);
-            let now = self.0.get(subject).into_iter().flatten();
-            now.filter(|word| before.is_none_or(|it| !it.contains(*word)))
-                .collect::<Vec<_>>()
-        };
-        let objects = released
-            .0
-            .keys()
-            .filter(|it| it.starts_with("Pipeline") && !it.contains(' '));
-        let new_names: BTreeSet<&str> = objects
-            .flat_map(|subject| added(subject))
-            .filter_map(|word| word.rsplit('=').next()?.split([':', '[', '{']).next())
-            .collect();
         let mut breaks = Vec::new();
         for subject in self.0.keys() {
-            if subject
-                .strip_suffix(" limits")
-                .is_some_and(|path| released.has_field(path))
-            {
-                let names_nothing_new = |limit: &&String| {
-                    let mut names = limit.split(|it: char| !it.is_alphanumeric());
-                    !names.any(|name| new_names.contains(name))
+            for word in self.added(released, subject) {
+                let is_break = match subject.rsplit_once(' ') {
+                    Some((path, "defaults")) => {
+                        let (name, _) = word.split_once('=').unwrap_or_default();
+                        released.has_field(&format!("{path}.{name}"))
+                    }
+                    Some((path, "limits")) if released.has_field(path) => {
+                        let new_names = self.new_names(released, path);
+                        let mut names = word.split(|it: char| !it.is_alphanumeric());
+                        !names.any(|name| new_names.contains(name))
+                    }
+                    _ => false,
                 };
-                let limits = added(subject).into_iter().filter(names_nothing_new);
-                breaks.extend(limits.map(|limit| format!("{subject} gained {limit}")));
+                if is_break {
+                    breaks.push(format!("{subject} gained {word}"));
+                }
             }
         }
         breaks
+    }
+
+    /// The words of `subject` that `released` lacks.
+    fn added(&self, released: &Self, subject: &str) -> Vec<&str> {
+        let before = released.0.get(subject);
+        let now = self
+            .0
+            .get(subject)
+            .into_iter()
+            .flatten()
+            .map(String::as_str);
+        now.filter(|word| before.is_none_or(|it| !it.contains(*word)))
+            .collect()
+    }
+
+    /// The fields and enum values that were added to released objects at or below `path`.
+    fn new_names(&self, released: &Self, path: &str) -> BTreeSet<&str> {
+        let mut names = BTreeSet::new();
+        for subject in released.0.keys() {
+            let is_inside = subject.strip_prefix(path).is_some_and(|rest| {
+                rest.is_empty() || (rest.starts_with(['.', '[', '{']) && !rest.contains(' '))
+            });
+            if is_inside {
+                let words = self.added(released, subject).into_iter();
+                names.extend(
+                    words.filter_map(|word| word.rsplit('=').next()?.split([':', '[', '{']).next()),
+                );
+            }
+        }
+        names
     }
 
     fn has_field(&self, path: &str) -> bool {
@@ -333,16 +356,32 @@ mod tests {
             duke["properties"]["replicas"]["x-kubernetes-validations"] =
                 json!([{ "rule": "self >= 3" }]);
             duke["properties"]["quorum"]["maximum"] = json!(7);
+            duke["properties"]["quorum"]["default"] = json!(1);
             add_rule(duke, "has(self.quorum)");
         });
         let expected = [
             "Pipeline.spec.duke defaults lost replicas=3",
             "Pipeline.spec.duke.replicas limits lost rule=self>=1&&self<=9&&self!=2",
+            "Pipeline.spec.duke defaults gained quorum=1",
+            "Pipeline.spec.duke defaults gained replicas=5",
             "Pipeline.spec.duke limits gained rule=has(self.quorum)",
             "Pipeline.spec.duke.quorum limits gained maximum=7",
             "Pipeline.spec.duke.replicas limits gained rule=self>=3",
         ];
         assert_eq!(breaks, expected);
+    }
+
+    #[test]
+    fn a_new_field_excuses_no_rule_of_another_object() {
+        let breaks = breaks_with_duke(|duke| {
+            duke["properties"]["extra"] = json!({ "type": "integer" });
+            duke["properties"]["quorum"]["x-kubernetes-validations"] =
+                json!([{ "rule": "self.extra" }]);
+        });
+        assert_eq!(
+            breaks,
+            ["Pipeline.spec.duke.quorum limits gained rule=self.extra"]
+        );
     }
 
     #[test]
