@@ -32,7 +32,8 @@ pub(super) struct Reference {
 /// How to recognise one chart. All lists are space-separated.
 ///
 /// A *marker* is a set of paths joined by `+`, which must all be present. In place of a path, `NAME`
-/// requires that a wrapper names the chart, and `@NAME` that the image is Bitnami's of that name.
+/// requires that the chart's name is known but not its repository, as for a subchart. `@NAME` requires
+/// that the image is Bitnami's of that name.
 struct Signature {
     chart: KnownChart,
     /// As in `helm install`.
@@ -53,10 +54,11 @@ const SIGNATURES: [Signature; 6] = [
         chart: KnownChart::BitnamiRedis,
         title: "bitnami/redis",
         publishers: "bitnami",
-        markers: "@redis global.redis sentinel.masterSet master+architecture master+replica master+sentinel \
+        markers: "@redis sentinel.masterSet master+architecture master+replica master+sentinel \
             master+commonConfiguration master+usePassword master+cluster.enabled cluster.slaveCount \
             NAME+master NAME+replica.replicaCount NAME+commonConfiguration NAME+usePassword",
-        weak_markers: "master+auth master.disableCommands",
+        weak_markers: "global.redis.password master.disableCommands master.persistence+auth.enabled \
+            master.persistence+auth.password master.persistence+auth.existingSecret",
         keys: "auth commonAnnotations commonLabels fullnameOverride global image master metrics nameOverride \
             networkPolicy pdb rbac serviceAccount sysctl tls volumePermissions",
     },
@@ -64,7 +66,7 @@ const SIGNATURES: [Signature; 6] = [
         chart: KnownChart::BitnamiValkey,
         title: "bitnami/valkey",
         publishers: "bitnami",
-        markers: "@valkey global.valkey sentinel.primarySet primary+replica.replicaCount primary+sentinel \
+        markers: "@valkey global.valkey.password sentinel.primarySet primary+replica.replicaCount primary+sentinel \
             primary+commonConfiguration primary.disableCommands \
             NAME+primary NAME+replica.replicaCount NAME+commonConfiguration",
         weak_markers: "",
@@ -73,11 +75,12 @@ const SIGNATURES: [Signature; 6] = [
     Signature {
         chart: KnownChart::RedisHa,
         title: "dandydev/redis-ha",
-        publishers: "dandydev",
+        // The name alone identifies this chart.
+        publishers: "dandydev redis-ha",
         markers: "NAME redis.masterGroupName haproxy+redis.config hardAntiAffinity+redis.config \
             hardAntiAffinity+sentinel persistentVolume+redis.config redis.config+sentinel.config",
-        weak_markers: "haproxy hardAntiAffinity redis.config sentinel.config authKey redisPassword \
-            auth+existingSecret+replicas auth+persistentVolume",
+        weak_markers: "hardAntiAffinity redis.config sentinel.config authKey redisPassword haproxy+auth haproxy+redis \
+            haproxy+persistentVolume auth+existingSecret+replicas auth+persistentVolume",
         keys: "additionalAffinities affinity auth authKey containerSecurityContext emptyDir existingSecret exporter \
             extraContainers extraInitContainers extraLabels extraVolumes fullnameOverride global haproxy hardAntiAffinity \
             hostPath image imagePullSecrets init labels nameOverride networkPolicy nodeSelector persistentVolume \
@@ -125,13 +128,20 @@ pub(super) fn is_name(name: &str) -> bool {
 pub(super) fn identify(values: &Value, reference: &Reference) -> Result<KnownChart, String> {
     let all = || titles(&SIGNATURES.each_ref());
     if let Some(title) = values[KEY].as_str() {
-        let named = SIGNATURES.iter().find(|it| it.title == title.trim());
-        return named.map(|it| it.chart).ok_or_else(|| {
-            format!(
+        let Some(named) = SIGNATURES.iter().find(|it| it.title == title.trim()) else {
+            return Err(format!(
                 "`{KEY}` does not name a supported chart; these are {}",
                 all()
-            )
-        });
+            ));
+        };
+        let fits = |signature: &Signature| signature.fits(values, &Reference::default());
+        return match SIGNATURES.iter().find(|it| fits(it)) {
+            Some(other) if !fits(named) => Err(format!(
+                "`{KEY}` names {}, but these are values of {}; correct or remove it",
+                named.title, other.title
+            )),
+            Some(_) | None => Ok(named.chart),
+        };
     }
     let name = &reference.name;
     let mut candidates: Vec<&Signature> = SIGNATURES.iter().collect();
@@ -163,6 +173,15 @@ pub(super) fn identify(values: &Value, reference: &Reference) -> Result<KnownCha
     }
 }
 
+/// Whether the reference's version is a version of `chart`. An unknown repository may number its own chart differently.
+pub(super) fn is_versioned(chart: KnownChart, values: &Value, reference: &Reference) -> bool {
+    SIGNATURES.iter().any(|it| {
+        it.chart == chart
+            && it.name() == reference.name
+            && (values[KEY].is_string() || it.is_in(&reference.repository))
+    })
+}
+
 fn titles(signatures: &[&Signature]) -> String {
     let titles: Vec<&str> = signatures.iter().map(|it| it.title).collect();
     titles.join(", ")
@@ -183,7 +202,7 @@ impl Signature {
         let image = tree::first_text(values, &["image.repository"]).unwrap_or_default();
         let has = |term: &str| match term.strip_prefix('@') {
             Some(name) => image.contains("bitnami") && image.rsplit('/').next() == Some(name),
-            None if term == "NAME" => !reference.name.is_empty(),
+            None if term == "NAME" => !reference.name.is_empty() && reference.repository.is_empty(),
             None => tree::get(values, term).is_some(),
         };
         let has_any = |markers: &str| {

@@ -249,10 +249,12 @@ pub(super) fn sentinel_settings(job: &mut Conversion, from: &str) {
     }
 }
 
-/// Whether chart values leave the image open or name a Redis or Valkey server without sharding.
+/// Whether chart values leave the image open or name a Redis or Valkey server, and have no key of Redis Cluster or `KeyDB`.
 pub(super) fn may_be_server(values: &Value) -> bool {
     let repository = tree::first_text(values, &["image.repository"]);
     repository.is_none_or(|it| {
         (it.contains("redis") || it.contains("valkey")) && !it.ends_with("-cluster")
-    }) && tree::get(values, "cluster.nodes").is_none()
+    }) && ["cluster.nodes", "replica.activeReplica"]
+        .iter()
+        .all(|path| tree::get(values, path).is_none())
 }

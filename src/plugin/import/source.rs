@@ -76,9 +76,7 @@ fn unsupported_kind(kind: &str) -> &'static str {
 /// Converts the release's subcharts, or else the release itself.
 fn convert_release(release: &Release, omitted: &mut Omissions) -> Vec<Conversion> {
     let mut subcharts = Vec::new();
-    if !release.values[known_chart::KEY].is_string() {
-        find_subcharts(release, &release.origin, &release.values, &mut subcharts);
-    }
+    find_subcharts(release, &release.origin, &release.values, &mut subcharts);
     let (mut found, mut refused) = (Vec::new(), Vec::new());
     for subchart in subcharts {
         match convert_values(&subchart) {
@@ -110,7 +108,9 @@ fn convert_values(release: &Release) -> Result<Conversion, String> {
     );
     job.discard(known_chart::KEY);
     job.helm_name.clone_from(&release.helm_name);
-    job.default_series = server_version::series(known, &release.chart.version);
+    if known_chart::is_versioned(known, &release.values, &release.chart) {
+        job.default_series = server_version::series(known, &release.chart.version);
+    }
     Ok(match known {
         KnownChart::BitnamiRedis => chart::convert(job, Chart::Redis),
         KnownChart::BitnamiValkey => chart::convert(job, Chart::Valkey),
@@ -123,7 +123,9 @@ fn convert_values(release: &Release) -> Result<Conversion, String> {
 
 fn find_subcharts(parent: &Release, origin: &str, values: &Value, found: &mut Vec<Release>) {
     for (key, inner) in values.as_object().into_iter().flatten() {
-        if !inner.is_object() || key == "global" || inner["enabled"] == false {
+        let is_disabled = inner["enabled"] == false || inner["install"] == false;
+        // A user in `aclUsers` may have the name of a chart.
+        if !inner.is_object() || key == "global" || key == "aclUsers" || is_disabled {
             continue;
         }
         let origin = tree::join(origin, key);
@@ -133,6 +135,13 @@ fn find_subcharts(parent: &Release, origin: &str, values: &Value, found: &mut Ve
         }
         let mut values = inner.clone();
         tree::remove(&mut values, "enabled");
+        // At the top of an umbrella chart's values, the key applies to the subcharts of that name.
+        if let Some(title) = parent.values[known_chart::KEY].as_str()
+            && title.trim().rsplit('/').next() == Some(key.as_str())
+            && inner[known_chart::KEY].is_null()
+        {
+            tree::insert(&mut values, known_chart::KEY, title.into());
+        }
         for shared in [
             "defaultStorageClass",
             "imagePullSecrets",

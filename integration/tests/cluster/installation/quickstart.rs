@@ -75,6 +75,7 @@ async fn follow(bed: &Bed, plugin: Option<&Path>) -> Result<()> {
                 expected.is_empty() || words(&printed) == words(&expected),
                 "it prints {printed}"
             );
+            ensure!(!printed.contains(" of 0 acknowledged"), "{printed}");
             Ok(())
         };
         // Only a look at the status may be repeated.

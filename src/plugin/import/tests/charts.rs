@@ -17,6 +17,11 @@ fn values_of_other_charts_are_refused() {
         "{image: {repository: bitnami/redis-cluster}, usePassword: false}",
         "{image: {repository: redis}, architecture: replication, replicaCount: 3, sentinel: {enabled: true, config: {}}}",
         "{valkeyConfig: hz 20, haMode: {enabled: true}, storage: {requestedSize: 1Gi}}",
+        "{global: {redis: {host: cache}, hosts: {domain: example.org}}, redis: {install: false}}",
+        "{master: {persistence: {size: 8Gi}}, auth: {rootPassword: a}}",
+        "{haproxy: {enabled: true}, replicas: 3}",
+        "{architecture: replication, master: {}, replica: {activeReplica: true}}",
+        "{kind: HelmRelease, spec: {chart: {spec: {chart: redis, sourceRef: {name: other}}}, values: {master: {count: 1}}}}",
         "{redisCluster: {clusterSize: 3}, storageSpec: {}}",
     ] {
         let message = refusal(values);
@@ -39,10 +44,42 @@ fn ambiguous_values_need_the_name_of_their_chart() {
     assert!(
         refusal(&format!("{values}chart: other/redis")).contains("does not name a supported chart")
     );
-    let mixed = refusal("{global: {redis: {}}, valkeyLogLevel: notice}");
+    let mixed = refusal("{sentinel: {masterSet: a}, valkeyLogLevel: notice}");
     assert!(
         mixed.contains("several charts: bitnami/redis, valkey/valkey"),
         "{mixed}"
+    );
+}
+
+#[test]
+fn a_named_chart_must_agree_with_the_values() {
+    let message = refusal("{chart: bitnami/redis, valkeyLogLevel: notice}");
+    assert!(
+        message.contains("these are values of valkey/valkey"),
+        "{message}"
+    );
+    let umbrella =
+        "chart: bitnami/redis\nredis: {architecture: standalone, auth: {enabled: false}}";
+    check(
+        umbrella,
+        "{auth: null, pipeline: {replicas: 1}}",
+        &["redis.image.tag", "disableCommands"],
+    );
+}
+
+#[test]
+fn the_chart_version_of_an_unknown_repository_is_not_used() {
+    let flux = "kind: HelmRelease
+metadata: {name: shop}
+spec:
+  chart: {spec: {chart: redis, version: 20.0.0, sourceRef: {name: mirror}}}
+  values: {architecture: standalone, auth: {enabled: false}, master: {disableCommands: []}}";
+    check(flux, "pipeline: {image: null}", &["version is unknown"]);
+    let named = flux.replace("values: {", "values: {chart: bitnami/redis, ");
+    check(
+        &named,
+        "pipeline: {image: 'docker.io/library/redis:7.4'}",
+        &[],
     );
 }
 
