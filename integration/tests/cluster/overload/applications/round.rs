@@ -25,6 +25,8 @@ use crate::support::{Group, SOME, group::CLIENTS};
 
 /// How long the applications run at least.
 const LOAD: Duration = Duration::from_secs(4);
+/// The same for those that kill servers: long enough to reach every pod in turn.
+const KILLING_LOAD: Duration = Duration::from_secs(10);
 /// How long they accompany a rolling update at most. An update may wait for them to end.
 const UPDATE_LOAD: Duration = Duration::from_secs(20);
 /// The timeout for the status to name a refusal, and for the group to recover. The operator backs off to a minute.
@@ -88,7 +90,8 @@ async fn overload(group: &Group<'_>, round: &Round, number: u32) -> Result<Outco
     if round.updates {
         update(group, number).await?;
     }
-    sleep(LOAD).await;
+    let kills = round.harm() == Harm::Kill && !round.updates;
+    sleep(if kills { KILLING_LOAD } else { LOAD }).await;
     if let Some(reason) = round.certain_reason() {
         group.says(&["Degraded", reason], PATIENCE).await?;
     }
