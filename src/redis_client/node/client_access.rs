@@ -8,8 +8,9 @@ use super::{Connection, Credentials, Error, MASTER_PASSWORD};
 use crate::api::access::{CLIENT_USER, ClientAccess, Logins};
 
 /// Rights that the internal users lack on servers that an earlier release started.
-const ADDED_RIGHTS: [(&str, &str); 7] = [
+const ADDED_RIGHTS: [(&str, &str); 8] = [
     ("agent", NO_EVICT),
+    ("agent", "+bgsave"),
     ("agent", "+script|flush"),
     ("duke", NO_EVICT),
     ("duke", "+bgsave"),

@@ -70,6 +70,7 @@ async fn each_right_of_the_groups_own_users_is_needed_and_none_is_lacking() -> R
     let restored = [
         ("replica", "info"),
         ("agent", "script|flush"),
+        ("agent", "bgsave"),
         ("duke", "bgsave"),
     ];
     let restored = users

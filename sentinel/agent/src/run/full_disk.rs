@@ -7,8 +7,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
-use tracing::info;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{debug, info};
 
 use crate::dukes::Dukes;
 use crate::lease::followers;
@@ -19,6 +19,8 @@ use crate::readiness::IN_SYNC;
 use crate::status::{Disk, Status};
 
 const PERIOD: Duration = Duration::from_secs(2);
+/// The same as the server's own pause between failing snapshots.
+const SNAPSHOT_RETRY: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// A replica must have acknowledged the replication stream this recently.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
@@ -35,7 +37,7 @@ pub(super) struct FullDisk {
 
 impl FullDisk {
     pub(super) async fn run(&self, monitor: &Monitor) -> ! {
-        let mut logged = String::new();
+        let (mut logged, mut retried) = (String::new(), Instant::now());
         loop {
             monitor.wait_for_full_master().await;
             let outcome = self.switch_over().await;
@@ -44,6 +46,23 @@ impl FullDisk {
                 logged = outcome;
             }
             sleep(PERIOD).await;
+            if retried.elapsed() >= SNAPSHOT_RETRY {
+                retried = Instant::now();
+                self.retry_snapshot().await;
+            }
+        }
+    }
+
+    /// After a failed snapshot the server rejects writes until one succeeds, but retries only when a save point is due.
+    async fn retry_snapshot(&self) {
+        let reply = self.server.order(&["INFO", "persistence"]).await.ok();
+        let info = reply
+            .as_ref()
+            .and_then(|it| str::from_utf8(it.as_text()?).ok());
+        if info.and_then(|it| field(it, "rdb_last_bgsave_status")) == Some("err")
+            && let Err(error) = self.server.order(&["BGSAVE"]).await
+        {
+            debug!(%error, "cannot repeat the failed snapshot yet");
         }
     }
 

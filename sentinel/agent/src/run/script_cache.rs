@@ -18,6 +18,8 @@ const IDLE_PERIOD: Duration = Duration::from_secs(2);
 const REFUSED_RETRY: Duration = Duration::from_mins(1);
 /// A smaller cache is never flushed.
 const LIMIT_MIN: u64 = 4 << 20;
+/// At most this much Lua heap is attributed to each byte of cached scripts.
+const HEAP_PER_CACHED_BYTE: u64 = 15;
 
 pub(super) async fn run(server: &KeptLink, status: &Status) -> ! {
     loop {
@@ -57,6 +59,28 @@ async fn flush(server: &KeptLink, status: &Status, size: u64) -> Duration {
 fn size_and_limit(info: &str) -> Option<(u64, u64)> {
     let bytes = |name| field(info, name)?.parse::<u64>().ok();
     let maxmemory = bytes("maxmemory").filter(|it| *it > 0)?;
-    let size = bytes("used_memory_scripts_eval")?.saturating_add(bytes("used_memory_vm_eval")?);
-    Some((size, (maxmemory / 4).max(LIMIT_MIN)))
+    let (limit, cached) = (
+        (maxmemory / 4).max(LIMIT_MIN),
+        bytes("used_memory_scripts_eval")?,
+    );
+    // The Lua heap also holds the garbage of one large script, which is no reason to flush all others.
+    let heap = bytes("used_memory_vm_eval")?.min(cached.saturating_mul(HEAP_PER_CACHED_BYTE));
+    Some((cached.saturating_add(heap), limit))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_heap_counts_only_as_far_as_cached_scripts_explain_it() {
+        for (cached, heap, expected) in [(200, 23 << 20, false), (6 << 20, 12 << 20, true)] {
+            let info = format!(
+                "maxmemory:{}\r\nused_memory_scripts_eval:{cached}\r\nused_memory_vm_eval:{heap}\r\n",
+                64 << 20
+            );
+            let (size, limit) = size_and_limit(&info).unwrap();
+            assert_eq!(size > limit, expected, "{info}");
+        }
+    }
 }

@@ -209,6 +209,18 @@ fn a_master_with_a_full_disk_stays_ready_and_moves_only_to_a_replica_that_can_wr
 }
 
 #[test]
+fn a_master_accepts_writes_again_after_a_failed_snapshot_that_no_save_point_repeats() {
+    let pair = Pair::start("failed-save", "");
+    pair.master.ask(&["ACL", "SETUSER", "agent", "+bgsave"]);
+    pair.master.ask(&["CONFIG", "SET", "save", "86400 1000000"]);
+    break_disk(&pair.master);
+    fs::remove_dir(pair.master.folder.join("dump.rdb")).unwrap();
+    wait_for("a write", || {
+        pair.master.ask(&["SET", "again", "1"]) == Some(Frame::ok())
+    });
+}
+
+#[test]
 fn a_replica_serves_reads_without_a_master_only_after_it_has_synced() {
     let pair = Pair::start("unsynced", "");
     pair.replica.kill_server();
