@@ -39,14 +39,14 @@ spec:
       name: Last Failover
       priority: 1
       type: date
-    - jsonPath: .status.backup.backups[0].time
-      name: Last Backup
-      priority: 1
-      type: date
     - jsonPath: .status.serverVersion
       name: Version
       priority: 1
       type: string
+    - jsonPath: .status.backup.backups[0].time
+      name: Last Backup
+      priority: 1
+      type: date
     - jsonPath: .status.phaseReason
       name: Reason
       priority: 1
