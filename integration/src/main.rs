@@ -80,6 +80,12 @@ enum Verb {
     /// Clients, where pods are reachable.
     #[command(flatten)]
     Client(client::verb::Verb),
+    /// Runs applications that exhaust or block a server, until SIGTERM.
+    #[command(hide = true)]
+    Misbehave(client::misbehave::Options),
+    /// Records acknowledged writes without timeouts, until SIGTERM.
+    #[command(hide = true)]
+    Witness(client::witness::Options),
     /// Shows it all: a cluster, the operator, a master that dies and is replaced.
     Demo {
         /// Use the cluster of this kubectl context instead of one of our own.
@@ -254,6 +260,8 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         }
         Verb::Fault { fault } => strike(&Cluster::open(name).await?, fault).await?,
         Verb::Client(verb) => verb.run().await?,
+        Verb::Misbehave(options) => Box::pin(client::misbehave::run(options)).await?,
+        Verb::Witness(options) => client::witness::run(options).await?,
         Verb::Demo { context, record } => {
             demo::run(name, context.as_deref(), record.as_deref()).await?;
         }

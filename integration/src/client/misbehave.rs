@@ -169,7 +169,10 @@ impl Misbehaviour {
 }
 
 /// Runs the applications until SIGTERM.
-pub(super) async fn run(options: Options) -> Result<()> {
+///
+/// # Errors
+/// When the address cannot be resolved, or the process cannot be set up.
+pub async fn run(options: Options) -> Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let maximum = getrlimit(Resource::Nofile).maximum;
     let current = maximum;

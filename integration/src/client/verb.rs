@@ -6,9 +6,8 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 
 use super::{
-    bulk, discover, listen, load, message, misbehave,
+    bulk, discover, listen, load, message,
     probe::{self, Client, Limit, Target},
-    witness,
 };
 use crate::progress;
 
@@ -22,12 +21,6 @@ pub enum Verb {
     Probe(Probe),
     /// Overwrites the keys of `fill` at a fixed rate, and reports gaps and lost writes as JSON lines.
     Load(load::Options),
-    /// Runs applications that exhaust or block a server, until SIGTERM.
-    #[command(hide = true)]
-    Misbehave(misbehave::Options),
-    /// Records acknowledged writes without timeouts, until SIGTERM.
-    #[command(hide = true)]
-    Witness(witness::Options),
     /// Writes as many keys of a kilobyte to a server, and waits until its replicas have them.
     Fill {
         /// The server, `host:port`.
@@ -123,8 +116,6 @@ impl Verb {
         match self {
             Self::Probe(arguments) => arguments.run().await,
             Self::Load(options) => Box::pin(load::run(options, FILLED)).await,
-            Self::Misbehave(options) => Box::pin(misbehave::run(options)).await,
-            Self::Witness(options) => witness::run(options).await,
             Self::Fill {
                 address,
                 keys,

@@ -79,7 +79,10 @@ impl Witness {
 }
 
 /// Writes and reads until SIGTERM.
-pub(super) async fn run(options: Options) -> Result<()> {
+///
+/// # Errors
+/// When the address cannot be resolved, or the process cannot be set up.
+pub async fn run(options: Options) -> Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let address = resolve(&options.address).await?;
     let report = RefCell::new(Report::default());
