@@ -196,6 +196,7 @@ async fn serve(folder: &Path, stop: &CancellationToken) -> Result<ExitCode> {
         }
     });
     let result = tokio::select! {
+        biased;
         result = work => result,
         () = abandoned, if is_interruptible => Err(anyhow!("the plugin disconnected")),
         () = stop.cancelled(), if is_interruptible => Err(anyhow!("the pod was stopped")),
