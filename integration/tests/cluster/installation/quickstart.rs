@@ -49,10 +49,7 @@ fn commands(file: &str) -> Result<Vec<Command>> {
 /// The words of an output, without those that vary: ages, measured figures and the master's name.
 fn words(output: &str) -> Vec<&str> {
     let is_figure = |word: &str| word.starts_with(char::is_numeric) && !word.contains('/');
-    let is_placeholder = |word: &str| ["GAP", "LOST", "TOTAL"].contains(&word);
-    let varies = |word: &str| {
-        is_figure(word) || is_placeholder(word) || word.starts_with("pipeline-example-")
-    };
+    let varies = |word: &str| is_figure(word) || word.starts_with("pipeline-example-");
     output
         .split_whitespace()
         .filter(|word| !varies(word))
