@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -14,9 +15,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-const pause = 5 * time.Millisecond
-
 // Takes the address of a sentinel, what begins the keys' names, and `cluster` for the client that also reads from replicas.
+// With `service`, the address is that of the master's Service.
 func main() {
 	sentinel, prefix, kind := os.Args[1], os.Args[2], os.Args[3]
 	options := &redis.FailoverOptions{
@@ -26,10 +26,19 @@ func main() {
 		TLSConfig:     encryption(),
 	}
 	options.SentinelPassword = os.Getenv("SENTINEL_PASSWORD")
-	var client redis.UniversalClient = redis.NewFailoverClient(options)
-	if kind == "cluster" {
+	var client redis.UniversalClient
+	switch kind {
+	case "cluster":
 		options.RouteByLatency = true
 		client = redis.NewFailoverClusterClient(options)
+	case "service":
+		client = redis.NewClient(&redis.Options{Addr: sentinel, Password: options.Password, TLSConfig: options.TLSConfig})
+	default:
+		client = redis.NewFailoverClient(options)
+	}
+	pause, err := time.ParseDuration(cmp.Or(os.Getenv("PAUSE_MILLISECONDS"), "5") + "ms")
+	if err != nil {
+		log.Fatal(err)
 	}
 	// For how long a write that failed is tried again; not at all unless that is said.
 	patience, _ := time.ParseDuration(os.Getenv("REPEAT_SECONDS") + "s")

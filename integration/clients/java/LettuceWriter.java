@@ -13,11 +13,17 @@ import java.time.Duration;
 public final class LettuceWriter {
     private LettuceWriter() {}
 
-    /** Takes the address of a sentinel, what begins the keys' names, and {@code master} or {@code replicas}. */
+    /**
+     * Takes the address of a sentinel, what begins the keys' names, and {@code master} or {@code replicas}. With {@code service},
+     * the address is that of the master's Service.
+     */
     public static void main(String[] arguments) throws Exception {
         String[] sentinel = arguments[0].split(":");
-        var address = RedisURI.Builder.sentinel(sentinel[0], Integer.parseInt(sentinel[1]), "mymaster")
-            .withTimeout(Duration.ofSeconds(5));
+        int port = Integer.parseInt(sentinel[1]);
+        var address = arguments[2].equals("service")
+            ? RedisURI.Builder.redis(sentinel[0], port)
+            : RedisURI.Builder.sentinel(sentinel[0], port, "mymaster");
+        address.withTimeout(Duration.ofSeconds(5));
         if (Writer.PASSWORD != null) {
             address.withPassword(Writer.PASSWORD.toCharArray());
         }

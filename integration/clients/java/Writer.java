@@ -13,7 +13,7 @@ final class Writer {
     /** The certificate of the group's authority; nothing in a group without TLS. */
     static final String AUTHORITY = System.getenv("REDIS_CA");
 
-    private static final int PAUSE_MILLISECONDS = 5;
+    private static final int PAUSE_MILLISECONDS = Integer.parseInt(System.getenv().getOrDefault("PAUSE_MILLISECONDS", "5"));
 
     private Writer() {}
 

@@ -4,13 +4,25 @@ import itertools
 import sys
 import time
 
+from redis import Redis
 from redis.exceptions import RedisError
 from redis.sentinel import Sentinel
 
-from settings import PAUSE_SECONDS, PREFIX, REPEAT_SECONDS, SENTINEL, SENTINELS, SERVER
+from settings import (
+    PAUSE_SECONDS,
+    PREFIX,
+    REPEAT_SECONDS,
+    SENTINEL,
+    SENTINELS,
+    SERVER,
+    WAY,
+)
 
-sentinel = Sentinel(SENTINELS, sentinel_kwargs=SENTINEL)
-redis = sentinel.master_for("mymaster", **SERVER)
+if WAY == "service":
+    redis = Redis(*SENTINELS[0], **SERVER)
+else:
+    sentinel = Sentinel(SENTINELS, sentinel_kwargs=SENTINEL)
+    redis = sentinel.master_for("mymaster", **SERVER)
 for number in itertools.count(1):
     until = time.monotonic() + REPEAT_SECONDS
     while True:

@@ -3,13 +3,15 @@
 import os
 import sys
 
-PAUSE_SECONDS = 0.005
+PAUSE_SECONDS = int(os.environ.get("PAUSE_MILLISECONDS", "5")) / 1000
 # For how long a write that failed is tried again.
 REPEAT_SECONDS = int(os.environ.get("REPEAT_SECONDS", "0"))
 
 host, port = sys.argv[1].split(":")
 SENTINELS = [(host, int(port))]
 PREFIX = sys.argv[2]
+# With "service", the address is that of the master's Service instead of a sentinel.
+WAY = sys.argv[3]
 
 authority = os.environ.get("REDIS_CA")
 TLS = {"ssl": True, "ssl_ca_certs": authority} if authority else {}

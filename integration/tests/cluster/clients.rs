@@ -1,5 +1,5 @@
 //! How applications find and reach a group.
 
 mod discovery;
-mod external;
+pub(crate) mod external;
 mod job_queues;

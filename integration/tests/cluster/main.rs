@@ -16,5 +16,6 @@ mod security;
 mod standby;
 mod storage;
 mod support;
+mod synchronous;
 mod tiers;
 mod updates;

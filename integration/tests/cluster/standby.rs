@@ -1,4 +1,4 @@
 //! Standbys, and migration from other deployments.
 
 mod migration;
-mod promotion;
+pub(crate) mod promotion;

@@ -12,12 +12,14 @@ pub(crate) use self::{blow::Blow, group::Group};
 
 pub(crate) mod blow;
 pub(crate) mod counter;
+pub(crate) mod diagnosis;
 pub(crate) mod group;
 pub(crate) mod libraries;
 pub(crate) mod rotation;
 pub(crate) mod secrecy;
 pub(crate) mod terminal;
 pub(crate) mod workload;
+pub(crate) mod writers;
 
 /// How many keys of a kilobyte are much: 300 MB, which take a replica seconds to copy.
 pub(crate) const MUCH: usize = 300_000;

@@ -57,6 +57,15 @@ impl Program {
         })
     }
 
+    /// The same program with another way to connect, such as `service`.
+    #[must_use]
+    pub fn with_way(&self, way: &'static str) -> Self {
+        Self {
+            way,
+            ..self.clone()
+        }
+    }
+
     /// Starts it by the program `env`, wherever that command runs it. It asks at `sentinel` where the master is, and begins
     /// the names of its keys with `prefix`. What it complains of goes to `log`.
     ///
@@ -121,7 +130,8 @@ impl Client {
     }
 
     /// The key that a write made.
-    pub(super) fn key(&self, write: Write) -> String {
+    #[must_use]
+    pub fn key(&self, write: Write) -> String {
         format!("{}{}", self.prefix, write.number)
     }
 }

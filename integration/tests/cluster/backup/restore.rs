@@ -31,7 +31,7 @@ kind: PersistentVolumeClaim
 metadata: { name: backups }
 spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 64Mi } } }
 ";
-pub(super) const PROTECTED: [&str; 2] = ["BackedUp=True", "Archiving=True"];
+pub(crate) const PROTECTED: [&str; 2] = ["BackedUp=True", "Archiving=True"];
 
 pub(super) async fn begin<'a>(bed: &'a Bed, namespace: &str, needed: &str) -> Result<Group<'a>> {
     let group = Group::of(bed, bed.scene(namespace).await?);
@@ -45,7 +45,7 @@ pub(super) fn small(backup: &Value) -> Value {
 }
 
 /// Runs the plugin. Its commands wait without a limit, so this catches hangs.
-pub(super) async fn plugin(group: &Group<'_>, line: &str) -> Result<String> {
+pub(crate) async fn plugin(group: &Group<'_>, line: &str) -> Result<String> {
     let words: Vec<&str> = line.split(' ').collect();
     let output = tokio::time::timeout(2 * SETTLE, Box::pin(group.plugin(&words))).await;
     output.with_context(|| format!("{line} hangs"))?
@@ -60,7 +60,7 @@ async fn fails_with(group: &Group<'_>, line: &str, expected: &str) -> Result<()>
 }
 
 /// Waits until the output of a `backups` command satisfies `holds`.
-pub(super) async fn listed(
+pub(crate) async fn listed(
     group: &Group<'_>,
     line: &str,
     holds: impl Fn(&BackupStatus) -> bool,

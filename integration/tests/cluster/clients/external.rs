@@ -32,14 +32,14 @@ use crate::{
 const STEADY: usize = 20;
 
 /// What an application outside the cluster has: a machine and the contents of the binding Secret.
-struct Application {
+pub(crate) struct Application {
     machine: Outside,
     password: String,
     folder: TempDir,
 }
 
 impl Application {
-    async fn new(group: &Group<'_>, number: u8) -> Result<Self> {
+    pub(crate) async fn new(group: &Group<'_>, number: u8) -> Result<Self> {
         let machine = Outside::ensure(group.bed.cluster().name(), number).await?;
         let master = settled(group).await?;
         let route = process::run(machine.command("ip").args(["route", "get", &master.ip])).await;
@@ -53,7 +53,7 @@ impl Application {
         Ok(application)
     }
 
-    fn ca(&self) -> PathBuf {
+    pub(crate) fn ca(&self) -> PathBuf {
         self.folder.path().join("ca.crt")
     }
 
@@ -61,16 +61,20 @@ impl Application {
         self.folder.path().join(writer)
     }
 
+    pub(crate) async fn ask(&self, uri: &str, line: &str) -> Result<String> {
+        let mut command = self.machine.command("timeout");
+        command.args(["5", "redis-cli", "--no-auth-warning", "-u", uri]);
+        command.arg("--cacert").arg(self.ca()).args(line.split(' '));
+        process::run(&mut command).await
+    }
+
     /// Repeats a command until its reply starts with `expected`, because kube-proxy lags behind the status.
-    async fn expect(&self, uri: &str, line: &str, expected: &str) -> Result<()> {
+    pub(crate) async fn expect(&self, uri: &str, line: &str, expected: &str) -> Result<()> {
         patiently(
             &format!("{line} returns {expected:?}"),
             SETTLE,
             async || {
-                let mut command = self.machine.command("timeout");
-                command.args(["5", "redis-cli", "--no-auth-warning", "-u", uri]);
-                command.arg("--cacert").arg(self.ca()).args(line.split(' '));
-                let reply = process::run(&mut command).await?;
+                let reply = self.ask(uri, line).await?;
                 ensure!(reply.starts_with(expected), "{reply}");
                 Ok(())
             },
@@ -78,7 +82,7 @@ impl Application {
         .await
     }
 
-    fn uri(&self, endpoint: &ExternalEndpoint) -> Result<String> {
+    pub(crate) fn uri(&self, endpoint: &ExternalEndpoint) -> Result<String> {
         let port = endpoint.tls_port.context("no TLS port")?;
         Ok(format!(
             "rediss://default:{}@{}:{port}",
@@ -163,7 +167,7 @@ async fn settled(group: &Group<'_>) -> Result<PodView> {
     .await
 }
 
-async fn binding(group: &Group<'_>, key: &str) -> Result<String> {
+pub(crate) async fn binding(group: &Group<'_>, key: &str) -> Result<String> {
     let secrets = Api::<Secret>::namespaced(group.scene.client.clone(), &group.scene.namespace);
     patiently(&format!("the binding has {key}"), SETTLE, async || {
         let data = secrets.get("pipeline-demo-binding").await?.data;
@@ -177,7 +181,7 @@ async fn binding(group: &Group<'_>, key: &str) -> Result<String> {
 }
 
 /// Waits until the group is `Exposed` with a matching endpoint.
-async fn exposed(
+pub(crate) async fn exposed(
     group: &Group<'_>,
     matches: impl Fn(&ExternalEndpoint) -> bool,
 ) -> Result<ExternalEndpoint> {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use self::schedule::Round;
 use crate::{
-    bed::Bed,
+    bed::{Bed, SETTLE},
     support::{Group, SOME, figure},
 };
 
@@ -66,6 +66,25 @@ async fn misbehaving_applications_cost_no_data() -> Result<()> {
             spec(VALKEY, Storage::VolumesWithAof),
             second
         ),
+    );
+    both(redis, valkey)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn misbehaving_applications_cost_no_synchronous_write() -> Result<()> {
+    let (bed, seed) = (Bed::get().await?, seed()?);
+    let [first, second] = schedule::short(seed);
+    let mut specs = [
+        spec(REDIS, Storage::EmptyDir),
+        spec(VALKEY, Storage::VolumesWithAof),
+    ];
+    for spec in &mut specs {
+        spec["durability"] = json!("Synchronous");
+    }
+    let [redis, valkey] = specs;
+    let (redis, valkey) = tokio::join!(
+        run(&bed, "overload-redis-gate", redis, first),
+        run(&bed, "overload-valkey-gate", valkey, second),
     );
     both(redis, valkey)
 }
@@ -174,6 +193,9 @@ async fn run(bed: &Bed, name: &str, spec: Value, mut rounds: Vec<Round>) -> Resu
 
 async fn create<'a>(bed: &'a Bed, namespace: &str, spec: &Value) -> Result<Group<'a>> {
     let group = Group::whole(bed, namespace, spec).await?;
+    if group.is_synchronous().await? {
+        group.says(&["Synchronous=True"], SETTLE).await?;
+    }
     group.fill(SOME).await?;
     Ok(group)
 }

@@ -19,7 +19,7 @@ use crate::{
     },
 };
 
-const PASSWORD: &str = "of-clients";
+pub(crate) const PASSWORD: &str = "of-clients";
 const SECRETS: &str = "
 { apiVersion: v1, kind: Secret, metadata: { name: clients }, stringData: { password: of-clients } }
 ---
@@ -29,13 +29,13 @@ const SECRETS: &str = "
 const DISTANT: &str = "node-3";
 
 /// A namespace with the passwords, and no Pipeline yet.
-async fn site<'a>(bed: &'a Bed, namespace: &str) -> Result<Group<'a>> {
+pub(crate) async fn site<'a>(bed: &'a Bed, namespace: &str) -> Result<Group<'a>> {
     let group = Group::of(bed, bed.scene(namespace).await?);
     group.scene.apply(SECRETS).await?;
     Ok(group)
 }
 
-fn spec(replicas: u8, dukes: u8) -> Value {
+pub(crate) fn spec(replicas: u8, dukes: u8) -> Value {
     let user = json!({ "name": "dr", "passwordSecret": { "name": "dr" }, "replication": true });
     json!({
         "auth": { "secret": { "name": "clients" }, "users": [user] },
@@ -56,7 +56,7 @@ fn exposed_spec(node: &str) -> Value {
     spec
 }
 
-fn internal_source(source: &Group<'_>) -> Value {
+pub(crate) fn internal_source(source: &Group<'_>) -> Value {
     json!({ "source": { "address": source.host("pipeline", 6379), "secretName": "dr" } })
 }
 
@@ -114,7 +114,7 @@ async fn writer(group: &Group<'_>) -> Result<Writer> {
 }
 
 /// Writes a key at the source, and waits until the standby is ready and has it on every server.
-async fn replicates(source: &Group<'_>, standby: &Group<'_>, key: &str) -> Result<()> {
+pub(crate) async fn replicates(source: &Group<'_>, standby: &Group<'_>, key: &str) -> Result<()> {
     ask(source, &master(source).await?, &["SET", key, "1"]).await?;
     patiently("the standby follows", 2 * SETTLE, async || {
         let view = standby.scene.view("demo").await?;
@@ -134,7 +134,7 @@ async fn replicates(source: &Group<'_>, standby: &Group<'_>, key: &str) -> Resul
 }
 
 /// Promotes `standby` under a writer, and checks that it has every acknowledged write.
-async fn hand_over(source: &Group<'_>, standby: &Group<'_>) -> Result<()> {
+pub(crate) async fn hand_over(source: &Group<'_>, standby: &Group<'_>) -> Result<()> {
     let before = writer(source).await?;
     let prepare = standby.plugin(&["promote", "demo", "--prepare"]);
     tokio::time::timeout(SETTLE, prepare).await??;

@@ -16,6 +16,8 @@ use crate::bed::{Bed, SETTLE};
 
 /// Where clients run.
 pub(crate) const CLIENTS: &str = "node-1";
+/// The plaintext port of the gate. A synchronous master disconnects applications that use the server's own port.
+pub(crate) const GATE_PORT: u16 = 6381;
 
 /// A Pipeline `demo` in a namespace of its own, and what holds it to account.
 #[derive(Debug)]
@@ -143,9 +145,20 @@ impl<'a> Group<'a> {
         .await
     }
 
+    /// Whether the spec asks for `durability: Synchronous`.
+    pub(crate) async fn is_synchronous(&self) -> Result<bool> {
+        let found = self.scene.pipelines().get("demo").await?;
+        Ok(found.data["spec"]["durability"] == "Synchronous")
+    }
+
     /// How many of the keys that were filled in the server of a pod has.
     pub(crate) async fn count(&self, pod: &PodView, keys: usize) -> Result<usize> {
-        let (keys, address) = (keys.to_string(), format!("{}:6379", pod.ip));
+        let port = if self.is_synchronous().await? {
+            GATE_PORT
+        } else {
+            6379
+        };
+        let (keys, address) = (keys.to_string(), format!("{}:{port}", pod.ip));
         let words = ["count", &address, "--keys", &keys];
         let mut command = self.bed.client_program(CLIENTS, &words)?;
         let answer = process::run(&mut command).await?;

@@ -21,7 +21,7 @@ use integration::{
 use tokio::time::{sleep, timeout};
 
 use super::schedule::{Harm, Round};
-use crate::support::{Group, SOME, group::CLIENTS};
+use crate::support::{Group, SOME, figure, group::CLIENTS};
 
 /// How long the applications run at least.
 const LOAD: Duration = Duration::from_secs(4);
@@ -48,11 +48,12 @@ pub(super) async fn play(group: &Group<'_>, round: &Round, number: u32) -> Resul
     let witness = Witness::start(group.bed.client_program(CLIENTS, &words)?).await?;
     let load_and_recovery = async {
         let outcomes = overload(group, round, number).await?;
+        let has_accepted_loss = accept_loss_if_asked(group, round).await?;
         let recovered = recover(group).await;
         let master = recovered.with_context(|| format!("after {outcomes:?}"))?;
-        anyhow::Ok((outcomes, master))
+        anyhow::Ok((outcomes, master, has_accepted_loss))
     };
-    let (outcomes, master) = tokio::select! {
+    let (outcomes, master, has_accepted_loss) = tokio::select! {
         result = Box::pin(load_and_recovery) => result?,
         Err(error) = watch_masters(group) => return Err(error),
     };
@@ -64,7 +65,10 @@ pub(super) async fn play(group: &Group<'_>, round: &Round, number: u32) -> Resul
         report.errors,
     );
     let checks = async {
-        check_data(group, &master, &set, &report, round.harm()).await?;
+        check_stored(group, &master, &report).await?;
+        if !has_accepted_loss {
+            check_writes(group, &master, &set, &report, round.harm()).await?;
+        }
         if round.harm() == Harm::Refusal && !round.updates {
             ensure!(run_ids(group).await? == servers, "a server was restarted");
         }
@@ -185,6 +189,46 @@ async fn write(group: &Group<'_>, pod: &str) -> Result<String> {
     group.scene.redis(pod, &["SET", "probe", "1"]).await
 }
 
+/// After two crashes in a row, a synchronous group cannot prove that it has every write, and waits for a user.
+/// Chooses the best copy then. Returns whether writes may be lost, because no replica has survived.
+async fn accept_loss_if_asked(group: &Group<'_>, round: &Round) -> Result<bool> {
+    if round.harm() != Harm::Kill || !group.is_synchronous().await? {
+        return Ok(false);
+    }
+    let question = patiently("the group has a master, or asks", PATIENCE, async || {
+        let mut view = group.scene.view("demo").await?;
+        let condition = view.conditions.remove("MasterAvailable");
+        let (holds, reason, message) = condition.context("no condition")?;
+        if reason == "NeedsDecision" {
+            return Ok(Some(message));
+        }
+        // The status can be older than the last crash.
+        let role = group.scene.redis(&view.master, &["ROLE"]).await?;
+        ensure!(holds == "True" && role.starts_with("master"), "{message}");
+        Ok(None)
+    });
+    let Some(question) = question.await? else {
+        return Ok(false);
+    };
+    let described = |text: &str| {
+        let copy = question.rsplit("; ").find(|it| it.contains(text))?;
+        let mut words = copy.split([' ', ':']);
+        words.find(|it| it.starts_with("pipeline-demo-"))
+    };
+    let survivor = described("in sync until");
+    let pod = survivor.or_else(|| described("the last master"));
+    let pod = pod.with_context(|| question.clone())?;
+    figure(
+        &format!("{round}: the group asked, and continues with"),
+        pod,
+    );
+    let answer = format!("kubernetes.lol/accept-data-loss={pod}");
+    let namespace = &group.scene.namespace;
+    let words = ["-n", namespace, "annotate", "pipeline/demo", &answer];
+    group.bed.kubectl(&words).await?;
+    Ok(survivor.is_none())
+}
+
 /// Deletes the applications' keys, as their owners would, and waits until the group is `Ready` and accepts writes.
 async fn recover(group: &Group<'_>) -> Result<PodView> {
     let scene = &group.scene;
@@ -223,23 +267,27 @@ async fn watch_masters(group: &Group<'_>) -> Result<Infallible> {
     }
 }
 
-async fn check_data(
+async fn check_stored(group: &Group<'_>, master: &PodView, report: &Report) -> Result<()> {
+    let stored = group.count(master, SOME).await?;
+    ensure!(stored == SOME, "{stored} of {SOME} stored keys are left");
+    let missed = report.missed_reads;
+    ensure!(missed == 0, "{missed} reads found no stored key");
+    ensure!(!report.acknowledged.is_empty(), "the witness never wrote");
+    Ok(())
+}
+
+async fn check_writes(
     group: &Group<'_>,
     master: &PodView,
     set: &str,
     report: &Report,
     harm: Harm,
 ) -> Result<()> {
-    let stored = group.count(master, SOME).await?;
-    ensure!(stored == SOME, "{stored} of {SOME} stored keys are left");
-    let missed = report.missed_reads;
-    ensure!(missed == 0, "{missed} reads found no stored key");
-    ensure!(!report.acknowledged.is_empty(), "the witness never wrote");
     let members = group.scene.redis(&master.name, &["SMEMBERS", set]).await?;
     let kept: BTreeSet<u64> = members.lines().map(str::parse).collect::<Result<_, _>>()?;
     let promised = match harm {
-        Harm::Refusal | Harm::Stall => &report.acknowledged,
-        Harm::Kill => &report.confirmed,
+        Harm::Kill if !group.is_synchronous().await? => &report.confirmed,
+        Harm::Refusal | Harm::Stall | Harm::Kill => &report.acknowledged,
     };
     let lost: Vec<_> = promised.iter().filter(|it| !kept.contains(it)).collect();
     ensure!(lost.is_empty(), "{} writes are lost: {lost:?}", lost.len());
