@@ -10,6 +10,7 @@ mod epoch;
 mod event;
 mod external;
 mod failover;
+mod gate;
 mod link;
 mod liveness;
 mod member;

@@ -7,6 +7,7 @@ pub(crate) mod assent;
 pub(crate) mod ballot;
 pub(crate) mod choice;
 pub(crate) mod evidence;
+pub(crate) mod gate;
 pub(crate) mod hello;
 pub(crate) mod history;
 pub(crate) mod latency;

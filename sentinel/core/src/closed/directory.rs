@@ -7,7 +7,7 @@
 use std::{net::SocketAddr, time::Duration};
 
 use crate::{
-    closed::{Closed, command::address_reply},
+    closed::{Closed, command::address_reply, session::Transport},
     id::ClientId,
     output::Output,
     time::Time,
@@ -65,7 +65,8 @@ impl Closed {
     /// Brings the one entry up to date.
     pub(crate) fn publish_directory(&mut self) {
         let entry = if self.is_durable(self.tenure.saved()) {
-            Directory::Master(self.usable_master())
+            let master = self.usable_master();
+            Directory::Master(master.map(|it| self.client_address(Transport::Plain, it)))
         } else {
             Directory::Empty
         };

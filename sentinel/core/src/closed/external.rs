@@ -29,7 +29,7 @@ impl Closed {
     /// Where these clients reach a data node. External clients never receive its internal address.
     pub(crate) fn announced(&self, audience: Audience, node: SocketAddr) -> Option<Endpoint> {
         if !audience.is_external {
-            return Some(self.at_port_for(audience.transport, node).into());
+            return Some(self.client_address(audience.transport, node).into());
         }
         endpoint(self.durable.external.get(&node), audience)
     }

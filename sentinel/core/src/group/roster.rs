@@ -24,6 +24,8 @@ use std::{
     str::FromStr,
 };
 
+use super::gate::Gate;
+
 #[cfg(test)]
 mod tests;
 
@@ -145,6 +147,8 @@ pub struct Roster {
     left: Option<SocketAddr>,
     nodes_version: u64,
     nodes: BTreeSet<SocketAddr>,
+    /// How clients reach these nodes, and how many of them confirm a write.
+    gate: Gate,
     /// What other Dukes said last, on the list or not.
     said: BTreeMap<String, RosterReport>,
 }
@@ -375,6 +379,14 @@ impl Roster {
         self.quorum = quorum;
     }
 
+    pub(crate) const fn gate(&self) -> Gate {
+        self.gate
+    }
+
+    pub(crate) const fn set_gate(&mut self, gate: Gate) {
+        self.gate = gate;
+    }
+
     // --- its text ---
 
     /// The lines that [`Roster::read_line`] reads back.
@@ -397,6 +409,8 @@ impl Roster {
             let line = |(name, address)| format!("duke former-member {} {name}", place(address));
             lines.extend(members.iter().map(line));
         }
+        let gate = self.gate.words_if_set();
+        lines.extend(gate.map(|(option, value)| format!("duke gate {option} {value}")));
         if let Some(address) = &self.left {
             lines.push(format!("duke former-address {}", place(address)));
         }
@@ -411,6 +425,7 @@ impl Roster {
         };
         match words {
             ["duke", "roster", version] => self.version = version.parse().ok()?,
+            ["duke", "gate", option, value] => self.gate = self.gate.with(option, value)?,
             ["duke", "quorum", number] => self.quorum = number.parse().ok()?,
             ["duke", "nodes-version", number] => self.nodes_version = number.parse().ok()?,
             ["sentinel", "known-replica", _, ip, port] => {

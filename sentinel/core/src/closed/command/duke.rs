@@ -13,7 +13,7 @@ use crate::{
         durable::Durable,
         reason::AWAITS_REQUEST,
         session::Right,
-        settings::{Durability, Encryption, WITNESSES},
+        settings::{CONFIRMATIONS, Durability, Encryption, WITNESSES},
     },
     group::{
         ballot::epoch,
@@ -54,7 +54,8 @@ impl Closed {
             }
             ("external", _) => self.take_external(words),
             ("forget", 3) => self.forget(words),
-            ("group", 2) => self.report_group(),
+            ("group", 2) => self.report_group(false),
+            ("group", 3) if words.lower(2) == CONFIRMATIONS => self.report_group(true),
             ("handover", 4 | 6) => self.order_handover(words),
             ("nodes", 4..) => self.take_nodes(words),
             // Two passwords while they are changed step by step, and two before if that was broken off.
@@ -283,10 +284,12 @@ impl Closed {
         let durability = self.master_settings().durability.as_str().to_owned();
         let witnesses = format!("{WITNESSES}={}", self.master_settings().witnesses);
         let history = self.history.record().map(|it| format!("history={it}"));
+        let gate = durable.roster.gate().words_if_set();
         let all = said
             .into_iter()
             .chain(caught_up)
             .chain([durability, witnesses])
+            .chain(gate.map(|(option, value)| format!("{option}={value}")))
             .chain(history);
         Frame::Array(all.map(Frame::bulk).collect())
     }
@@ -329,6 +332,9 @@ impl Closed {
         }
         fields.add(Durability::OPTION, settings.durability.as_str());
         fields.add(WITNESSES, settings.witnesses);
+        for (option, value) in roster.gate().words() {
+            fields.add(option, value);
+        }
         fields.add(
             "automatic-failover",
             yes_no(self.settings.automatic_failover),

@@ -58,7 +58,8 @@ impl Closed {
 
     /// `DUKE GROUP`: the master that clients are told of, the other Dukes, the data nodes, the durability, and who says so. Five
     /// texts, since a master's agent asks five times a second. Addresses are `ip:port`, with the plain port, between spaces.
-    pub(super) fn report_group(&self) -> Frame {
+    /// `DUKE GROUP CONFIRMATIONS` adds the gate's count. Released agents reject a longer reply to the plain form.
+    pub(super) fn report_group(&self, with_count: bool) -> Frame {
         let texts = [
             listed(self.usable_master()),
             listed(self.peers.values().map(|peer| peer.address)),
@@ -66,7 +67,8 @@ impl Closed {
             self.master_settings().durability.as_str().to_owned(),
             self.durable.id.clone(),
         ];
-        Frame::Array(texts.map(Frame::bulk).into())
+        let count = with_count.then(|| self.durable.roster.gate().confirmations.to_string());
+        Frame::Array(texts.into_iter().chain(count).map(Frame::bulk).collect())
     }
 
     pub(super) fn report_replicas(&self, audience: Audience) -> Vec<Frame> {

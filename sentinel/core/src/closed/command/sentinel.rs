@@ -12,7 +12,10 @@ use crate::{
         session::{Audience, Right},
         settings::{self, Durability, Encryption, WITNESSES},
     },
-    group::evidence::{Finding, GONE, answer},
+    group::{
+        evidence::{Finding, GONE, answer},
+        gate::Gate,
+    },
     id::ClientId,
     mutation::Mutant,
     session::report::quorum_reply,
@@ -125,6 +128,11 @@ impl Closed {
             ("failover", 3 | 4) => self
                 .named(words)
                 .unwrap_or_else(|| self.order_failover(words)),
+            ("set", 5)
+                if Gate::has_option(&words.lower(3)) && self.settings.group == words.text(2) =>
+            {
+                self.set_gate(&words.lower(3), words.text(4))
+            }
             ("set", 5..) => self.named(words).unwrap_or_else(|| self.set(words)),
             (_, _) => wrong_arity(&format!("sentinel|{sub}")),
         }

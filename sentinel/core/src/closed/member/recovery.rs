@@ -9,9 +9,9 @@ use crate::{
         Closed,
         epoch::STEP,
         link::purpose::Purpose,
-        settings::{Durability, MasterSettings, WITNESSES},
+        settings::{CLIENT_PORTS, CONFIRMATIONS, Durability, MasterSettings, WITNESSES},
     },
-    group::{ballot::epoch, history::Record, roster::RosterReport},
+    group::{ballot::epoch, gate::Gate, history::Record, roster::RosterReport},
     mutation::Mutant,
     output::{Control, Output},
 };
@@ -35,6 +35,7 @@ pub(crate) struct Recollection {
     pub(crate) is_bounded: bool,
     /// Likewise, how many [witnesses](MasterSettings::witnesses) a failover needs.
     pub(crate) witnesses: u32,
+    pub(crate) gate: Gate,
     /// What it knows of the history of the data.
     pub(crate) history: Option<Record>,
 }
@@ -83,6 +84,11 @@ impl Closed {
             words.find_map(|word| Some(word.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
         };
         let bounded = Durability::Bounded.as_str();
+        let set = |gate: Gate, option| {
+            named(option)
+                .and_then(|it| gate.with(option, &it))
+                .unwrap_or(gate)
+        };
         let read = (|| {
             Some(Recollection {
                 generation: number(2)?,
@@ -100,6 +106,9 @@ impl Closed {
                     .filter_map(text)
                     .any(|word| word == bounded),
                 witnesses: named(WITNESSES).and_then(|it| it.parse().ok()).unwrap_or(0),
+                gate: [CONFIRMATIONS, CLIENT_PORTS]
+                    .into_iter()
+                    .fold(Gate::default(), set),
                 history: named("history").and_then(|word| Record::read(&word)),
             })
         })();
@@ -163,7 +172,10 @@ impl Closed {
             witnesses: witnesses.max(own.witnesses),
             ..own
         };
+        let gates = told.iter().map(|past| past.gate);
+        let gate = gates.fold(self.durable.roster.gate(), Gate::or_stricter);
         let unsaved = self.durable.change(|state| {
+            state.roster.set_gate(gate);
             state.recover(configured, epoch, caught_up);
             if is_bounded || witnesses > own.witnesses {
                 state.override_settings(strictest);

@@ -175,3 +175,56 @@ fn an_invalid_list_changes_nothing() {
         assert_eq!(duke.durable.external, before);
     }
 }
+
+#[test]
+fn gate_ports_replace_the_servers_own_for_internal_clients_and_outlast_a_restart() {
+    let mut duke = exposed();
+    let named = |duke: &mut Closed, client, port| {
+        let reply = ask(duke, client, MASTER);
+        assert_eq!(reply.as_array().unwrap()[1], Frame::bulk(port));
+    };
+    let listener = ClientId(5);
+    let joined = ClientInput::Joined(SocketAddr::from(([192, 0, 2, 9], 9)));
+    duke.handle(Time::default(), Input::Client(listener, joined));
+    send(&mut duke, listener, "SUBSCRIBE +switch-master");
+    for bad in ["client-ports 7", "client-ports 0,8", "confirmations -1"] {
+        let reply = ask(&mut duke, OPERATOR, &format!("SENTINEL SET mymaster {bad}"));
+        assert!(reply.as_error().is_some(), "{bad}");
+    }
+    let outputs = send(
+        &mut duke,
+        OPERATOR,
+        "SENTINEL SET mymaster client-ports 7,8",
+    );
+    assert!(events(&outputs, listener).contains("mymaster 10.0.0.1 1 10.0.0.1 7"));
+    let entry = Frame::Array(["10.0.0.1", "7"].map(Frame::bulk).into());
+    let is_entry =
+        |it: &Output| matches!(it, Output::Directory { reply: Some(reply), .. } if *reply == entry);
+    assert!(outputs.iter().any(is_entry));
+    named(&mut duke, INSIDE, "7");
+    named(&mut duke, OUTSIDE, "31");
+    ask(&mut duke, OPERATOR, "SENTINEL SET mymaster confirmations 2");
+    let group = ask(&mut duke, OPERATOR, "DUKE GROUP CONFIRMATIONS");
+    let [master, .., count] = group.as_array().unwrap() else {
+        panic!("{group:?}");
+    };
+    assert_eq!(
+        [master, count],
+        [&Frame::bulk("10.0.0.1:1"), &Frame::bulk("2")]
+    );
+    assert_eq!(
+        ask(&mut duke, OPERATOR, "DUKE GROUP")
+            .as_array()
+            .unwrap()
+            .len(),
+        5
+    );
+    let stored = Durable::read(&duke.durable.print("mymaster")).unwrap();
+    assert_eq!(stored.roster.gate(), duke.durable.roster.gate());
+    ask(
+        &mut duke,
+        OPERATOR,
+        "SENTINEL SET mymaster client-ports none",
+    );
+    named(&mut duke, INSIDE, "1");
+}
