@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ use tokio::sync::Mutex as Turns;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::opinion::{FORMER_QUESTIONS, Opinion, QUESTION, Replies};
+use self::opinion::{FORMER_QUESTIONS, Opinion, QUESTION, QUESTION_OF_GATE, Replies};
 pub(crate) use self::opinion::{GROUP, Replicas};
 pub(crate) use self::tally::Consent;
 use self::tally::Tally;
@@ -59,6 +60,8 @@ pub struct Dukes {
     kept: Arc<Mutex<BTreeMap<String, Arc<Lines>>>>,
     /// How they are reached, in a group that has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
+    /// Whether they are also asked for the confirmation count. Older Dukes refuse that, so only an open gate does.
+    asks_confirmations: Arc<AtomicBool>,
 }
 
 /// The connections to one Duke, at which those who ask take turns. The second one is for when the first waits for an answer: a
@@ -88,6 +91,19 @@ impl Dukes {
             users,
             kept: Arc::default(),
             tls: None,
+            asks_confirmations: Arc::default(),
+        }
+    }
+
+    pub(crate) fn ask_for_confirmations(&self, asks: bool) {
+        self.asks_confirmations.store(asks, Ordering::Relaxed);
+    }
+
+    fn question(&self) -> &'static [&'static [&'static str]] {
+        if self.asks_confirmations.load(Ordering::Relaxed) {
+            &QUESTION_OF_GATE
+        } else {
+            &QUESTION
         }
     }
 
@@ -176,7 +192,7 @@ impl Dukes {
     pub(crate) async fn consult(&self) -> Option<Consent> {
         let first = timeout(PATIENCE, async {
             let mut link = self.enter().await.ok()?;
-            let mut replies = converse(&mut link, &QUESTION).await?;
+            let mut replies = converse(&mut link, self.question()).await?;
             if replies.is_refusal() {
                 replies = converse(&mut link, &FORMER_QUESTIONS).await?;
             }
@@ -260,7 +276,7 @@ impl Dukes {
 
     /// What this one says.
     async fn hear_from(&self, duke: String) -> Option<Opinion> {
-        let mut replies = self.ask(duke.clone(), &QUESTION).await?;
+        let mut replies = self.ask(duke.clone(), self.question()).await?;
         if replies.is_refusal() {
             replies = self.ask(duke, &FORMER_QUESTIONS).await?;
         }

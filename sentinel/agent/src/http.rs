@@ -1,6 +1,7 @@
 //! What the kubelet asks: `/ready`, whether the server may be counted on. Monitoring asks for `/metrics`, the operator for
 //! `/passwords`: which ones everybody in the pod goes by, and for `/lineage`: where the server's data comes from.
-//! It reads incidents and disk space from `/status`, and announces a switchover to the relay with `/prepare-switchover`.
+//! It reads incidents and disk space from `/status` and the gate's state from `/gate`, and
+//! announces a switchover to the relay with `/prepare-switchover`.
 //!
 //! The operator's pages are told only for a [ticket](duke_proof::ticket). No request changes data or roles. Requests, connections
 //! and the time they take are bounded.
@@ -102,7 +103,7 @@ impl Endpoints {
                 let ready = self.look(AGE, PATIENCE).await;
                 Page::metrics(self.metrics.text(ready.is_ok()))
             }
-            "/lineage" | "/passwords" | "/prepare-switchover" | "/status"
+            "/gate" | "/lineage" | "/passwords" | "/prepare-switchover" | "/status"
                 if !self.passwords.admit(query, self.host) =>
             {
                 Page::line(
@@ -110,6 +111,7 @@ impl Endpoints {
                     "this route requires a ticket derived from the agent's password",
                 )
             }
+            "/gate" => self.metrics.status.gate.page(),
             "/lineage" => match &self.lineage {
                 Some(keeper) => keeper.page(),
                 None => Page::missing(),
@@ -131,7 +133,8 @@ impl Endpoints {
     }
 
     async fn ready(&self) -> Page {
-        if self.relay.as_deref().is_some_and(Relay::is_lingering_open) {
+        let is_relaying = self.relay.as_deref().is_some_and(Relay::is_lingering_open);
+        if is_relaying || self.metrics.status.gate.is_lingering() {
             return Page::line(StatusCode::OK, "relaying clients to the master");
         }
         let begun = Instant::now();
@@ -153,6 +156,9 @@ impl Endpoints {
 
     /// Whether the server may be counted on, by an answer that is no older than `age`, if one comes in time.
     async fn look(&self, age: Duration, patience: Duration) -> Result<&'static str, String> {
+        if let Some(reason) = self.metrics.status.gate.obstacle() {
+            return Err(reason);
+        }
         let knowledge = self.monitor.look(age, patience).await;
         self.monitor.readiness(&knowledge, Instant::now())
     }
@@ -271,6 +277,7 @@ mod tests {
         let ticket = |password| duke_proof::ticket::query(HOST, &[password]);
         // Nothing is noted here, and the passwords have not been looked at.
         for (page, status) in [
+            ("/gate", 200),
             ("/lineage", 404),
             ("/passwords", 503),
             ("/prepare-switchover", 503),

@@ -8,8 +8,10 @@
 //! that nobody stands by any more has its clients' writes wait (`lease`). It also says which passwords its pod goes by
 //! ([`http::passwords`]), and where the server's data comes from ([`lineage`]), and passes changed passwords
 //! on to the server. It reports incidents to the operator (`status`) and repairs a broken replica (`recovery`).
+//! For synchronous replication it holds replies until replicas have the writes (`gate`).
 
 pub mod dukes;
+mod gate;
 pub mod handover;
 pub mod http;
 mod lease;

@@ -9,6 +9,7 @@
 use std::fmt::Debug;
 use std::fs;
 use std::io;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use duke_proof::{Exchange, Nonce, Party, User};
@@ -123,6 +124,15 @@ impl Link {
         })
     }
 
+    /// The same with another server. Without SNI, that server's relay does not forward the connection to the master.
+    pub(crate) async fn encrypt_to_server(self, tls: &Tls, host: IpAddr) -> io::Result<Self> {
+        Ok(Self {
+            stream: Box::new(tls.handshake_with(self.stream, Some(host)).await?),
+            is_encrypted: true,
+            ..self
+        })
+    }
+
     pub(crate) const fn is_encrypted(&self) -> bool {
         self.is_encrypted
     }
@@ -219,15 +229,20 @@ impl Link {
     pub(crate) async fn replies(&mut self) -> Result<Vec<Frame>, LinkError> {
         let mut replies = Vec::with_capacity(self.owed);
         while self.owed > 0 {
-            match self.decoder.decode(&mut self.buffer)? {
-                Some(reply) => {
-                    self.owed -= 1;
-                    replies.push(reply);
-                }
-                None => self.read().await?,
-            }
+            replies.push(self.reply().await?);
         }
         Ok(replies)
+    }
+
+    /// Waits for the next reply. Cancelling this loses nothing.
+    pub(crate) async fn reply(&mut self) -> Result<Frame, LinkError> {
+        loop {
+            if let Some(reply) = self.decoder.decode(&mut self.buffer)? {
+                self.owed = self.owed.saturating_sub(1);
+                return Ok(reply);
+            }
+            self.read().await?;
+        }
     }
 
     /// Waits, between two questions, until the connection ends. Whatever is said meanwhile ends it.

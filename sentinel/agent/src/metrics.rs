@@ -92,6 +92,7 @@ impl Metrics {
             "Replication, disk, memory and recovery incidents of the server, by kind",
             self.status.counts.clone(),
         );
+        self.status.gate.register(to);
         let build = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         to.register("build", "The version of this agent", build);
     }

@@ -23,9 +23,9 @@ mod address;
 mod greeting;
 mod late_clients;
 mod listener;
-mod service;
+pub(crate) mod service;
 mod switchover;
-mod tunnel;
+pub(crate) mod tunnel;
 
 use std::future::pending;
 use std::io;
@@ -38,7 +38,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::info;
 
 use self::address::{Address, Claim};
-pub(crate) use self::late_clients::LateClients;
+pub(crate) use self::greeting::is_own;
+pub(crate) use self::late_clients::{LateClients, application_users};
 use self::listener::Listener;
 use self::switchover::Preparation;
 use crate::dukes::Dukes;
@@ -52,16 +53,16 @@ use crate::supervisor::Supervisor;
 /// proxies take a second more at most.
 pub(crate) const TIME: Duration = Duration::from_secs(2);
 /// The same, and a second for the operator, whose labels Kubernetes waits for. A dead server is not kept from starting for that.
-const TIME_LIVING: Duration = Duration::from_secs(3);
+pub(crate) const TIME_LIVING: Duration = Duration::from_secs(3);
 /// How long clients that were sent away are given to come again, when the pod is being stopped. One that waits in a blocking
 /// command is sent away only after [`tunnel::LAST_ANSWER`].
-const ROUND: Duration = tunnel::LAST_ANSWER.saturating_add(Duration::from_millis(500));
+pub(crate) const ROUND: Duration = tunnel::LAST_ANSWER.saturating_add(Duration::from_millis(500));
 /// How long that goes on at most: for another operator to take over from one that died, and for proxies to follow.
-const LINGER_MAX: Duration = Duration::from_secs(15);
+pub(crate) const LINGER_MAX: Duration = Duration::from_secs(15);
 /// How long the relay of a running server waits for the Service to route elsewhere.
-const SERVICE_TIMEOUT: Duration = Duration::from_mins(5);
+pub(crate) const SERVICE_TIMEOUT: Duration = Duration::from_mins(5);
 /// The interval between probes of the Service.
-const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+pub(crate) const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// From one question for the master to the next, while connections are passed on or a successor is awaited.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// The first of these pauses after the server was deposed; each is twice the one before.

@@ -22,6 +22,7 @@ use self::pre_stop::PreStop;
 use self::stall::Stalls;
 use self::users::Users;
 use crate::dukes::Dukes;
+use crate::gate::Gate;
 use crate::handover::{Handover, Outcome};
 use crate::http::{Endpoints, passwords::Passwords, serve};
 use crate::lease::Lease;
@@ -93,6 +94,7 @@ struct Agent {
     lineage: Option<Arc<Keeper>>,
     recovery: Option<Recovery>,
     relay: Option<Arc<Relay>>,
+    gate: Option<Arc<Gate>>,
     status: Arc<Status>,
     is_ephemeral: bool,
 }
@@ -159,6 +161,26 @@ pub async fn idle() -> io::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+fn start_gate(
+    settings: &Settings,
+    service: Option<String>,
+    dukes: &Dukes,
+    monitor: &Arc<Monitor>,
+    metrics: &Metrics,
+) -> Option<Arc<Gate>> {
+    let (monitor, status) = (Arc::clone(monitor), Arc::clone(&metrics.status));
+    let gate = Arc::new(Gate::new(
+        settings,
+        service,
+        dukes.clone(),
+        monitor,
+        status,
+    )?);
+    let running = Arc::clone(&gate);
+    tokio::spawn(async move { running.run().await });
+    Some(gate)
+}
+
 impl Agent {
     /// Starts all that goes on beside the server.
     fn start(settings: Settings, environment: Environment) -> io::Result<Self> {
@@ -177,6 +199,7 @@ impl Agent {
         let passwords = Arc::new(Passwords::new(users.clone()));
         let lineage = Keeper::new(&settings).map(Arc::new);
         let service = environment.master_service;
+        let gate = start_gate(&settings, service.clone(), &dukes, &monitor, &metrics);
         let relay = Relay::new(&settings, service, dukes.clone(), &supervisor, &metrics);
         let relay = relay.map(Arc::new);
         let endpoints = Endpoints {
@@ -225,6 +248,7 @@ impl Agent {
             lineage,
             recovery,
             relay,
+            gate,
             status,
             is_ephemeral: environment.is_ephemeral,
         })
@@ -317,6 +341,9 @@ impl Agent {
         let deadline = handover.deadline();
         if let Some(relay) = &self.relay {
             relay.linger(deadline);
+        }
+        if let Some(gate) = &self.gate {
+            gate.stop_by(deadline);
         }
         let (script_ends, mut script_has_ended) = watch::channel(false);
         let script = async {
@@ -462,6 +489,9 @@ impl Agent {
         self.supervisor.drain_output().await;
         if let Some(relay) = &self.relay {
             relay.wait_for_end().await;
+        }
+        if let Some(gate) = &self.gate {
+            gate.wait_for_end().await;
         }
         code.into()
     }

@@ -109,6 +109,14 @@ impl Settings {
         };
         SocketAddr::new(self.announce_ip, port)
     }
+
+    /// The address at which processes in the pod reach the server's ports.
+    pub(crate) const fn loopback(&self) -> IpAddr {
+        match &self.server {
+            Server::Socket(_) => IpAddr::V4(Ipv4Addr::LOCALHOST),
+            Server::Tcp(address) => address.ip(),
+        }
+    }
 }
 
 /// A command line that cannot be obeyed.
@@ -153,7 +161,8 @@ Options:
   --users FOLDER          Directory with the agent's password (file `agent`) and, optionally, the server's users.acl
   --cgroup FOLDER         Mount point of the cgroup file system (default /sys/fs/cgroup)
   --data FOLDER           The server's data directory; enables the lineage file and automatic recovery
-  --followers FILE        File with the number of replicas that a master needs until it first reaches the Dukes
+  --followers FILE        File with the number of replicas that a master needs until it first reaches the Dukes;
+                          a file `gate` beside it opens the gate for synchronous replication
   --grace-period SECONDS  Time available for switchover and shutdown (default 30)
   --modules FOLDER        Load every *.so file in this directory as a module; repeatable
   --port PORT             HTTP port for /ready and /metrics, the same for all agents of a group (default 26381)

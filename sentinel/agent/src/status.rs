@@ -12,6 +12,10 @@ use prometheus_client::metrics::{counter::Counter, family::Family};
 use serde_json::{Value, json};
 use tracing::warn;
 
+use self::gate::GateStatus;
+
+pub(crate) mod gate;
+
 const DISK_PERIOD: Duration = Duration::from_secs(2);
 
 /// The kind of an incident. The variant names are the wire format and the metric's label values.
@@ -82,6 +86,7 @@ impl Disk {
 #[derive(Debug)]
 pub(crate) struct Status {
     pub(crate) counts: Family<Labels, Counter>,
+    pub(crate) gate: GateStatus,
     latest: Mutex<Latest>,
 }
 
@@ -100,6 +105,7 @@ impl Status {
         }
         Self {
             counts,
+            gate: GateStatus::default(),
             latest: Mutex::default(),
         }
     }

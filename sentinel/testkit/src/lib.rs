@@ -15,6 +15,7 @@ pub mod address;
 pub mod authority;
 pub mod blocked;
 pub mod folder;
+pub mod gated;
 pub mod hello;
 pub mod managed;
 pub mod poll;

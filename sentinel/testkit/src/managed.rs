@@ -33,8 +33,8 @@ pub const OPERATOR_PASSWORD: &str = "operator-secret";
 pub const PEER_PASSWORD: &str = "peer-secret";
 /// The password of the user `replica`.
 pub const REPLICA_PASSWORD: &str = "replica-secret";
-const AGENT_PASSWORD: &str = "agent-secret";
-const DUKE_PASSWORD: &str = "duke-secret";
+pub(crate) const AGENT_PASSWORD: &str = "agent-secret";
+pub(crate) const DUKE_PASSWORD: &str = "duke-secret";
 
 /// How long a switchover may take before it is requested again.
 const RETRY: Duration = Duration::from_secs(6);
@@ -91,13 +91,17 @@ pub struct Duke(pub Server);
 impl Group {
     /// Starts the processes. The servers have no role and the Dukes no membership until [`Self::bootstrap`].
     pub fn launch(folder: Folder, options: Options) -> Self {
+        Self::with_nodes(3, folder, options)
+    }
+
+    pub(crate) fn with_nodes(count: usize, folder: Folder, options: Options) -> Self {
         let mut group = Self {
             nodes: Vec::new(),
             dukes: Vec::new(),
             folder,
             options,
         };
-        (0..3).for_each(|_| group.add_node());
+        (0..count).for_each(|_| group.add_node());
         (0..3).for_each(|_| group.add_duke());
         group
     }
@@ -164,15 +168,17 @@ impl Group {
 
     /// Promotes the first server, sends the Dukes the membership, and waits until the group has settled.
     pub fn bootstrap(&self) {
-        let master = self.nodes[0].address();
         until_ok("the first server is promoted", || {
             self.nodes[0].ask(&["REPLICAOF", "NO", "ONE"])
         });
-        let nodes: Vec<String> = self
-            .nodes
-            .iter()
-            .map(|it| it.address().to_string())
-            .collect();
+        let nodes: Vec<SocketAddr> = self.nodes.iter().map(Server::address).collect();
+        self.seed(&nodes);
+    }
+
+    /// Sends the Dukes the membership, with the first of these servers as master, and waits until the group has settled.
+    pub(crate) fn seed(&self, nodes: &[SocketAddr]) {
+        let master = nodes[0];
+        let nodes: Vec<String> = nodes.iter().map(SocketAddr::to_string).collect();
         self.tell(&format!("DUKE NODES 1 {}", nodes.join(" ")));
         self.tell(&format!(
             "DUKE SEED 1 {} {DATA_PORT} 1 {}",

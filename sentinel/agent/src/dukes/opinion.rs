@@ -10,6 +10,8 @@ pub(crate) const GROUP: &str = "mymaster";
 
 /// Whom a Duke names, which other Dukes it knows, and what it knows of the group.
 pub(super) const QUESTION: [&[&str]; 1] = [&["DUKE", "GROUP"]];
+/// The same, and how many replicas have to confirm a write.
+pub(super) const QUESTION_OF_GATE: [&[&str]; 1] = [&["DUKE", "GROUP", "CONFIRMATIONS"]];
 /// The same for a Duke that does not know that question. Data pods and Dukes are replaced independently, so an agent may be
 /// newer than its Dukes for any time.
 pub(super) const FORMER_QUESTIONS: [&[&str]; 3] = [
@@ -24,18 +26,25 @@ pub(crate) struct Replicas {
     pub(crate) count: usize,
     /// Where they are.
     pub(crate) hosts: BTreeSet<IpAddr>,
+    /// How many of them have to confirm a write at the gate; 0 if the Dukes have no count.
+    pub(crate) confirmations: usize,
 }
 
 impl Replicas {
     /// So many of these nodes, which are not at `own`.
     fn among(count: usize, nodes: impl Iterator<Item = IpAddr>, own: SocketAddr) -> Self {
         let hosts = nodes.filter(|ip| *ip != own.ip()).collect();
-        Self { count, hosts }
+        Self {
+            count,
+            hosts,
+            confirmations: 0,
+        }
     }
 
     /// Those of both.
     pub(super) fn and(mut self, other: Self) -> Self {
         self.count = self.count.max(other.count);
+        self.confirmations = self.confirmations.max(other.confirmations);
         self.hosts.extend(other.hosts);
         self
     }
@@ -90,7 +99,7 @@ impl Opinion {
     }
 
     fn read_group(reply: &Frame, own: SocketAddr) -> Option<Self> {
-        let [master, others, nodes, durability, speaker] = reply.as_array()? else {
+        let [master, others, nodes, durability, speaker, more @ ..] = reply.as_array()? else {
             return None;
         };
         let nodes = read_addresses(nodes)?;
@@ -98,10 +107,14 @@ impl Opinion {
             nodes.len().saturating_sub(1),
             nodes.iter().map(SocketAddr::ip),
         );
+        let replicas = Replicas {
+            confirmations: more.first().map_or(Some(0), |it| text(it)?.parse().ok())?,
+            ..Replicas::among(count, hosts, own)
+        };
         Some(Self {
             speaker: Some(text(speaker)?.to_owned()),
             master: read_addresses(master)?.pop(),
-            replicas: (text(durability)? == "bounded").then(|| Replicas::among(count, hosts, own)),
+            replicas: (text(durability)? == "bounded").then_some(replicas),
             others: read_addresses(others)?,
         })
     }
@@ -189,6 +202,7 @@ mod tests {
                 replicas: Some(Replicas {
                     count: 1,
                     hosts: ["fd00::2".parse().unwrap()].into(),
+                    confirmations: 0,
                 }),
                 others: vec!["[fd00::7]:26379".parse().unwrap()],
             })

@@ -7,6 +7,7 @@
 //! It believes whom Dukes believe: a certificate of the group's authorities with one of the group's names, of any age.
 
 use std::error::Error;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -97,9 +98,18 @@ impl Tls {
 
     /// Shakes hands; when to give up is the caller's business.
     pub(crate) async fn handshake<T: Transport>(&self, stream: T) -> io::Result<TlsStream<T>> {
+        self.handshake_with(stream, None).await
+    }
+
+    /// The same. With a `host`, the handshake carries no server name.
+    pub(crate) async fn handshake_with<T: Transport>(
+        &self,
+        stream: T,
+        host: Option<IpAddr>,
+    ) -> io::Result<TlsStream<T>> {
         let shaken = async {
             let identity = self.identity()?;
-            let name = identity.name.clone();
+            let name = host.map_or_else(|| identity.name.clone(), ServerName::from);
             identity.connector.connect(name, stream).await
         };
         let shaken = shaken.await;

@@ -6,7 +6,7 @@
 
 use std::io;
 use std::iter;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -76,11 +76,10 @@ impl Address {
     /// Of a server whose ports are known.
     pub(super) fn new(settings: &Settings) -> Option<Self> {
         let announced = settings.announced();
-        let loopback = match &settings.server {
-            Server::Tcp(address) => address.ip(),
-            Server::Socket(_) if settings.tls_port.is_some() => Ipv4Addr::LOCALHOST.into(),
-            Server::Socket(_) => return None,
-        };
+        if matches!(settings.server, Server::Socket(_)) && settings.tls_port.is_none() {
+            return None;
+        }
+        let loopback = settings.loopback();
         let port = |number: u16, is_secured| Port {
             outer: SocketAddr::new(announced.ip(), number),
             inner: SocketAddr::new(loopback, number),
@@ -194,6 +193,8 @@ impl Claim {
 
 #[cfg(test)]
 mod tests {
+    use std::net::Ipv4Addr;
+
     use super::*;
     use crate::stage::{DEMOTED, Server as Stage};
 

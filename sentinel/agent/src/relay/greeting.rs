@@ -27,7 +27,7 @@ pub(super) enum Origin {
 }
 
 /// Whether this is the user of one of the group's own programs.
-pub(super) fn is_own(user: &[u8]) -> bool {
+pub(crate) fn is_own(user: &[u8]) -> bool {
     OWN.contains(&user)
 }
 

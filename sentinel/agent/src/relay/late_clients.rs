@@ -8,6 +8,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use duke_resp::Frame;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
@@ -115,16 +116,18 @@ impl LateClients {
 pub(super) async fn cut_off_applications(link: &mut Link) -> Result<(), LinkError> {
     link.order(&["CLIENT", "KILL", "USER", DEFAULT_USER])
         .await?;
-    let listed = link.order(&["ACL", "LIST"]).await?;
-    for line in listed.as_array().unwrap_or_default() {
-        // `user NAME RULE…`
-        let text = line.as_text().and_then(|text| str::from_utf8(text).ok());
-        if let Some(user) = text.and_then(|text| text.split(' ').nth(1))
-            && user != DEFAULT_USER
-            && !is_own(user.as_bytes())
-        {
-            link.ask(&[&["CLIENT", "KILL", "USER", user]]).await?;
-        }
+    for user in application_users(&link.order(&["ACL", "LIST"]).await?) {
+        link.ask(&[&["CLIENT", "KILL", "USER", &user]]).await?;
     }
     Ok(())
+}
+
+/// The applications' named users in a reply to `ACL LIST`, whose lines read `user NAME RULE…`.
+pub(crate) fn application_users(listed: &Frame) -> Vec<String> {
+    let lines = listed.as_array().unwrap_or_default().iter();
+    let users = lines.filter_map(|line| str::from_utf8(line.as_text()?).ok()?.split(' ').nth(1));
+    users
+        .filter(|user| *user != DEFAULT_USER && !is_own(user.as_bytes()))
+        .map(str::to_owned)
+        .collect()
 }

@@ -12,19 +12,19 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// Servers accept `QUIT` without a login and ignore its arguments.
-pub(super) const PROBE: &[u8] = b"QUIT duke-agent-probe\r\n";
+pub(crate) const PROBE: &[u8] = b"QUIT duke-agent-probe\r\n";
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// Longer than any socket address.
 const REPLY_BYTES_MAX: u64 = 128;
 
 /// Whether a new connection to `service` reaches the relay at `announced`, which must be serving meanwhile.
-pub(super) async fn routes_to(service: &str, announced: SocketAddr) -> bool {
+pub(crate) async fn routes_to(service: &str, announced: SocketAddr) -> bool {
     let reply = timeout(TIMEOUT, probe(service)).await;
     matches!(reply, Ok(Ok(reply)) if reply == announced.to_string())
 }
 
 /// Replies to a [`PROBE`].
-pub(super) async fn answer(stream: &mut TcpStream, announced: SocketAddr) -> io::Result<()> {
+pub(crate) async fn answer(stream: &mut TcpStream, announced: SocketAddr) -> io::Result<()> {
     stream.write_all(announced.to_string().as_bytes()).await
 }
 

@@ -9,16 +9,16 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 /// How long requests that are under way in the end are waited for.
-pub(super) const LAST_ANSWER: Duration = Duration::from_secs(1);
+pub(crate) const LAST_ANSWER: Duration = Duration::from_secs(1);
 /// Subscribers are closed after all other clients, as in a Redis Sentinel failover. A Celery worker with `retry_on_timeout` hangs
 /// if its Pub/Sub connection closes before the one that waits for jobs.
 const SUBSCRIBER_DELAY: Duration = LAST_ANSWER.saturating_add(Duration::from_millis(100));
 /// How long after the last round the remaining connections are closed.
-pub(super) const LAST_CLOSE: Duration = SUBSCRIBER_DELAY.saturating_add(Duration::from_millis(100));
+pub(crate) const LAST_CLOSE: Duration = SUBSCRIBER_DELAY.saturating_add(Duration::from_millis(100));
 /// Bytes that are read at a time, in each direction.
 pub(super) const CHUNK: usize = 4096;
 /// How long a server that has answered may say nothing until it is taken to have answered everything.
-const QUIET: Duration = Duration::from_millis(20);
+pub(crate) const QUIET: Duration = Duration::from_millis(20);
 
 /// What happened last.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -35,7 +35,7 @@ enum Last {
 /// # Errors
 ///
 /// When one side fails.
-pub(super) async fn carry(
+pub(crate) async fn carry(
     client: impl AsyncRead + AsyncWrite,
     server: impl AsyncRead + AsyncWrite,
     said: &[u8],

@@ -34,6 +34,9 @@ impl Agent {
         server.large().await?;
         info!(pid, "watching the master for early signs of exit");
         server.exiting().await?;
+        if let Some(gate) = &self.gate {
+            gate.note_exit();
+        }
         self.supervisor.kill_forks(&server);
         let dukes = self.dukes.clone();
         // Spawned, because cancelling the report would cost the connections that the relay needs next.

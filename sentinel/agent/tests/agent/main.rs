@@ -7,6 +7,7 @@
 mod attack;
 mod duke;
 mod encryption;
+mod gate;
 mod incidents;
 mod late_promotion;
 mod lease;

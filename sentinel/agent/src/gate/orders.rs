@@ -1,0 +1,70 @@
+//! What the agent's main thread and the gate's worker know of each other.
+
+use std::fmt;
+use std::net::IpAddr;
+
+use tokio::sync::watch;
+
+use super::config::Config;
+use super::ledger::Mandate;
+use super::sample::Id;
+
+/// From the main thread to the worker.
+#[derive(Debug, Default)]
+pub(super) struct Orders {
+    /// `None` closes the gate.
+    pub(super) config: Option<Config>,
+    /// Its count is 0 if the Dukes have none.
+    pub(super) mandate: Option<Mandate>,
+    /// Where the clients of a reign that has ended go, and the number of that reign. Without one they wait.
+    pub(super) detour: Option<(u64, Detour)>,
+    pub(super) max_clients: Option<usize>,
+    pub(super) login: Login,
+    /// How often a server was seen to begin its exit.
+    pub(super) exits: u64,
+}
+
+impl Orders {
+    pub(super) fn new(config: Config) -> Self {
+        Self {
+            config: Some(config),
+            ..Self::default()
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) enum Detour {
+    /// To the gate of the new master. The connections end between two requests when `round` is dropped.
+    Successor {
+        master: IpAddr,
+        round: watch::Sender<bool>,
+    },
+    /// To the local server again, as a replica.
+    Over,
+}
+
+/// The server's own login at its master, with which the gate reads the other servers' offsets. It can run `INFO`, and already
+/// goes to every address of the group. The agent's password never leaves the pod.
+#[derive(Clone, Default, Eq, PartialEq)]
+pub(super) struct Login {
+    pub(super) user: String,
+    pub(super) password: String,
+}
+
+impl fmt::Debug for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Login({})", self.user)
+    }
+}
+
+/// From the worker to the main thread.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) struct View {
+    /// How often the server was seen to become master.
+    pub(super) reigns: u64,
+    /// The server's replication ID, while it is master.
+    pub(super) master_id: Option<Id>,
+    /// Whether replies are overdue, because the replicas or the server do not answer.
+    pub(super) is_stalled: bool,
+}
