@@ -55,6 +55,8 @@ mod interrupted;
 #[cfg(test)]
 mod mishap;
 #[cfg(test)]
+mod synchronous;
+#[cfg(test)]
 mod tests;
 mod transcript;
 
