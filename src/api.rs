@@ -13,6 +13,7 @@ pub mod crd;
 pub mod directive;
 pub(crate) mod external;
 pub(crate) mod follow;
+pub mod gate;
 pub mod image;
 pub mod label;
 pub(crate) mod mover;

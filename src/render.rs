@@ -27,6 +27,7 @@ pub mod client;
 pub mod deployment;
 pub mod duke_config;
 pub(crate) mod follow;
+pub(crate) mod gate;
 pub mod hash;
 mod monitoring;
 mod mover;
@@ -44,7 +45,7 @@ pub use user::{
     password::{Known, Passwords, RANDOM_BYTES},
 };
 
-use self::server_config::Files;
+use self::{gate::GateState, server_config::Files};
 use crate::{
     api::{
         Durability, IssuerRef,
@@ -198,6 +199,7 @@ pub(crate) struct State<'a> {
     pub(crate) has_blank_dukes: bool,
     /// The durability class that Dukes start with.
     pub(crate) durability: Durability,
+    pub(crate) gate: GateState,
     /// The TLS mode that Dukes start with.
     pub(crate) encryption: Encryption,
     /// Why no data pod may be evicted, if so.
@@ -240,6 +242,7 @@ pub fn objects(
         reads_from_master: false,
         has_blank_dukes: false,
         durability: resolved.durability,
+        gate: GateState::settled(resolved),
         encryption: Encryption::default(),
         data_budget_closed: None,
         duke_budget_closed: None,
@@ -252,6 +255,12 @@ pub fn objects(
 
 /// Renders each object of a Pipeline for the given state.
 pub(crate) fn objects_with(resolved: &Resolved, state: &State<'_>) -> Objects {
+    let mut objects = without_gate(resolved, state);
+    state.gate.apply(&mut objects, resolved);
+    objects
+}
+
+fn without_gate(resolved: &Resolved, state: &State<'_>) -> Objects {
     let mut stateful_set = stateful_set::stateful_set(resolved);
     let running = if state.stops_data {
         0

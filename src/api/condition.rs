@@ -371,6 +371,10 @@ pub enum AddedReason {
     DiskLow,
     /// The PVC of a running pod is being deleted.
     VolumeDeleted,
+    /// A `Synchronous` master holds all replies, because too few replicas confirm its writes.
+    WaitingForReplicas,
+    /// An application recently connected to a `Synchronous` master without passing its gate.
+    Bypassed,
 }
 
 impl AddedReason {
@@ -380,6 +384,8 @@ impl AddedReason {
         Self::ClientsDisconnected,
         Self::DiskLow,
         Self::VolumeDeleted,
+        Self::WaitingForReplicas,
+        Self::Bypassed,
     ];
 
     /// The word in the status, in events and in metric labels.
@@ -390,6 +396,8 @@ impl AddedReason {
             Self::ClientsDisconnected => "ClientsDisconnected",
             Self::DiskLow => "DiskLow",
             Self::VolumeDeleted => "VolumeDeleted",
+            Self::WaitingForReplicas => "WaitingForReplicas",
+            Self::Bypassed => "Bypassed",
         }
     }
 
@@ -401,6 +409,12 @@ impl AddedReason {
             }
             Self::DiskLow => (ConditionType::ResourcesAvailable, true, Reason::AsWanted),
             Self::VolumeDeleted => (ConditionType::ResourcesAvailable, false, Reason::Blocked),
+            Self::WaitingForReplicas => (
+                ConditionType::MasterAvailable,
+                false,
+                Reason::TooFewReplicas,
+            ),
+            Self::Bypassed => (ConditionType::ConfigApplied, false, Reason::Blocked),
         };
         Verdict {
             kind,
@@ -464,27 +478,28 @@ pub fn merge(
     now: Timestamp,
 ) {
     for verdict in verdicts {
-        let found = conditions
-            .iter_mut()
-            .find(|known| known.type_ == verdict.kind.as_str());
-        let since = found
-            .as_ref()
-            .filter(|known| known.status == verdict.truth.as_str())
-            .map_or(Time(now), |known| known.last_transition_time.clone());
         let condition = Condition {
-            last_transition_time: since,
+            last_transition_time: Time(now),
             message: verdict.message.clone(),
             observed_generation: generation,
             reason: verdict.reason.as_str().to_owned(),
             status: verdict.truth.as_str().to_owned(),
             type_: verdict.kind.as_str().to_owned(),
         };
-        match found {
-            Some(known) => *known = condition,
-            None => conditions.push(condition),
-        }
+        set(conditions, condition);
     }
     conditions.sort_by(|left, right| left.type_.cmp(&right.type_));
+}
+
+/// Adds or replaces one condition. It keeps its transition time unless its status changes.
+pub(crate) fn set(conditions: &mut Vec<Condition>, mut condition: Condition) {
+    let Some(known) = conditions.iter_mut().find(|it| it.type_ == condition.type_) else {
+        return conditions.push(condition);
+    };
+    if known.status == condition.status {
+        condition.last_transition_time = known.last_transition_time.clone();
+    }
+    *known = condition;
 }
 
 /// Whether a condition holds in a status; `None` when it is not there.

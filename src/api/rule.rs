@@ -97,6 +97,22 @@ pub fn confirming_replicas() -> Rule {
 pub const NO_CONFIRMATION: &str = "needs a replica to acknowledge writes; set \
     spec.pipeline.replicas to 2 or more, or choose Async";
 
+/// One pod can restart while another replica confirms writes.
+pub(crate) fn synchronous_replicas() -> Rule {
+    Rule::new(
+        "!has(self.spec.durability) || self.spec.durability != 'Synchronous' || \
+         !has(self.spec.pipeline) || !has(self.spec.pipeline.replicas) || \
+         self.spec.pipeline.replicas >= 3",
+    )
+    .field_path(".spec.durability")
+    .message(Message::Message(format!(
+        "spec.durability: {TOO_FEW_FOR_SYNCHRONOUS}"
+    )))
+}
+
+pub(crate) const TOO_FEW_FOR_SYNCHRONOUS: &str = "Synchronous needs three data pods, because with two every \
+    restart stops all replies; set spec.pipeline.replicas to 3 or more, or choose Acked";
+
 /// A sensible number of Dukes.
 #[must_use]
 pub fn duke_replicas() -> Rule {

@@ -107,7 +107,8 @@ pub mod user;
     validation = follow::bootstrap_stays(),
     validation = follow::standby_stays(),
     validation = external::auth_rule(),
-    validation = rule::confirming_replicas()
+    validation = rule::confirming_replicas(),
+    validation = rule::synchronous_replicas()
 )]
 #[serde(rename_all = "camelCase")]
 pub struct PipelineSpec {
@@ -221,8 +222,9 @@ impl Pipeline {
 /// writes, which a failover discards. `Bounded` fences it, typically within a second. `Acked` also
 /// keeps every write that half of the data pods, rounded down, acknowledged as replicas (`WAIT`);
 /// it needs two data pods. `AckedDurable` keeps writes acknowledged on disk (`WAITAOF`) even if all
-/// pods fail; it also needs volumes and Redis 7.2. Defaults to `Bounded` with three or more data
-/// pods, otherwise `Async`.
+/// pods fail; it also needs volumes and Redis 7.2. `Synchronous` holds every reply until those
+/// replicas have the write, so clients need no `WAIT`; it needs three data pods. Defaults to
+/// `Bounded` with three or more data pods, otherwise `Async`.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub enum Durability {
     /// It takes them. They are lost when the others have made another one.
@@ -240,13 +242,16 @@ pub enum Durability {
     /// too, if the master's volume is left. Servers keep an append-only file, and write it with each write
     /// unless `customConfig` says `appendfsync everysec`.
     AckedDurable,
+    /// Like `Acked`, and each agent holds replies until a majority of the data pods has the writes
+    /// behind them. Without enough replicas, the master stops answering.
+    Synchronous,
 }
 
 impl Durability {
     /// Whether clients rely on writes that were confirmed to them.
     #[must_use]
     pub fn is_confirmed(self) -> bool {
-        matches!(self, Self::Acked | Self::AckedDurable)
+        matches!(self, Self::Acked | Self::AckedDurable | Self::Synchronous)
     }
 
     /// How many of so many data pods have to be heard so that no write is lost that clients had confirmed: all but half of
@@ -265,7 +270,7 @@ impl Durability {
     pub fn when_cut_off(self) -> duke_core::settings::Durability {
         match self {
             Self::Async => duke_core::settings::Durability::Async,
-            Self::Bounded | Self::Acked | Self::AckedDurable => {
+            Self::Bounded | Self::Acked | Self::AckedDurable | Self::Synchronous => {
                 duke_core::settings::Durability::Bounded
             }
         }

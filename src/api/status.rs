@@ -318,7 +318,7 @@ pub struct DataNode {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run_id: Option<String>,
 
-    /// Run ID of the last process seen to catch up, with `Acked` or `AckedDurable`. Only it and its
+    /// Run ID of the last process seen to catch up, where writes are confirmed. Only it and its
     /// clean restarts count as holding all acknowledged writes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub caught_up: Option<String>,

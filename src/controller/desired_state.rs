@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
 
-use self::{encryption::Wish, passwords::KnownPasswords};
+use self::{encryption::Wish, objects::Routing, passwords::KnownPasswords};
 use super::{
     client_access::{Login, overwritten::PasswordHistory},
     observe::{self, PodFacts, Questions},
@@ -38,7 +38,7 @@ use crate::{
     },
     redis_client::{Credentials, Tls, node},
     render::{
-        AddressFamily, Passwords, server_config,
+        Passwords, server_config,
         user::{Identity, password::RANDOM_BYTES},
     },
 };
@@ -73,7 +73,7 @@ pub struct DesiredState {
     authority: Option<Authority>,
     /// Who issues the group's certificate by cert-manager.
     issuer: Option<IssuerRef>,
-    family: Option<AddressFamily>,
+    routing: Routing,
 }
 
 /// A Pipeline whose spec cannot be followed: the group that was made before it went bad is still served.
@@ -89,7 +89,7 @@ pub struct InvalidSpec {
     lost: Option<Arc<Secret>>,
     /// What its slices are rendered from, and what else it cannot do without, unless its name is what is wrong.
     plain: Option<Resolved>,
-    family: Option<AddressFamily>,
+    routing: Routing,
 }
 
 impl DesiredState {
@@ -130,7 +130,7 @@ impl DesiredState {
         let as_written = resolve(pipeline, defaults);
         let pipeline = &encryption.with_tls(pipeline, has_served);
         let service = caches.services.get(namespace, &names.data());
-        let family = service.as_deref().and_then(AddressFamily::of_service);
+        let routing = Routing::of(service.as_deref(), pipeline);
         let resolved = match external::resolve(as_written, pipeline, defaults, caches) {
             Ok(resolved) => with_pinned_template(resolved, pipeline, caches),
             Err(error) => {
@@ -144,7 +144,7 @@ impl DesiredState {
                     },
                     credentials,
                     errors: error.to_string(),
-                    family,
+                    routing,
                 }));
             }
         };
@@ -173,7 +173,7 @@ impl DesiredState {
             random: rand::random(),
             now: Timestamp::now(),
             is_being_changed: is_ordered || !passwords.are_at_rest(),
-            family,
+            routing,
             resolved,
         })
     }

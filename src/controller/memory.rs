@@ -244,6 +244,8 @@ pub struct Memory {
     pub attempts: BTreeMap<Setting, Attempt>,
     /// Since when pods may have older files than the Secrets that they mount.
     pub stale_files_since: Option<Timestamp>,
+    /// Since when Services and Dukes have sent clients to the gate (`true`), or to the servers' own ports.
+    pub(crate) routes_moved: Option<(bool, Instant)>,
     /// When the archiver last served its status.
     pub(crate) archiver_seen: Option<Timestamp>,
     /// The mover pods that have served their status, by UID, and since when they no longer do.

@@ -47,6 +47,7 @@ pub use pod::{Hindrance, MainContainer, Phase, PodFacts};
 pub(crate) use resize::ResizeFacts;
 pub use switch::observe_urgently;
 
+pub(crate) mod gate;
 pub(crate) mod incident;
 pub(crate) mod job;
 pub(crate) mod mover;
@@ -150,6 +151,8 @@ pub struct Observation {
     pub warnings: Vec<String>,
     /// The data pods, by ordinal.
     pub data: Vec<DataPod>,
+    /// What their agents report of the gate, by pod uid.
+    pub(crate) gates: BTreeMap<String, Answer<gate::GateReport>>,
     /// The Dukes, by name.
     pub dukes: Vec<DukePod>,
     /// The mover pods, oldest first.
@@ -404,6 +407,7 @@ fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
         jobs: job::read(caches, &namespace, pipeline),
         mover_warnings: Vec::new(),
         data,
+        gates: BTreeMap::new(),
         dukes,
         claims: claim::of(caches, pipeline, &names),
         ended: &caches.ended.among(&recorded) | &status.stopped_pods.iter().cloned().collect(),

@@ -23,7 +23,7 @@ use super::{
     report::{self, EventSink},
 };
 use crate::{
-    api::{Pipeline, PipelineSpec, names::Names},
+    api::{Durability, Pipeline, PipelineSpec, names::Names},
     kubernetes::cache::NamespacedName,
     redis_client::{Credentials, listen::Targets},
 };
@@ -205,13 +205,11 @@ impl Pass<'_> {
         };
         let seen = self.collect_warnings(&desired.wanted, seen).await;
         let seen = self.ask_kubelets(&desired.wanted, seen).await;
-        let mut incidents = self.group.memory().incidents.clone();
-        tokio::select! {
+        let seen = tokio::select! {
             biased;
             () = self.group.wake.notified() => return Ok(None),
-            () = incidents.refresh(&seen, questions.credentials.as_ref()) => {}
-        }
-        self.group.memory().incidents = incidents;
+            seen = self.ask_agents(&desired.wanted, seen, questions.credentials.as_ref()) => seen,
+        };
         debug!(seen = seen.summary(), "observed");
         self.listen(&seen, questions.credentials.as_ref());
         let plan = {
@@ -257,6 +255,22 @@ impl Pass<'_> {
         }
         if seen.anyone_answers() {
             KnownPasswords::have_worked(&mut self.group.passwords());
+        }
+        seen
+    }
+
+    /// Reads the agents' incidents and gates.
+    async fn ask_agents(
+        &self,
+        wanted: &plan::Requirements,
+        mut seen: observe::Observation,
+        credentials: Option<&Credentials>,
+    ) -> observe::Observation {
+        let mut incidents = self.group.memory().incidents.clone();
+        incidents.refresh(&seen, credentials).await;
+        self.group.memory().incidents = incidents;
+        if wanted.durability == Durability::Synchronous || seen.gate_file(&wanted.names).is_some() {
+            seen.gates = Box::pin(observe::gate::ask(&seen, credentials)).await;
         }
         seen
     }

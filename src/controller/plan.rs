@@ -151,6 +151,7 @@ pub struct RenderInput {
     pub has_blank_dukes: bool,
     /// The class that Dukes start with.
     pub durability: Durability,
+    pub(crate) gate: crate::render::gate::GateState,
     /// Why no data pod may be evicted now, if so.
     pub budget_closed: Option<&'static str>,
     /// The same of the Dukes.
@@ -251,6 +252,7 @@ pub fn plan(
         users: &config.users,
         rotation: &config.rotation,
         sizing,
+        synchronous: &config.synchronous,
         troubles: &writes.troubles,
         deployment: writes.unchanged_deployment(now),
         behind: &writes.behind,
@@ -270,11 +272,9 @@ pub fn plan(
     steps.extend(roles::label(now));
     steps.extend(update.marks);
     steps.extend(writes.changes.others.into_iter().chain(writes.surplus));
-    steps.extend(
-        external::steps(now)
-            .into_iter()
-            .chain(master.duke_steps(now)),
-    );
+    steps.extend(external::steps(now));
+    steps.extend(config.synchronous.steps(now));
+    steps.extend(master.duke_steps(now));
     steps.extend(config.steps(now, sizing, memory));
     steps.extend_from_slice(master.follow.steps(now));
     steps.extend(replacement.into_iter().chain(switchover));
@@ -325,6 +325,7 @@ fn render_input(
         },
         has_blank_dukes: has_dukes && membership::may_replace_all(now),
         durability: now.durability(),
+        gate: config.synchronous.state,
         budget_closed: disruption::may_be_evicted(now).err(),
         duke_budget_closed: membership::may_be_evicted(now).err(),
         files: config_file::decide(now, &config.settings, candidate.pod),

@@ -16,10 +16,7 @@ use prometheus_client::{
 };
 
 use crate::{
-    api::{
-        Phase, PipelineStatus, StoredBackup, Timings,
-        condition::{self, ConditionType},
-    },
+    api::{Phase, PipelineStatus, StoredBackup, Timings, condition::ConditionType, gate},
     controller::plan::status::figures::Figures,
 };
 
@@ -46,9 +43,9 @@ impl Name {
 struct State {
     phase: Phase,
     /// The known conditions that the status has, and whether they hold.
-    conditions: Vec<(ConditionType, bool)>,
+    conditions: Vec<(&'static str, bool)>,
     /// The reasons of the conditions that are False.
-    reasons: Vec<(ConditionType, String)>,
+    reasons: Vec<(&'static str, String)>,
     has_master: bool,
     epoch: i64,
     dukes_ready: i64,
@@ -77,7 +74,7 @@ const GAUGES: [Gauge; 14] = [
         name: "pipeline_ready",
         help: "1 if the Ready condition is True, otherwise 0",
         value: |state| {
-            let ready = (ConditionType::Ready, true);
+            let ready = (ConditionType::Ready.as_str(), true);
             Some(i64::from(state.conditions.contains(&ready)))
         },
     },
@@ -178,15 +175,22 @@ impl Pipelines {
         status: &PipelineStatus,
         figures: Option<Figures>,
     ) {
-        let kinds = ConditionType::ALL.into_iter();
-        let kinds = kinds.chain([ConditionType::DataLost]);
-        let conditions = kinds
-            .filter_map(|kind| Some((kind, condition::holds(&status.conditions, kind)?)))
+        let kinds = || {
+            ConditionType::ALL
+                .map(ConditionType::as_str)
+                .into_iter()
+                .chain([gate::CONDITION])
+        };
+        let find = |kind: &str| status.conditions.iter().find(|it| it.type_ == kind);
+        let conditions = kinds()
+            .chain([ConditionType::DataLost.as_str()])
+            .filter_map(|kind| Some((kind, find(kind)?.status == "True")))
             .collect();
-        let reason = |kind: ConditionType| {
-            let mut all = status.conditions.iter();
-            let failed = all.find(|it| it.type_ == kind.as_str() && it.status == "False")?;
-            Some((kind, failed.reason.clone()))
+        let reason = |kind| {
+            Some((
+                kind,
+                find(kind).filter(|it| it.status == "False")?.reason.clone(),
+            ))
         };
         let last_failover = status.failovers.first();
         let mut known = self.lock();
@@ -194,7 +198,7 @@ impl Pipelines {
         *state = State {
             phase: status.phase.unwrap_or_default(),
             conditions,
-            reasons: ConditionType::ALL.into_iter().filter_map(reason).collect(),
+            reasons: kinds().filter_map(reason).collect(),
             has_master: status.master.is_some(),
             epoch: status.epoch.unwrap_or(0),
             dukes_ready: status.ready_dukes.unwrap_or(0).into(),
@@ -291,7 +295,7 @@ fn encode_conditions(
     let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for (pipeline, state) in known {
         for (kind, holds) in &state.conditions {
-            let labels = pipeline.with("condition", kind.as_str());
+            let labels = pipeline.with("condition", kind);
             ConstGauge::new(i64::from(*holds)).encode(metric.encode_family(&labels)?)?;
         }
     }
@@ -307,7 +311,7 @@ fn encode_reasons(
     let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for (pipeline, state) in known {
         for (kind, reason) in &state.reasons {
-            let mut labels = pipeline.with("condition", kind.as_str()).to_vec();
+            let mut labels = pipeline.with("condition", kind).to_vec();
             labels.push(("reason", reason));
             ConstGauge::new(1_i64).encode(metric.encode_family(&labels)?)?;
         }

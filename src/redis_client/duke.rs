@@ -12,7 +12,7 @@ use std::{
 
 use duke_core::{
     ExternalAddress,
-    settings::{Durability, Encryption, WITNESSES},
+    settings::{CLIENT_PORTS, CONFIRMATIONS, Durability, Encryption, WITNESSES},
 };
 use redis::{Value, cmd, from_redis_value_ref};
 
@@ -423,6 +423,8 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
         Encryption::OPTION,
         Durability::OPTION,
         WITNESSES,
+        CONFIRMATIONS,
+        CLIENT_PORTS,
     ]
     .into_iter()
     .map(|key| Ok((key.to_owned(), word(key)?)))

@@ -20,7 +20,9 @@ use super::{
 };
 use crate::{
     api::{
-        REDIS_PORT, REDIS_TLS_PORT, label,
+        Durability, REDIS_PORT, REDIS_TLS_PORT,
+        gate::DIRECT_PORTS,
+        label,
         mover::{COMPONENT, STORE, Task},
         resolved::{Backup, Resolved},
     },
@@ -133,8 +135,8 @@ fn template(resolved: &Resolved, backup: &Backup) -> PodTemplateSpec {
         store: mover::store(&backup.store),
         owner: mover::owner(resolved),
         group: mover::group(),
-        replicas: service(resolved.names.replicas_service()),
-        master: Some(service(resolved.names.data())),
+        replicas: service(resolved, resolved.names.replicas_service()),
+        master: Some(service(resolved, resolved.names.data())),
         keep_days: backup.keep_days.into(),
         report_file: Some("/dev/termination-log".into()),
     };
@@ -175,12 +177,12 @@ fn archiver(resolved: &Resolved, backup: &Backup, interval_seconds: u16, runs: b
         store: mover::store(&backup.store),
         owner: mover::owner(resolved),
         group: mover::group(),
-        replicas: service(resolved.names.replicas_service()),
+        replicas: service(resolved, resolved.names.replicas_service()),
         interval_millis: u64::from(interval_seconds) * 1000,
         listen: Listen::default(),
     };
     let mut options = contract::archive::Options::default();
-    options.master = Some(service(resolved.names.data()));
+    options.master = Some(service(resolved, resolved.names.data()));
     options.inherits = inherits(resolved);
     let extended = Extended::new(&config, options);
     let mover = Mover::new(resolved, Task::Archive, &backup.pods).with_store(&backup.store);
@@ -207,10 +209,15 @@ fn inherits(resolved: &Resolved) -> bool {
         .is_some_and(|it| it.inherits)
 }
 
-fn service(host: String) -> Service {
+fn service(resolved: &Resolved, host: String) -> Service {
+    let [port, tls_port] = if resolved.durability == Durability::Synchronous {
+        DIRECT_PORTS
+    } else {
+        [REDIS_PORT, REDIS_TLS_PORT]
+    };
     Service {
         host,
-        port: REDIS_PORT,
-        tls_port: REDIS_TLS_PORT,
+        port,
+        tls_port,
     }
 }

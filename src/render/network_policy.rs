@@ -64,6 +64,11 @@ pub fn duke(resolved: &Resolved, access: &NetworkAccess) -> NetworkPolicy {
 
 /// Clients, the group's own pods, and the operator.
 fn users_of(resolved: &Resolved, access: &NetworkAccess) -> Vec<NetworkPolicyPeer> {
+    [access.clients.clone(), own_peers(resolved, access)].concat()
+}
+
+/// The group's own pods, and the operator.
+pub(super) fn own_peers(resolved: &Resolved, access: &NetworkAccess) -> Vec<NetworkPolicyPeer> {
     let group = [(label::PIPELINE.to_owned(), resolved.name.clone())];
     let group = NetworkPolicyPeer {
         pod_selector: Some(labelled(group.into())),
@@ -76,8 +81,7 @@ fn users_of(resolved: &Resolved, access: &NetworkAccess) -> Vec<NetworkPolicyPee
         pod_selector: Some(labelled([(key.to_owned(), name.to_owned())].into())),
         ..NetworkPolicyPeer::default()
     };
-    let clients = access.clients.iter().cloned();
-    clients.chain([group, operator]).collect()
+    vec![group, operator]
 }
 
 /// Clients outside the cluster. Validation rules out an empty list, which would admit every address.

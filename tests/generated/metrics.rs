@@ -132,7 +132,14 @@ fn metrics_are_named_and_labelled_as_prometheus_wants_it() {
             told.insert(family);
             let is_counter = types[family] == "counter";
             assert_eq!(name.ends_with("_total"), is_counter, "{name}");
-            let is_time = ["duration", "timestamp", "expiry", "lag_seconds", "max_age"];
+            let is_time = [
+                "duration",
+                "timestamp",
+                "expiry",
+                "lag_seconds",
+                "hold_seconds",
+                "max_age",
+            ];
             let is_time = is_time.iter().any(|word| family.contains(word));
             assert_eq!(family.ends_with("_seconds"), is_time, "{name}");
             for label in labels.split(',').filter(|label| !label.is_empty()) {

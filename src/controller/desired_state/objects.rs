@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{Secret, Service};
 
 use super::{DesiredState, InvalidSpec};
 use crate::{
-    api::resolved::Resolved,
+    api::{Durability, Pipeline, resolved::Resolved},
     controller::{
         client_access::{Login, overwritten::HISTORY_JSON},
         plan::{Kept, Render, RenderInput, RenderSlices, roles::Endpoints},
@@ -14,6 +14,24 @@ use crate::{
     kubernetes::kind::Object,
     render::{self, AddressFamily, Binding, Slices, State, hash, tls::Bundle},
 };
+
+/// What the operator's slices take from the live master Service, so that they agree with it whatever the spec says.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Routing {
+    family: Option<AddressFamily>,
+    passes_gate: bool,
+}
+
+impl Routing {
+    /// The spec decides only while the Service is missing, so that its deletion opens no route around the gate.
+    pub(super) fn of(service: Option<&Service>, pipeline: &Pipeline) -> Self {
+        let is_synchronous = pipeline.spec.durability == Some(Durability::Synchronous);
+        Self {
+            family: service.and_then(AddressFamily::of_service),
+            passes_gate: service.map_or(is_synchronous, render::gate::is_routed),
+        }
+    }
+}
 
 impl DesiredState {
     /// What applications are told, if that is known: of a group that is to be encrypted not before it has a certificate.
@@ -56,6 +74,7 @@ impl Render for DesiredState {
             duke_replicas: input.dukes,
             has_blank_dukes: input.has_blank_dukes,
             durability: input.durability,
+            gate: input.gate,
             encryption: tls.map(|it| it.encryption).or(goal).unwrap_or_default(),
             data_budget_closed: input.budget_closed,
             duke_budget_closed: input.duke_budget_closed,
@@ -72,7 +91,7 @@ impl Render for DesiredState {
 
 impl RenderSlices for DesiredState {
     fn render_slices(&self, endpoints: &Endpoints) -> Vec<Object> {
-        render_slices(&self.resolved, self.family, endpoints)
+        render_slices(&self.resolved, self.routing, endpoints)
     }
 
     fn render_kept(&self, kept: &Kept) -> Vec<Object> {
@@ -84,7 +103,7 @@ impl RenderSlices for InvalidSpec {
     fn render_slices(&self, endpoints: &Endpoints) -> Vec<Object> {
         let plain = self.plain.iter();
         plain
-            .flat_map(|resolved| render_slices(resolved, self.family, endpoints))
+            .flat_map(|resolved| render_slices(resolved, self.routing, endpoints))
             .collect()
     }
 
@@ -115,11 +134,7 @@ fn render_kept(resolved: &Resolved, kept: &Kept, lost: Option<&Secret>) -> Vec<O
     users.into_iter().chain(budgets).chain(tls).collect()
 }
 
-fn render_slices(
-    resolved: &Resolved,
-    family: Option<AddressFamily>,
-    endpoints: &Endpoints,
-) -> Vec<Object> {
+fn render_slices(resolved: &Resolved, routing: Routing, endpoints: &Endpoints) -> Vec<Object> {
     let Endpoints {
         master,
         dukes,
@@ -127,14 +142,20 @@ fn render_slices(
     } = endpoints;
     // A slice's family is fixed when it is made, so it is not made before it is known.
     let any = dukes.iter().chain(exporters).next();
-    let Some(family) = family.or_else(|| Some(AddressFamily::of(any?.address))) else {
+    let Some(family) = routing
+        .family
+        .or_else(|| Some(AddressFamily::of(any?.address)))
+    else {
         return Vec::new();
     };
     let Slices {
-        redis,
+        mut redis,
         duke,
         metrics,
     } = render::slices(resolved, family, master.as_ref(), dukes, exporters);
+    if routing.passes_gate {
+        render::gate::route_slice(&mut redis);
+    }
     [Some(redis), Some(duke), metrics]
         .into_iter()
         .flatten()

@@ -7,6 +7,7 @@ use self::{
     rotation::Rotation,
     settings::Settings,
     sizing::Sizing,
+    synchronous::Synchronous,
 };
 use super::{mode::Change, situation::Situation, step::Step};
 use crate::controller::memory::Memory;
@@ -16,6 +17,7 @@ pub mod credentials;
 pub mod rotation;
 pub mod settings;
 pub(crate) mod sizing;
+pub(crate) mod synchronous;
 pub(crate) mod tls;
 
 /// How the configuration differs from the spec.
@@ -26,15 +28,17 @@ pub(super) struct Config {
     /// The UIDs of the data pods that must restart to load their configuration file.
     pub(super) restarts: BTreeSet<String>,
     pub(super) rotation: Rotation,
+    pub(super) synchronous: Synchronous,
 }
 
 impl Config {
-    pub(super) fn plan(now: &Situation<'_>, memory: &Memory) -> Self {
+    pub(super) fn plan(now: &Situation<'_>, memory: &mut Memory) -> Self {
         let settings = settings::settle(now, memory);
         Self {
             users: application::settle(now, memory),
             restarts: config_file::restarts(now, &settings),
             rotation: rotation::read(now),
+            synchronous: Synchronous::plan(now, memory),
             settings,
         }
     }

@@ -26,6 +26,8 @@ use crate::{
     },
 };
 
+mod confirmation;
+
 /// A master as the Dukes know it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct AgreedMaster {
@@ -114,6 +116,11 @@ impl<'a> Situation<'a> {
         let durability = self.wanted.durability;
         let pods = self.seen.status.data_nodes.len();
         let is_known = pods > 0 || self.is_fresh() || !durability.is_confirmed();
+        let pods = if self.is_synchronous() {
+            self.counted_pods()
+        } else {
+            pods
+        };
         is_known.then(|| durability.witnesses(pods))
     }
 

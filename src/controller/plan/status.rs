@@ -16,6 +16,7 @@ use super::{
         rotation::Rotation,
         settings::{Settings, encryption},
         sizing::Sizing,
+        synchronous::Synchronous,
     },
     master::{
         data_loss::{self, Order},
@@ -55,6 +56,7 @@ mod replicas;
 mod resources;
 pub mod spread;
 mod sync;
+mod synchronous;
 
 /// What was decided, as far as the status speaks of it.
 #[derive(Debug)]
@@ -85,6 +87,7 @@ pub struct Decisions<'a> {
     pub behind: &'a [Kind],
     /// About memory and replication buffers.
     pub(crate) sizing: &'a Sizing,
+    pub(crate) synchronous: &'a Synchronous,
     /// The operation that keeps pods or volumes from being up to date.
     pub(crate) operation: Option<&'a (Reason, String)>,
     /// About a restore or a standby.
@@ -105,7 +108,10 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     nodes::count(&mut status, now);
     show_decisions(&mut status, now, decisions);
     let mut verdicts = verdicts(now, decisions, memory);
-    let findings = resources::added(now, decisions.sizing, memory);
+    let mut findings = resources::added(now, decisions.sizing, memory);
+    let promise = synchronous::Finding::of(now, decisions.synchronous);
+    findings.extend(promise.report(&mut verdicts));
+    promise.write(&mut status, now);
     let added = conditions::substitute(&mut verdicts, findings);
     let mut status = conclude(status, now, verdicts, None);
     conditions::set_reasons(&mut status, &added);
@@ -287,6 +293,7 @@ pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
 pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineStatus {
     let mut status = observed(now, memory);
     status.target_master = None;
+    synchronous::expire(&mut status, now);
     status.waiting_for = vec![why.message().to_owned()];
     let mut verdicts = vec![
         master::available_while_halted(now),

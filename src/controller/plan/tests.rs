@@ -22,6 +22,7 @@ mod seeding;
 mod spread;
 mod status;
 mod switchover;
+mod synchronous;
 mod template;
 mod users;
 mod workload;

@@ -4,6 +4,7 @@ use super::Problems;
 use crate::api::{
     Durability,
     directive::{self, Directive},
+    gate,
     resolved::{Data, Duke, Storage, default_durability},
     rule,
 };
@@ -19,7 +20,9 @@ pub(super) fn resolve(
     problems: &mut Problems,
 ) -> Durability {
     let durability = wanted.unwrap_or_else(|| default_durability(data.replicas));
-    if durability.is_confirmed() && data.replicas < 2 {
+    if durability == Durability::Synchronous && data.replicas < gate::PODS_MIN {
+        problems.add("spec.durability", rule::TOO_FEW_FOR_SYNCHRONOUS);
+    } else if durability.is_confirmed() && data.replicas < 2 {
         problems.add("spec.durability", rule::NO_CONFIRMATION);
     }
     if durability == Durability::AckedDurable {

@@ -79,6 +79,11 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
     } else {
         duke
     };
+    // Only pods of an older agent or Duke then differ from the template, and restart.
+    let [data, duke] = [data, duke].map(|hash| match durability {
+        Some(Durability::Synchronous) => digest(&("synchronous", hash)),
+        Some(_) | None => hash,
+    });
     // Everything else about it is told to running servers. Without it a hash is what it was before
     // there was such a field.
     if tls.is_none() {
@@ -205,6 +210,7 @@ mod tests {
             (json!({ "tls": {} }), true, true),
             (json!({ "auth": { "discovery": "Password" } }), false, true),
             (json!({ "durability": "Acked" }), false, true),
+            (json!({ "durability": "Synchronous" }), true, true),
         ] {
             let now = asked(spec.clone());
             let changed = (now.data != plain.data, now.duke != plain.duke);

@@ -80,6 +80,18 @@ fn confirmed_writes_take_somebody_who_confirms_them() {
 }
 
 #[test]
+fn synchronous_replication_needs_three_data_pods() {
+    let spec = |pods: u8| json!({ "durability": "Synchronous", "pipeline": { "replicas": pods } });
+    for pods in [1, 2] {
+        let refused = problems(spec(pods)).concat();
+        assert!(
+            refused.starts_with("spec.durability: Synchronous needs three"),
+            "{refused}"
+        );
+    }
+}
+
+#[test]
 fn writes_that_outlive_all_pods_are_logged_on_volumes() {
     let spec = |lines: &[&str], storage: Value| {
         json!({

@@ -115,3 +115,51 @@ fn the_operators_pods_carry_the_label_by_which_they_are_let_in() {
     let selector = read("charts/pipelineoperator/templates/_names.tpl");
     assert!(selector.contains(&format!("\n{key}: {name}\n")));
 }
+
+#[test]
+fn in_a_synchronous_group_every_route_of_clients_ends_at_the_gate() {
+    let spec = |durability: &str| {
+        render(json!({
+            "durability": durability,
+            "tls": { "plaintext": "Allowed" },
+            "auth": {},
+            "services": { "additional": [{ "name": "old", "target": "Master" }] },
+            "networking": {
+                "networkPolicy": { "enabled": true },
+                "external": { "expose": ["Master", "Sentinel"], "sourceRanges": ["192.0.2.0/24"] },
+            },
+        }))
+    };
+    let (gated, plain) = (spec("Synchronous"), spec("Acked"));
+    let targets = |service: &Service| {
+        let ports = json!(service.spec.as_ref().unwrap().ports);
+        let ports = ports.as_array().unwrap().iter();
+        let data = ports.filter(|port| port["name"] != "duke");
+        data.map(|port| format!("{}>{}", port["port"], port["targetPort"]))
+            .collect::<Vec<_>>()
+    };
+    for service in [&gated.data_service, &gated.replicas_service] {
+        assert_eq!(
+            targets(service),
+            ["6379>6381", "6380>6382", "6383>6379", "6384>6380"]
+        );
+    }
+    let others: Vec<String> = gated.additional_services.iter().flat_map(targets).collect();
+    assert!(others.len() > 4, "{others:?}");
+    assert!(
+        others
+            .iter()
+            .all(|it| it == "6379>6381" || it == "6380>6382"),
+        "{others:?}"
+    );
+    let rules = rules(gated.data_policy.as_ref());
+    let (own, open) = rules.split_last().unwrap();
+    assert_eq!(
+        (ports(own), own.from.as_ref().unwrap().len()),
+        (vec![6379, 6380], 2)
+    );
+    assert_eq!(ports(&open[0]), [6381, 6382]);
+    assert!(open.iter().flat_map(ports).all(|port| port > 6380));
+    assert_eq!(gated.stateful_set.spec, plain.stateful_set.spec);
+    assert_eq!(gated.deployment.spec, plain.deployment.spec);
+}

@@ -5,7 +5,10 @@ use std::net::IpAddr;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::*;
-use crate::render::{AddressFamily, Endpoint};
+use crate::{
+    api::Durability,
+    render::{AddressFamily, Endpoint},
+};
 
 /// Kubernetes leaves a port out of its slices when the selected pod has no port of that name.
 #[test]
@@ -21,6 +24,11 @@ fn the_selected_master_is_behind_its_own_port_only() {
         assert_eq!(role, label::ROLE_MASTER, "{name}");
         for port in service.ports.iter().flatten() {
             let Some(IntOrString::String(target)) = &port.target_port else {
+                // The gate's ports are numbers, because pod templates do not list them.
+                if let Some(IntOrString::Int(6379..=6382)) = port.target_port {
+                    assert_eq!(resolved.durability, Durability::Synchronous, "{name}");
+                    continue;
+                }
                 panic!("{name}: {port:?} has no named target");
             };
             assert!(

@@ -13,12 +13,13 @@ use self::{
     clients::ClientLimits,
     request::{BACKLOG, BUFFERS, MAX_MEMORY, SYNC_DELAY, is_replica_class},
 };
-use super::{config_file, settings};
+use super::{config_file, settings, synchronous};
 use crate::{
     api::{
         MemoryStatus,
         condition::{ConditionType, Reason},
         directive::is_same,
+        gate::Limits,
     },
     controller::{
         memory::Memory,
@@ -88,8 +89,10 @@ impl Sizing {
         } else {
             limit
         };
+        let gate = synchronous::limits(now).filter(|_| now.is_synchronous());
         let budget = Budget {
-            limit: limit.map(|limit| request.usable(limit)),
+            limit: limit
+                .map(|limit| request.usable(limit) - gate.map_or(0, Limits::bytes).min(limit / 8)),
             max_memory: max_memory.or_else(|| Some(usage?.max_memory).filter(|it| *it > 0)),
             dataset: usage.map_or(0, |usage| usage.dataset),
             write_rate: memory.replication.write_rate(),

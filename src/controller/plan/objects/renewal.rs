@@ -16,7 +16,7 @@ use crate::{
     api::mover::Task,
     controller::{
         memory::Memory,
-        observe::PodFacts,
+        observe::{DataPod, PodFacts},
         plan::{
             config::{rotation, settings::encryption},
             master::follow::standby,
@@ -25,6 +25,7 @@ use crate::{
         },
     },
     kubernetes::kind::{Kind, Object},
+    render,
 };
 
 /// How long kubelets are given to hear of a Secret. One that is asked before that writes the old files again.
@@ -40,16 +41,19 @@ pub fn steps(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Vec
     let time = now.seen.time;
     let behind: BTreeSet<&str> = rotation::with_former_files(now)
         .chain(encryption::with_former_files(now))
+        .chain(with_former_gate(now))
         .collect();
     let is_recent = |since: &Timestamp| time.duration_since(*since) < UNASKED;
-    memory.stale_files_since =
-        if rewrites_a_mounted_secret(now, changes) || rewrites_link_config(now, changes) {
-            Some(time)
-        } else if behind.is_empty() {
-            memory.stale_files_since.filter(is_recent)
-        } else {
-            memory.stale_files_since.or(Some(time))
-        };
+    memory.stale_files_since = if rewrites_a_mounted_secret(now, changes)
+        || rewrites_link_config(now, changes)
+        || changes_gate_mode(now, changes)
+    {
+        Some(time)
+    } else if behind.is_empty() {
+        memory.stale_files_since.filter(is_recent)
+    } else {
+        memory.stale_files_since.or(Some(time))
+    };
     let since = memory.stale_files_since.filter(is_recent);
     let Some(since) = since.filter(|since| time.duration_since(*since) >= NEWS) else {
         return Vec::new();
@@ -95,12 +99,32 @@ fn rewrites_link_config(now: &Situation<'_>, changes: &Changes) -> bool {
     now.seen.mover(Task::Link).is_some() && changes.differs(&standby::config_id(now).to_string())
 }
 
+fn changes_gate_mode(now: &Situation<'_>, changes: &Changes) -> bool {
+    let written = changes.others.iter().filter_map(|it| it.action.object());
+    let mut files = written
+        .filter(|it| it.id().name == now.wanted.names.data())
+        .filter_map(Object::downcast);
+    // New pods mount the current file.
+    !now.seen.data.is_empty()
+        && files.any(|it| render::gate::read(it).map(|file| file.mode) != now.gate_mode())
+}
+
+/// The data pods whose gate is in another mode than the ConfigMap has.
+fn with_former_gate<'a>(now: &Situation<'a>) -> Vec<&'a str> {
+    let is_behind = |pod: &&DataPod| {
+        now.gate_of(pod)
+            .is_some_and(|it| it.mode != now.gate_mode())
+    };
+    let behind = now.seen.data.iter().filter(is_behind);
+    behind.map(|pod| pod.facts.name.as_str()).collect()
+}
+
 fn request(pod: &PodFacts, at: Timestamp) -> Step {
     let action = Action::RenewFiles {
         name: pod.name.clone(),
         uid: pod.uid.clone(),
         at,
     };
-    let why = format!("{} mounts a Secret that has changed", pod.name);
+    let why = format!("{} mounts a file that has changed", pod.name);
     Step::new(action, why)
 }

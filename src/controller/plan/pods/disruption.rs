@@ -66,7 +66,11 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     if is_master(now, pod) {
         return Err(format!("{} is master", pod.facts.name));
     }
-    each_who_stays(now, Some(pod), keeps_a_copy)
+    each_who_stays(now, Some(pod), keeps_a_copy)?;
+    if now.is_needed_by_gate(pod) {
+        return Err("the master needs its confirmations to answer clients".to_owned());
+    }
+    Ok(())
 }
 
 /// How a pod is replaced that [`may_lose`] lets go.

@@ -185,6 +185,7 @@ impl Scene {
             jobs: Vec::new(),
             mover_warnings: Vec::new(),
             data: (0..data).map(data_pod).collect(),
+            gates: BTreeMap::new(),
             dukes: (0..dukes).map(duke_pod).collect(),
             claims: BTreeMap::new(),
             ended: BTreeSet::new(),

@@ -18,7 +18,8 @@ use crate::{
 pub(super) fn of_record(now: &Situation<'_>) -> BTreeSet<SocketAddr> {
     let has_master = now.master_answers() && !now.master_is_down();
     let awaited = listed(now).filter(|address| !has_master && stands_for_volume(now, *address));
-    let serving = serving(now).filter_map(DataPod::address);
+    let serving = now.admitted(serving(now).collect());
+    let serving = serving.into_iter().filter_map(DataPod::address);
     serving.chain(awaited).chain(master(now)).collect()
 }
 

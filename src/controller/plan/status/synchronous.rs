@@ -1,0 +1,187 @@
+//! The condition `Synchronous`: whether every reply of the master waits for replicas. Pure.
+//!
+//! Its type is not among the released `ConditionType`s. What keeps it from being true therefore also shows in `MasterAvailable` or
+//! `ConfigApplied`, which decide the phase and `Ready`.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+
+use super::{figures, verdict};
+use crate::{
+    api::{
+        Phase, PipelineStatus,
+        condition::{self, AddedReason, ConditionStatus, ConditionType, Reason, Verdict},
+        gate::{self, CONDITION, Mode},
+    },
+    controller::plan::{
+        config::synchronous::{Synchronous, Wait, is_announced},
+        mode::Activity,
+        situation::Situation,
+    },
+};
+
+/// For how long a client that bypassed the gate is reported.
+const BYPASS_SECONDS: u64 = 60;
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) enum Finding {
+    Absent,
+    InForce(String),
+    /// The class is being turned on, or off if the condition is not shown.
+    Changing {
+        wait: Wait,
+        is_shown: bool,
+    },
+    /// Another condition has the cause.
+    Unobserved(String),
+    Broken(AddedReason, String),
+}
+
+impl Finding {
+    pub(super) fn of(now: &Situation<'_>, plan: &Synchronous) -> Self {
+        let is_shown = now.is_synchronous();
+        let changing = |wait| Self::Changing { wait, is_shown };
+        let waits = |what: &str| changing(Wait::For(what.to_owned()));
+        if now.mode().activity != Activity::Serving || (!is_shown && plan.wait.is_none()) {
+            return Self::Absent;
+        }
+        if let Some(wait) = plan.wait.clone() {
+            return changing(wait);
+        }
+        let Some(master) = now.master.filter(|_| now.master_answers()) else {
+            return Self::Unobserved("the group has no master that responds".to_owned());
+        };
+        let (name, status) = (&master.facts.name, &now.seen.status);
+        let is_new = matches!(
+            status.phase,
+            None | Some(Phase::Pending | Phase::Hibernating | Phase::Hibernated)
+        );
+        let Some(report) = now.gate_of(master) else {
+            let why = format!("the agent of {name} does not respond");
+            return if is_new {
+                waits(&why)
+            } else {
+                Self::Unobserved(why)
+            };
+        };
+        let needed = report
+            .confirmations
+            .unwrap_or_else(|| gate::confirmations(now.counted_pods()));
+        if report.waiting_seconds > Some(0) || figures::replicas_in_sync(now) < needed {
+            let why = format!(
+                "{name} answers nothing after a write until {needed} of its replicas confirm it; restore the replicas, or choose another \
+                 spec.durability to serve without them"
+            );
+            return if is_new {
+                waits("waiting for replicas to sync")
+            } else {
+                Self::Broken(AddedReason::WaitingForReplicas, why)
+            };
+        }
+        if report.mode != Some(Mode::Exclusive) || !report.swept || !is_announced(now, true) {
+            return waits("clients are moving to the gate");
+        }
+        // Without a majority of the Dukes, the gate keeps its count and no election can happen.
+        if report.confirmations.is_none() || (now.has_majority() && !now.do_counts_overlap()) {
+            return waits(
+                "waiting for the Dukes and the master's gate to apply the confirmation count",
+            );
+        }
+        if let Some(bypass) = report
+            .bypass
+            .as_ref()
+            .filter(|it| it.age_seconds < BYPASS_SECONDS)
+        {
+            // With several such clients, a message that named the latest one would change on every pass.
+            let known = find(status).filter(|it| it.reason == AddedReason::Bypassed.as_str());
+            let why = known.map_or_else(
+                || bypassed(name, &bypass.client, &now.wanted.names.data()),
+                |it| it.message.clone(),
+            );
+            return Self::Broken(AddedReason::Bypassed, why);
+        }
+        Self::InForce(format!(
+            "{name} holds each reply until {needed} of its replicas have the writes behind it"
+        ))
+    }
+
+    /// Shows a change in `ConfigApplied`, if that has nothing else to report. Returns what has an added reason.
+    pub(super) fn report(&self, verdicts: &mut [Verdict]) -> Option<(AddedReason, String)> {
+        let (reason, message) = match self {
+            Self::Absent | Self::InForce(_) | Self::Unobserved(_) => return None,
+            Self::Broken(reason, message) => return Some((*reason, message.clone())),
+            Self::Changing {
+                wait: Wait::For(what),
+                ..
+            } => (Reason::NotYet, what),
+            Self::Changing {
+                wait: Wait::Blocked(why),
+                ..
+            } => (Reason::Blocked, why),
+        };
+        let kind = ConditionType::ConfigApplied;
+        let is_fine = |it: &&mut Verdict| it.kind == kind && it.reason == Reason::AsWanted;
+        *verdicts.iter_mut().find(is_fine)? = verdict(kind, false, reason, message);
+        None
+    }
+
+    pub(super) fn write(self, status: &mut PipelineStatus, now: &Situation<'_>) {
+        let not_yet = Reason::NotYet.as_str();
+        let (holds, reason, message) = match self {
+            Self::Absent
+            | Self::Changing {
+                is_shown: false, ..
+            } => return status.conditions.retain(|it| it.type_ != CONDITION),
+            Self::InForce(message) => (true, "InForce", message),
+            Self::Changing {
+                wait: Wait::For(why) | Wait::Blocked(why),
+                ..
+            }
+            | Self::Unobserved(why) => (false, not_yet, why),
+            Self::Broken(reason, message) => (false, reason.as_str(), message),
+        };
+        set(status, now, holds.into(), reason, message);
+    }
+}
+
+/// A group whose spec is not applied keeps its gate, but the operator does not ask the agents.
+pub(super) fn expire(status: &mut PipelineStatus, now: &Situation<'_>) {
+    if find(status).is_some() {
+        let message = "not evaluated while the operator is not applying the spec".to_owned();
+        set(
+            status,
+            now,
+            ConditionStatus::Unknown,
+            Reason::NotYet.as_str(),
+            message,
+        );
+    }
+}
+
+fn bypassed(master: &str, client: &str, service: &str) -> String {
+    format!(
+        "{master} disconnected a client ({client}) that used the pod's address, where writes are not protected; connect through \
+         Service/{service} or Sentinel discovery"
+    )
+}
+
+fn find(status: &PipelineStatus) -> Option<&Condition> {
+    status.conditions.iter().find(|it| it.type_ == CONDITION)
+}
+
+fn set(
+    status: &mut PipelineStatus,
+    now: &Situation<'_>,
+    truth: ConditionStatus,
+    reason: &str,
+    message: String,
+) {
+    let condition = Condition {
+        last_transition_time: Time(now.seen.time),
+        message,
+        observed_generation: now.seen.spec_generation,
+        reason: reason.to_owned(),
+        status: truth.as_str().to_owned(),
+        type_: CONDITION.to_owned(),
+    };
+    condition::set(&mut status.conditions, condition);
+}
