@@ -26,6 +26,7 @@ mod homes;
 mod observer;
 mod order;
 pub mod outages;
+mod reads;
 pub mod run;
 mod schedule;
 mod stranger;

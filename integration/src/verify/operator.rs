@@ -10,7 +10,10 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 use futures::future::try_join_all;
 use pipeline_operator::{
-    api::MASTER_NAME,
+    api::{
+        MASTER_NAME,
+        gate::{GATE_PORT, GATE_TLS_PORT},
+    },
     redis_client::{
         Connection, Credentials, Error,
         duke::{self, DukeReport, Member, Roster, Seed},
@@ -49,6 +52,21 @@ impl Operator {
             epoch: 1,
         };
         self.begin(group, seed).await
+    }
+
+    /// Gives the first Dukes the settings of a `Synchronous` group. Later ones recover them from these.
+    pub(super) async fn announce_gates(&self, group: &Addresses, confirmations: u16) -> Result<()> {
+        let ports = format!("{GATE_PORT},{GATE_TLS_PORT}");
+        for (option, value) in [
+            ("confirmations", confirmations.to_string()),
+            ("client-ports", ports),
+        ] {
+            for address in &group.dukes {
+                let set = async || Ok(duke::set(*address, &self.0, option, &value, ANSWER).await?);
+                eventually("a Duke takes the gate's settings", PATIENCE, set).await?;
+            }
+        }
+        Ok(())
     }
 
     /// What a server has refused since it was started, as [`acl_log`] reads it.

@@ -13,11 +13,13 @@ use std::{
 
 use anyhow::{Context, Result};
 use pipeline_operator::{
-    api::{Pipeline, REDIS_PORT, access::ClientAccess, names::Names, resolved::Resolved},
+    api::{
+        Durability, Pipeline, REDIS_PORT, access::ClientAccess, names::Names, resolved::Resolved,
+    },
     controller::resolve::{DUKE_CONFIG, Defaults, SERVER_CONFIG, resolve},
     redis_client::Credentials,
     render::{
-        Known, Passwords, RANDOM_BYTES, agent, duke_config,
+        self, Known, Passwords, RANDOM_BYTES, agent, duke_config,
         server_config::{self, CONFIG_FOLDER, FOLLOWERS},
         user::{self, Identity, REPLICATION_CONF, USERS_ACL},
     },
@@ -88,6 +90,12 @@ impl Configuration {
         })
     }
 
+    /// How many replicas confirm a write at the gate, if the group has one.
+    pub(super) fn confirmations(&self) -> Option<u16> {
+        (self.resolved.durability == Durability::Synchronous)
+            .then_some(self.resolved.data.replicas / 2)
+    }
+
     /// As whom the operator comes.
     pub(super) fn operator(&self) -> Credentials {
         Credentials {
@@ -106,12 +114,11 @@ impl Configuration {
         let mut files = self.secret(server_config::USERS_FOLDER, &[USERS_ACL, REPLICATION_CONF]);
         files.extend(self.secret(AGENT_FOLDER, &[Identity::Agent.key()]));
         files.insert(inside(SERVER_CONFIG), moved(&text));
-        let rendered =
-            server_config::config_map(&self.resolved, &server_config::Files::of(&self.resolved));
-        let followers = rendered.data.unwrap_or_default().remove(FOLLOWERS);
-        files.extend(
-            followers.map(|count| (inside(&format!("{CONFIG_FOLDER}/{FOLLOWERS}")), count)),
-        );
+        let (open, users) = (ClientAccess::Open, BTreeMap::new());
+        let rendered = render::objects(&self.resolved, &self.passwords, &open, &users).data_config;
+        let keys = rendered.data.unwrap_or_default().into_iter();
+        let of_agent = keys.filter(|(key, _)| [FOLLOWERS, "gate"].contains(&key.as_str()));
+        files.extend(of_agent.map(|(key, text)| (inside(&format!("{CONFIG_FOLDER}/{key}")), text)));
         Ok(files)
     }
 

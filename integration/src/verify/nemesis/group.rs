@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
 use pipeline_operator::{
-    api::{DUKE_PORT, MASTER_NAME, REDIS_PORT},
+    api::{DUKE_PORT, MASTER_NAME, REDIS_PORT, gate::GATE_PORT},
     render::server_config::DATA_FOLDER,
 };
 
@@ -102,6 +102,9 @@ impl Group {
         if self.is_stock() {
             self.operator.begin_stock(&addresses).await?;
         } else {
+            if let Some(count) = self.configuration.confirmations() {
+                self.operator.announce_gates(&addresses, count).await?;
+            }
             self.operator.seed(&addresses).await?;
         }
         self.operator.settled(&addresses).await.map(drop)
@@ -110,6 +113,13 @@ impl Group {
     /// Whether stock Sentinels are in the Dukes' places, and no agent is beside its servers.
     pub(super) fn is_stock(&self) -> bool {
         self.configuration.sentinel == Sentinel::Stock
+    }
+
+    /// The port at which clients reach a server.
+    pub(super) fn client_port(&self) -> u16 {
+        self.configuration
+            .confirmations()
+            .map_or(REDIS_PORT, |_| GATE_PORT)
     }
 
     /// Where its pods are now.

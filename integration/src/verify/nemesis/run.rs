@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use futures::{FutureExt as _, future::try_join_all};
-use pipeline_operator::api::{DUKE_PORT, Durability, REDIS_PORT};
+use pipeline_operator::api::{DUKE_PORT, Durability};
 use tokio::{
     process::Command,
     sync::Mutex,
@@ -25,6 +25,7 @@ use super::{
     group::Group,
     history::History,
     observer::Observer,
+    reads::Readers,
     schedule::{CLIENTS, Choice, Schedule, Scope},
     stranger::KEY,
     strike::Nemesis,
@@ -94,6 +95,7 @@ pub async fn run(case: Case) -> Result<()> {
     };
     let writers = (0..clients).map(|number| start_writer(&group, &schedule, number));
     let writers = try_join_all(writers).await?;
+    let readers = schedule.checks_reads().then(|| Readers::start(&group));
     sleep(PEACE).await;
     // The first master is made before there are Dukes or replicas to stand by it.
     let first_holds = history.count_in_logs(HOLD)?;
@@ -121,7 +123,13 @@ pub async fn run(case: Case) -> Result<()> {
         Ok(()) => {
             sleep(PEACE).await;
             let reigns = observer.view.borrow().reigns.clone();
-            account(&group, &schedule, &history, writers, (&reigns, &blows)).await?
+            let seen = readers.map(Readers::stop).unwrap_or_default();
+            let mut outcome =
+                account(&group, &schedule, &history, writers, (&reigns, &blows)).await?;
+            let keys: Vec<&str> = seen.iter().map(String::as_str).collect();
+            let gone = missing_on_master(&group, &keys).await?;
+            outcome.count_reads(&schedule, keys.len(), &gone);
+            outcome
         }
         Err(error) => {
             let mut outcome = Outcome::default();
@@ -151,7 +159,7 @@ async fn settle(group: &Group, durability: Durability) -> Result<()> {
         eventually("the group goes on with its log", PATIENCE, go_on).await?;
     }
     let master = group.operator.settled(&group.addresses()?).await?;
-    let address = SocketAddr::from((master, REDIS_PORT)).to_string();
+    let address = SocketAddr::from((master, group.client_port())).to_string();
     eventually("the master takes writes", PATIENCE, async || {
         let mut wire = Wire::open(&address).await?;
         wire.ask(&["SET", "nemesis", "1"]).await.map(drop)
@@ -161,7 +169,7 @@ async fn settle(group: &Group, durability: Durability) -> Result<()> {
 
 /// How many replicas have to confirm the writes of a client. One does not ask.
 fn confirmations(schedule: &Schedule, client: usize) -> usize {
-    let asks = schedule.durability.is_confirmed() && client > 0;
+    let asks = schedule.durability.is_confirmed() && !schedule.is_synchronous() && client > 0;
     if asks { schedule.pods / 2 } else { 0 }
 }
 
@@ -209,7 +217,7 @@ async fn account(
     }
     let mut all: Vec<(&Write, bool)> = Vec::new();
     for (number, report) in reports.iter().enumerate() {
-        let is_confirmed = confirmations(schedule, number) > 0;
+        let is_confirmed = schedule.is_synchronous() || confirmations(schedule, number) > 0;
         all.extend(report.writes.iter().map(|write| (write, is_confirmed)));
     }
     all.sort_by_key(|(write, _)| write.at_us);
@@ -218,8 +226,8 @@ async fn account(
     let master = group.operator.settled(&addresses).await?;
     let mut servers = addresses.servers;
     servers.sort_by_key(|server| server.ip() != master);
-    let (master, replicas) = servers.split_first().context("there are servers")?;
-    let lost = missing(&mut Wire::open(&master.to_string()).await?, &keys).await?;
+    let (_, replicas) = servers.split_first().context("there are servers")?;
+    let lost = missing_on_master(group, &keys).await?;
     let fates: Vec<Fate<'_>> = all
         .iter()
         .map(|(write, is_confirmed)| Fate {
@@ -235,7 +243,7 @@ async fn account(
             outcome.breaks(format!("{replica} is not as its master: {error:#}"));
         }
     }
-    let strange = missing(&mut Wire::open(&master.to_string()).await?, &[KEY]).await?;
+    let strange = missing_on_master(group, &[KEY]).await?;
     if strange.is_empty() {
         outcome.breaks("the group took over a stranger's data".to_owned());
     }
@@ -261,6 +269,16 @@ async fn is_same(replica: SocketAddr, keys: &[&str], lost: &BTreeSet<&str>) -> R
         let differ = lacks.symmetric_difference(lost).count();
         ensure!(differ == 0, "{differ} of {} writes", keys.len());
         Ok(())
+    })
+    .await
+}
+
+/// Which of these keys the master does not have, as its clients see it.
+async fn missing_on_master<'a>(group: &Group, keys: &[&'a str]) -> Result<BTreeSet<&'a str>> {
+    let master = group.operator.settled(&group.addresses()?).await?;
+    let address = SocketAddr::from((master, group.client_port())).to_string();
+    patiently("the master answers", COPY, async || {
+        missing(&mut Wire::open(&address).await?, keys).await
     })
     .await
 }

@@ -42,7 +42,7 @@ pub(super) struct Choice {
     /// With this server: redis-7.0, redis-8.0, valkey-8.1 or valkey-9.1.
     #[arg(long, value_parser = SERVERS)]
     pub(super) server: Option<String>,
-    /// With this `spec.durability`: Async, Bounded, Acked or `AckedDurable`.
+    /// With this `spec.durability`: Async, Bounded, Acked, `AckedDurable` or Synchronous.
     #[arg(long, value_parser = read_class)]
     pub(super) durability: Option<Durability>,
     /// With so many data pods, from 2 to 5.
@@ -60,7 +60,8 @@ pub(super) struct Choice {
 }
 
 fn read_class(text: &str) -> Result<Durability> {
-    serde_json::from_value(text.into()).context("write Async, Bounded, Acked or AckedDurable")
+    serde_json::from_value(text.into())
+        .context("write Async, Bounded, Acked, AckedDurable or Synchronous")
 }
 
 /// A machine.
@@ -204,6 +205,17 @@ impl Schedule {
             span: Duration::from_mins(minutes.into()),
             strikes: Draw(&mut rng, pods).strikes(scope, minutes),
         }
+    }
+
+    pub(super) fn is_synchronous(&self) -> bool {
+        self.durability == Durability::Synchronous
+    }
+
+    /// Whether clients read the newest writes: in the class that protects them, and under `Bounded` for comparison.
+    pub(super) fn checks_reads(&self) -> bool {
+        let is_timed = self.scope.is_series() || self.scope.is_lasting();
+        let is_compared = self.durability == Durability::Bounded && self.sentinel == Sentinel::Duke;
+        (self.is_synchronous() || is_compared) && !is_timed
     }
 
     /// How long agents may have been unable to look after their servers: nobody else has writes wait at a master that is

@@ -52,7 +52,8 @@ pub(super) fn rows<K: Ord>(runs: &[Run], key: impl Fn(&Run) -> K) -> BTreeMap<K,
 /// What was lost, by what groups promise, how far trouble went, and who watched.
 pub(super) fn of_losses(runs: &[Run]) -> String {
     let head = "durability | trouble | sentinels | runs | not counted | changes of master | acknowledged writes | confirmed by \
-                replicas | lost | of the confirmed | longest in vain, ms | longest beside another master, ms | longest without a \
+                replicas | lost | of the confirmed | values read | of those gone | longest in vain, ms | \
+                longest beside another master, ms | longest without a \
                 write, ms | at rest after, ms";
     let key = |Run { schedule, .. }: &Run| {
         (
@@ -63,7 +64,7 @@ pub(super) fn of_losses(runs: &[Run]) -> String {
     };
     let lines = rows(runs, key).into_iter().map(|((durability, scope, sentinel), row)| {
         format!(
-            "`{durability}` | {scope} | {sentinel} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {}",
+            "`{durability}` | {scope} | {sentinel} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {} | {}",
             row.counted.len() + row.uncounted,
             row.uncounted,
             row.sum(|one| one.changes),
@@ -71,6 +72,8 @@ pub(super) fn of_losses(runs: &[Run]) -> String {
             row.sum(|one| one.confirmed),
             row.sum(|one| one.lost),
             row.sum(|one| one.lost_confirmed),
+            row.sum(|one| one.reads),
+            row.sum(|one| one.lost_reads),
             row.most(|one| one.vain_ms),
             row.most(|one| one.beside_ms),
             row.most(|one| one.gap_ms),

@@ -1,6 +1,11 @@
 //! Judges a run by what its clients were told and what is left of it. Pure.
 
-use std::{collections::BTreeMap, fmt, ops::Range, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    ops::Range,
+    time::Duration,
+};
 
 use pipeline_operator::api::Durability;
 use serde::{Deserialize, Serialize};
@@ -38,6 +43,10 @@ pub(super) struct Outcome {
     pub(super) confirmed: usize,
     /// And are lost.
     pub(super) lost_confirmed: usize,
+    /// Values that a reader saw on a master.
+    pub(super) reads: usize,
+    /// Those of them that are gone.
+    pub(super) lost_reads: usize,
     /// The longest time in which one server acknowledged nothing but writes that are lost, in milliseconds.
     pub(super) vain_ms: u64,
     /// The longest time in which a former master went on acknowledging writes beside another one, in milliseconds.
@@ -60,6 +69,8 @@ impl fmt::Display for Outcome {
             lost,
             confirmed,
             lost_confirmed: _,
+            reads: _,
+            lost_reads: _,
             vain_ms,
             beside_ms: _,
             changes,
@@ -184,6 +195,17 @@ impl Outcome {
             outcome.check_bound(bound + schedule.without_agents());
         }
         outcome
+    }
+
+    /// Counts the values that readers saw, of which these are `gone`.
+    pub(super) fn count_reads(&mut self, schedule: &Schedule, seen: usize, gone: &BTreeSet<&str>) {
+        (self.reads, self.lost_reads) = (seen, gone.len());
+        if let Some(first) = gone.first().filter(|_| schedule.is_synchronous()) {
+            self.breaks(format!(
+                "{} values that a client read are gone, first {first}",
+                gone.len()
+            ));
+        }
     }
 
     /// Whether writes were looked for: they are not in a group that does not come to rest.

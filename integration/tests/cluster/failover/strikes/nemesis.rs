@@ -211,7 +211,7 @@ impl Writers {
                 group.writes_by_service(PACE).await?,
             ],
             confirmed: match class {
-                Durability::Async | Durability::Bounded => None,
+                Durability::Async | Durability::Bounded | Durability::Synchronous => None,
                 Durability::Acked => Some(group.writes_confirmed(half, PACE).await?),
                 Durability::AckedDurable => Some(group.writes_durably(half, PACE).await?),
             },
