@@ -368,7 +368,19 @@ pub(super) const SUITES: &[Suite] = &[
     check("bench-mover", 90, "testbed mover --bench").long(),
     tests("mixed", 30, "testbed mixed").full(),
     tests("nemesis", 30, "testbed nemesis").full(),
-    // Two hundred of each class.
+    tests(
+        "nemesis-synchronous",
+        30,
+        "testbed nemesis --durability Synchronous",
+    )
+    .full(),
+    tests(
+        "nemesis-synchronous-long",
+        60,
+        "testbed nemesis --durability Synchronous --runs 200 --seed 1000 --parallel 8",
+    )
+    .long(),
+    // Two hundred of each other class.
     tests(
         "nemesis-long",
         240,
@@ -405,6 +417,7 @@ pub(super) const SUITES: &[Suite] = &[
     .long(),
     check("switchovers", 40, "testbed switchovers").long(),
     bench("stages", 60, "failover"),
+    bench("bench-synchronous", 20, "synchronous"),
     bench("deaths", 20, "scale --seconds 0 --rounds 9 --only duke"),
     bench(
         "starved",

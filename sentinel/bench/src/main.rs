@@ -8,6 +8,7 @@ mod program;
 mod queries;
 mod scale;
 mod switchover;
+mod synchronous;
 mod table;
 mod trio;
 mod wire;
@@ -70,6 +71,8 @@ enum Verb {
     Scale(Scale),
     /// What clients notice of planned moves of the master, and whether a write is lost.
     Switchover(Switchover),
+    /// What `durability: Synchronous` costs, and how soon redis-py writes again after a crash.
+    Synchronous(synchronous::Arguments),
 }
 
 /// Which planned moves are measured.
@@ -180,6 +183,7 @@ fn main() -> Result<()> {
             } => queries::run(&programs, seconds(each), rounds, only).await,
             Verb::Scale(wanted) => scale::run(&programs, &wanted).await,
             Verb::Switchover(wanted) => switchover::run(&programs, &wanted).await,
+            Verb::Synchronous(wanted) => synchronous::run(&programs, &wanted).await,
         }
     })
 }

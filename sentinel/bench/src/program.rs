@@ -47,7 +47,7 @@ impl Programs {
     pub(crate) fn find(choice: &Choice) -> Result<Self> {
         let duke = match &choice.duke {
             Some(path) => path.clone(),
-            None => build()?,
+            None => build("duke")?,
         };
         let stock = |role: &str| match &choice.stock {
             None => Ok(PathBuf::from(format!("redis-{role}"))),
@@ -107,16 +107,16 @@ pub(crate) fn version(program: &Path) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// Builds Duke as it is shipped.
-fn build() -> Result<PathBuf> {
-    let arguments = ["build", "--release", "--locked", "--package", "duke"];
+/// Builds Duke or the agent as it is shipped.
+pub(crate) fn build(package: &str) -> Result<PathBuf> {
+    let arguments = ["build", "--release", "--locked", "--package", package];
     let status = Command::new("cargo").args(arguments).status()?;
-    ensure!(status.success(), "building Duke failed");
+    ensure!(status.success(), "building {package} failed");
     // The program stands beside this one's folder: target/PROFILE/duke-bench.
     let own = std::env::current_exe()?;
     let target = own
         .parent()
         .and_then(Path::parent)
         .context("this program is in no target folder; name Duke with --duke")?;
-    Ok(target.join("release/duke"))
+    Ok(target.join("release").join(package))
 }
