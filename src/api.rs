@@ -23,6 +23,8 @@ pub(crate) mod quantity;
 pub mod resolved;
 pub mod rights;
 pub mod rule;
+pub mod shard;
+pub mod slots;
 #[expect(
     unreachable_pub,
     reason = "the derive of KubeSchema repeats the type inside a function"
@@ -35,6 +37,8 @@ pub mod spec;
 pub mod status;
 
 pub use crd::crd_yaml;
+pub use shard::{ShardIdentity, ShardSpec, ShardStatus, ShardStep};
+pub use slots::Slots;
 pub use spec::{
     DataSpec, DukeSpec, Durability, ExporterSpec, Pipeline, PipelineSpec, PullPolicy,
     auth::{AuthSpec, Discovery},
@@ -74,6 +78,9 @@ pub const REDIS_PORT: u16 = 6379;
 /// The port on which data servers speak TLS. It is another one, so that clients can be moved from one
 /// to the other; a server is known by [`REDIS_PORT`], whether or not it still listens there.
 pub const REDIS_TLS_PORT: u16 = 6380;
+/// The cluster bus port of a shard's servers, with and without TLS.
+pub const CLUSTER_BUS_PORT: u16 = 16379;
+
 /// The port on which Dukes speak Sentinel's protocol.
 pub const DUKE_PORT: u16 = 26379;
 /// The port on which a Duke listens only while it has memory of its group.

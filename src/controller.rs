@@ -61,6 +61,7 @@ mod pass;
 pub mod plan;
 pub mod report;
 pub mod resolve;
+pub(crate) mod shard_access;
 
 // Released paths of the modules that are now part of the Kubernetes layer.
 #[doc(hidden)]

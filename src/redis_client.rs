@@ -24,6 +24,7 @@ use redis::{
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
+pub(crate) mod cluster;
 pub mod duke;
 pub mod history;
 pub mod info;

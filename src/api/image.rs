@@ -4,6 +4,9 @@
 
 /// The data server of new groups. A patch release, because `IfNotPresent` never refreshes a tag.
 pub const REDIS: &str = "docker.io/library/redis:7.2.16";
+/// The data server of new sharded Pipelines, which need atomic slot migration.
+pub const SHARDED: &str = "docker.io/valkey/valkey:9.1.1";
+
 /// The data server of groups whose StatefulSet does not record a default image.
 pub const FORMER_REDIS: &str = "docker.io/library/redis:7.0";
 /// The user of the official server images.
@@ -53,6 +56,24 @@ fn is_redis(image: &str) -> bool {
 pub(crate) fn may_have_backup(image: &str) -> bool {
     let is_older = |series| ((7, 0)..(8, 10)).contains(&series);
     is_redis(image) && !tag(image).and_then(series).is_some_and(is_older)
+}
+
+/// Whether a server release can migrate slots atomically, which shards need. An unknown version may.
+pub(crate) fn can_be_shard(is_valkey: bool, version: &str) -> bool {
+    let first = if is_valkey { (9, 0) } else { (8, 4) };
+    let major = version.trim_start_matches('v').split('-').next();
+    let newest = major.and_then(|it| Some((it.parse().ok()?, u32::MAX)));
+    series(version).or(newest).is_none_or(|it| it >= first)
+}
+
+/// Whether an image is an official one whose tag is too old for a shard. Other images may have versions of their own.
+pub(crate) fn is_too_old_for_shard(image: &str) -> bool {
+    let name = image.split('@').next().and_then(|it| it.rsplit('/').next());
+    name.and_then(|it| it.split_once(':'))
+        .is_some_and(|(name, tag)| {
+            ["redis", "valkey", "valkey-bundle"].contains(&name)
+                && !can_be_shard(name != "redis", tag)
+        })
 }
 
 /// Why a server image should be replaced, with the remedy: it is out of support, or its tag can

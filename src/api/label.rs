@@ -11,6 +11,12 @@ pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 pub const MANAGER: &str = "pipeline-operator";
 /// The Pipeline an object belongs to, by its name.
 pub const PIPELINE: &str = "kubernetes.lol/pipeline";
+/// The sharded Pipeline that an object or pod belongs to, by its name.
+pub const SHARDED_PIPELINE: &str = "kubernetes.lol/sharded-pipeline";
+
+/// The index of the shard that an object or pod belongs to.
+pub const SHARD: &str = "kubernetes.lol/shard";
+
 /// Which half of a Pipeline an object belongs to.
 pub const COMPONENT: &str = "kubernetes.lol/component";
 /// By which Services select pods. Of a data pod [`ROLE_MASTER`] or [`ROLE_REPLICA`], absent until it is known; of a Duke

@@ -21,6 +21,8 @@ pub const RESERVED_ENDINGS: [&str; 3] = ["-master", "-replicas", "-pods"];
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Names {
     pipeline: String,
+    /// The sharded Pipeline that this one is a shard of.
+    parent: Option<String>,
     cluster_domain: Option<String>,
     additional_services: Vec<String>,
     external_hosts: Vec<String>,
@@ -32,10 +34,16 @@ impl Names {
     pub fn new(pipeline: &str) -> Self {
         Self {
             pipeline: pipeline.to_owned(),
+            parent: None,
             cluster_domain: None,
             additional_services: Vec::new(),
             external_hosts: Vec::new(),
         }
+    }
+
+    /// Adds the Services of a shard's parent to [`Self::own_hosts`], so that one certificate serves all shards.
+    pub(crate) fn with_parent(self, parent: Option<String>) -> Self {
+        Self { parent, ..self }
     }
 
     /// Adds a cluster domain and more Services to [`Self::hosts`].
@@ -167,7 +175,10 @@ impl Names {
         let hosts = services
             .iter()
             .flat_map(|service| endings.iter().map(move |end| format!("{service}.{end}")));
-        hosts.collect()
+        let parent = self.parent.as_deref().map(Self::new);
+        hosts
+            .chain(parent.iter().flat_map(|it| it.own_hosts(namespace)))
+            .collect()
     }
 
     /// The Secret into which cert-manager writes the group's certificate.

@@ -77,6 +77,8 @@ pub struct Resolved {
     pub(crate) follow: super::follow::Request,
     /// The settings of the restore or link pod, while one is needed.
     pub(crate) follow_pods: Option<Box<MoverPods>>,
+    /// Its place in a cluster, if it is a shard.
+    pub(crate) shard: Option<super::shard::Shard>,
     /// Backups and the archive.
     pub backup: Option<Box<Backup>>,
 }

@@ -11,6 +11,7 @@ use super::{
     names::{NAME_MAX, RESERVED_ENDINGS},
 };
 
+pub mod shard;
 pub(crate) mod storage;
 pub mod user;
 

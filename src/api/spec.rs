@@ -107,6 +107,8 @@ pub mod user;
     validation = follow::bootstrap_stays(),
     validation = follow::standby_stays(),
     validation = external::auth_rule(),
+    validation = rule::shard::identity_is_fixed(),
+    validation = rule::shard::tls_of_shard_is_fixed(),
     validation = rule::confirming_replicas(),
     validation = rule::synchronous_replicas()
 )]
@@ -205,16 +207,21 @@ pub struct PipelineSpec {
     /// Scheduled backups and point-in-time recovery. Defaults to none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<Box<backup::BackupSpec>>,
+    /// Makes the Pipeline one shard of a cluster. Only the operator sets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shard: Option<Box<super::ShardSpec>>,
 }
 
 impl Pipeline {
     /// The names of its objects and hosts.
     pub(crate) fn names(&self) -> Names {
         let additional = self.spec.services.additional.iter();
-        Names::new(self.metadata.name.as_deref().unwrap_or_default()).with_dns(
-            self.spec.networking.cluster_domain.clone(),
-            additional.map(|service| service.name.clone()).collect(),
-        )
+        Names::new(self.metadata.name.as_deref().unwrap_or_default())
+            .with_parent(self.spec.shard.as_ref().map(|it| it.parent.clone()))
+            .with_dns(
+                self.spec.networking.cluster_domain.clone(),
+                additional.map(|service| service.name.clone()).collect(),
+            )
     }
 }
 

@@ -204,6 +204,9 @@ pub struct PipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub standby: Option<FollowStatus>,
 
+    /// The state of a shard in its cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shard: Option<Box<super::ShardStatus>>,
     /// Deprecated: use `seedGeneration`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,

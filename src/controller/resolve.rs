@@ -65,25 +65,21 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         networking,
         pipeline: data,
         duke,
-        hard_anti_affinity,
-        node_affinity,
-        tolerations,
+        hard_anti_affinity: _,
+        node_affinity: _,
+        tolerations: _,
         inherited_metadata,
         bootstrap: _,
         standby: _,
         read_only: _,
         services,
         backup: _,
+        shard: _,
         paused: _,
         hibernated: _,
         automatic_failover: _,
     } = &pipeline.spec;
-    let common = Placement {
-        node_affinity: node_affinity.clone(),
-        hard_anti_affinity: *hard_anti_affinity,
-        tolerations: tolerations.clone(),
-        ..Placement::default()
-    };
+    let common = common_placement(&pipeline.spec);
     let (name, names) = (pipeline.name_any(), pipeline.names());
     check_name(&name, &mut problems);
     let restarted_at = pipeline.annotations().get(label::RESTARTED_AT).cloned();
@@ -119,6 +115,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         services: service::resolve(services, &mut problems),
         follow: crate::api::follow::Request::default(),
         follow_pods: None,
+        shard: None,
         lifecycle: crate::api::Lifecycle::default(),
         ip_families: networking.ip_families.clone(),
         ip_family_policy: Some(networking.ip_family_policy.clone()).filter(|it| !it.is_empty()),
@@ -127,11 +124,21 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
     problems.into_result().map(|()| resolved)
 }
 
+fn common_placement(spec: &PipelineSpec) -> Placement {
+    Placement {
+        node_affinity: spec.node_affinity.clone(),
+        hard_anti_affinity: spec.hard_anti_affinity,
+        tolerations: spec.tolerations.clone(),
+        ..Placement::default()
+    }
+}
+
 /// Resolves and checks the fields that depend on other resolved fields.
 fn resolve_dependent(pipeline: &Pipeline, resolved: &mut Resolved, problems: &mut Problems) {
     for user in &mut resolved.users {
         user.rights = rights::without_backup(&user.rights, &resolved.data.container.image);
     }
+    shard::resolve(pipeline, resolved, problems);
     follow::resolve(pipeline, resolved, problems);
     lifecycle::resolve(&pipeline.spec, resolved, problems);
     durability::report_scripts_in_time(&mut resolved.data, &resolved.duke);
@@ -376,6 +383,7 @@ mod mover;
 mod network;
 mod pod_template;
 mod service;
+mod shard;
 mod storage;
 mod template_hashes;
 #[cfg(test)]

@@ -29,6 +29,7 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
         auth,
         binding: _,
         backup: _,
+        shard: _,
         monitoring: _,
         networking,
         tls,

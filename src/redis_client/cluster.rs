@@ -1,0 +1,83 @@
+//! Questions and commands to a server in Cluster mode.
+
+use std::net::IpAddr;
+
+use redis::cmd;
+
+use super::{Connection, Error};
+use crate::api::Slots;
+
+/// The cluster as one server knows it.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct View {
+    /// Without the nodes whose handshake is unfinished, whose IDs are provisional.
+    pub(crate) nodes: Vec<ClusterNode>,
+}
+
+/// One line of `CLUSTER NODES`.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "the server's flags")]
+pub(crate) struct ClusterNode {
+    pub(crate) id: String,
+    pub(crate) ip: Option<IpAddr>,
+    pub(crate) is_myself: bool,
+    pub(crate) is_master: bool,
+    /// Whether it has been unreachable for the node timeout, or another identity answers at its address.
+    pub(crate) is_failing: bool,
+    pub(crate) is_connected: bool,
+    /// The ID of a replica's master.
+    pub(crate) master: Option<String>,
+    pub(crate) epoch: u64,
+    pub(crate) slots: Slots,
+}
+
+impl View {
+    /// Reads the reply to `CLUSTER NODES`.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let lines = text.lines().filter(|line| !line.contains("handshake"));
+        let view = Self {
+            nodes: lines.map(ClusterNode::parse).collect::<Option<_>>()?,
+        };
+        view.myself().is_some().then_some(view)
+    }
+
+    pub(crate) fn myself(&self) -> Option<&ClusterNode> {
+        self.nodes.iter().find(|node| node.is_myself)
+    }
+
+    pub(crate) fn get(&self, id: &str) -> Option<&ClusterNode> {
+        self.nodes.iter().find(|node| node.id == id)
+    }
+}
+
+impl ClusterNode {
+    fn parse(line: &str) -> Option<Self> {
+        let mut words = line.splitn(9, ' ');
+        let (id, address, flags) = (words.next()?, words.next()?, words.next()?);
+        let (master, epoch, link) = (words.next()?, words.nth(2)?, words.next()?);
+        // Open key-by-key migrations follow the slots, in brackets.
+        let slots = words.next().and_then(|rest| rest.split('[').next());
+        let has = |flag: &str| flags.split(',').any(|it| it == flag);
+        let ip = address.split('@').next()?.rsplit_once(':')?.0;
+        Some(Self {
+            id: id.to_owned(),
+            ip: ip.parse().ok(),
+            is_myself: has("myself"),
+            is_master: has("master"),
+            is_failing: has("fail") || has("fail?") || has("noaddr"),
+            is_connected: link == "connected",
+            master: (master != "-").then(|| master.to_owned()),
+            epoch: epoch.parse().ok()?,
+            slots: slots.unwrap_or_default().parse().ok()?,
+        })
+    }
+}
+
+/// Asks a server for its view of the cluster.
+pub(crate) async fn view(connection: &Connection) -> Result<View, Error> {
+    let text: String = connection.ask(cmd("CLUSTER").arg("NODES")).await?;
+    View::parse(&text).ok_or_else(|| Error::Garbled {
+        address: connection.address(),
+        message: "CLUSTER NODES has an unknown format".to_owned(),
+    })
+}
