@@ -10,6 +10,7 @@
 mod choice;
 mod cutter;
 mod receive;
+mod shard;
 mod sources;
 mod state;
 
@@ -25,6 +26,7 @@ use tracing::{info, warn};
 
 use self::choice::View;
 use self::cutter::{Cut, Cutter};
+use self::shard::SlotCheck;
 use self::sources::Sources;
 use self::state::Shared;
 use crate::manifest::Manifests;
@@ -77,8 +79,13 @@ struct Archiver<'a> {
     end: CancellationToken,
 }
 
-/// Another archiver created the next segment first.
-struct Overtaken;
+/// Why the archiver discards its queue and reads the store again.
+enum Restart {
+    /// Another archiver created the next segment first.
+    Overtaken,
+    /// The next segment has part of a slot migration.
+    Migration,
+}
 
 impl Archiver<'_> {
     async fn run(&self) {
@@ -86,14 +93,25 @@ impl Archiver<'_> {
             && let Some((store, manifests)) = self.stop.run_until_cancelled(self.load()).await
         {
             tokio::select! {
-                result = self.follow(store.clone()) => if result.is_err() {
-                    info!("another archiver wrote the next segment; resuming after it");
+                result = self.follow(store.clone()) => match result {
+                    Ok(()) => {}
+                    Err(Restart::Overtaken) => info!("another archiver wrote the next segment; resuming after it"),
+                    Err(Restart::Migration) => self.skip_migration().await,
                 },
                 () = self.watch(store, manifests) => {}
             }
             self.state.lock().abandon_queue();
             self.stop.run_until_cancelled(sleep(REFRESH)).await;
         }
+    }
+
+    async fn skip_migration(&self) {
+        info!("slots are migrating, so the archive has a gap until the next backup");
+        self.state.lock().stopped_at_migration();
+        let mut check = SlotCheck::new(self);
+        self.stop
+            .run_until_cancelled(check.wait_for_migration())
+            .await;
     }
 
     /// Ends the archiver of a group that keeps running, and returns when its queue has had time to drain.
@@ -176,7 +194,7 @@ impl Archiver<'_> {
     }
 
     /// Follows one server after another, until the process is stopped.
-    async fn follow(&self, mut store: Store) -> Result<(), Overtaken> {
+    async fn follow(&self, mut store: Store) -> Result<(), Restart> {
         let (mut sources, mut pause) = (Sources::new(self), PAUSE_MIN);
         let (mut left, mut last_attached) = (None, Instant::now());
         loop {
@@ -223,7 +241,7 @@ impl Archiver<'_> {
     }
 
     /// Records that the group has stopped, so that a successor can take the store over at once.
-    async fn seal(&self, store: &mut Store) -> Result<(), Overtaken> {
+    async fn seal(&self, store: &mut Store) -> Result<(), Restart> {
         let Some(header) = self.state.lock().seal() else {
             return Ok(());
         };
@@ -235,6 +253,7 @@ impl Archiver<'_> {
                 header,
                 object,
                 first_write: None,
+                has_migration: false,
             },
         )
         .await
@@ -245,21 +264,25 @@ impl Archiver<'_> {
         &self,
         store: &mut Store,
         mut queued: mpsc::Receiver<Cut>,
-    ) -> Result<(), Overtaken> {
+    ) -> Result<(), Restart> {
+        let mut check = SlotCheck::new(self);
         while let Some(cut) = queued.recv().await {
+            if check.has_migration(&cut).await {
+                return Err(Restart::Migration);
+            }
             self.append(store, cut).await?;
         }
         Ok(())
     }
 
-    async fn append(&self, store: &mut Store, cut: Cut) -> Result<(), Overtaken> {
+    async fn append(&self, store: &mut Store, cut: Cut) -> Result<(), Restart> {
         let (key, mut pause) = (sequence::key(cut.header.number()), PAUSE_MIN);
         loop {
             let created = store.create(&key, cut.object.clone()).await;
             self.state.lock().set_store_failure(created.as_ref().err());
             match created {
                 Ok(true) => break,
-                Ok(false) => return Err(Overtaken),
+                Ok(false) => return Err(Restart::Overtaken),
                 Err(_) => back_off(&mut pause).await,
             }
             self.reopen(store);

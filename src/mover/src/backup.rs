@@ -1,6 +1,7 @@
 //! The `backup` subcommand: upload a snapshot, read it back, write its manifest, and only then prune.
 
 mod prune;
+mod shard;
 mod snapshot;
 mod verify;
 
@@ -33,10 +34,10 @@ pub(crate) async fn run(
     } else {
         unless_stopped(stop, owner::claim(&store, &config.owner)).await?;
     }
-    let snapshot = unless_stopped(stop, Snapshot::request(config)).await?;
+    let (snapshot, slots) = unless_stopped(stop, shard::snapshot(config)).await?;
     let id = manifest::new_id(snapshot.time);
     info!(id, position = %snapshot.position, "uploading the snapshot");
-    let backup = match take(&store, &id, snapshot, stop).await {
+    let backup = match take(&store, &id, snapshot, slots, stop).await {
         Ok(backup) => backup,
         Err(failure) => {
             if let Err(failure) = manifest::delete(&store, &id).await {
@@ -90,6 +91,7 @@ async fn take(
     store: &Store,
     id: &str,
     mut snapshot: Snapshot,
+    slots: Option<String>,
     stop: &CancellationToken,
 ) -> Result<Backup, Failure> {
     let key = manifest::dump_key(id);
@@ -121,7 +123,11 @@ async fn take(
         from_master: info.is_master(),
         checker: verified.checker,
     };
-    let manifest = Manifest { backup, crc64 };
+    let manifest = Manifest {
+        backup,
+        crc64,
+        slots,
+    };
     manifest::create(store, &manifest).await?;
     Ok(manifest.backup)
 }

@@ -3,7 +3,7 @@
 use pipeline_mover_api::{self as api, Failure, catalogue::Catalogue};
 use tracing::warn;
 
-use crate::{manifest::Manifests, owner, sequence::Sequence, store::Store};
+use crate::{manifest::Manifests, owner, sequence::Sequence, shards, store::Store};
 
 const FLUSHES_MAX: usize = 50;
 
@@ -14,6 +14,11 @@ pub(crate) async fn read(config: &api::Store) -> Result<Catalogue, Failure> {
         warn!("{}", failure.message);
     }
     let backups = manifests.backups();
+    match shards::read(config, true).await {
+        Ok(parts) if !parts.is_empty() => return Ok(shards::choice::catalogue(&parts)),
+        Err(failure) if backups.is_empty() => return Err(failure),
+        Ok(_) | Err(_) => {}
+    }
     let sequence = Sequence::open(&store).await?;
     Ok(Catalogue {
         owner: owner::read(&store).await?,

@@ -25,6 +25,8 @@ mod secret;
 mod segment;
 mod sequence;
 mod session;
+mod shard;
+mod shards;
 mod status;
 mod store;
 mod timeline;

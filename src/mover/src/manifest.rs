@@ -20,6 +20,9 @@ pub(crate) struct Manifest {
     pub(crate) backup: Backup,
     /// The result of [`crate::rdb::Checksum`], which a restore can verify far faster than the SHA-256 digest.
     pub(crate) crc64: String,
+    /// The hash slots of a shard's backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) slots: Option<String>,
 }
 
 pub(crate) fn new_id(time: Timestamp) -> String {

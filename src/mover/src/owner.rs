@@ -175,6 +175,7 @@ mod tests {
             let manifest = Manifest {
                 backup: backup(&"a".repeat(40), 0, second),
                 crc64: String::new(),
+                slots: None,
             };
             manifest::create(&store, &manifest).await.unwrap();
             assert_eq!(inherit(&store, &heir).await, Ok(()));

@@ -1,4 +1,6 @@
-//! The header and trailer of an RDB file. The mover does not parse what lies between them.
+//! The header and trailer of an RDB file.
+
+pub(crate) mod walk;
 
 use crc_fast::{CrcAlgorithm, Digest};
 use pipeline_mover_api::RdbFormat;

@@ -2,11 +2,13 @@
 //!
 //! The servers are replicas meanwhile, so they expire no keys and replayed commands have their original effect.
 
+mod databases;
 mod dump;
 mod feed;
 mod plan;
 mod progress;
 mod replay;
+mod shard;
 
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -32,8 +34,21 @@ struct Restore {
     history: String,
     /// Chosen once, so that all servers receive the same bytes.
     plan: OnceLock<Plan>,
+    slot_map: OnceLock<Vec<String>>,
     feeds: Semaphore,
     progress: Mutex<Progress>,
+}
+
+enum Found {
+    Plan(Box<Plan>),
+    /// The slots of each shard, if the operator asked only for those.
+    SlotMap(Vec<String>),
+}
+
+impl From<Plan> for Found {
+    fn from(plan: Plan) -> Self {
+        Self::Plan(Box::new(plan))
+    }
 }
 
 impl Restore {
@@ -57,6 +72,7 @@ pub(crate) async fn run(config: Extended<Config, Options>) -> anyhow::Result<()>
             rand::random::<u32>()
         ),
         plan: OnceLock::new(),
+        slot_map: OnceLock::new(),
         feeds: Semaphore::new(CONCURRENT_FEEDS),
         progress: Mutex::default(),
     });
@@ -74,17 +90,20 @@ pub(crate) async fn run(config: Extended<Config, Options>) -> anyhow::Result<()>
     let reader = Arc::clone(&restore);
     status::spawn(&listen, move || {
         let plan = reader.plan.get();
-        let coverage = plan.map(|plan| plan.coverage.clone()).unwrap_or_default();
+        let mut coverage = plan.map(|plan| plan.coverage.clone()).unwrap_or_default();
+        coverage.slot_map = reader.slot_map.get().cloned().unwrap_or_default();
         Extended::new(reader.progress().status(plan, &reader.history), coverage)
     })?;
     let mut is_fenced = false;
     let plan = loop {
-        let found = match &options.heir {
-            Some(heir) => Box::pin(inherit(&restore.config, heir, &mut is_fenced)).await,
-            None => Box::pin(Plan::find(&restore.config.store, &restore.config.target)).await,
-        };
-        match found {
-            Ok(plan) => break plan,
+        match Box::pin(find(&restore.config, &options, &mut is_fenced)).await {
+            Ok(Found::Plan(plan)) => break *plan,
+            Ok(Found::SlotMap(slot_map)) => {
+                info!(shards = slot_map.len(), "found the slot map");
+                restore.progress().recover();
+                restore.slot_map.get_or_init(|| slot_map);
+                return pending().await;
+            }
             Err(failure) => {
                 let pause = restore.progress().fail(failure);
                 sleep(pause).await;
@@ -103,14 +122,27 @@ pub(crate) async fn run(config: Extended<Config, Options>) -> anyhow::Result<()>
     pending().await
 }
 
-async fn inherit(config: &Config, heir: &Owner, is_fenced: &mut bool) -> Result<Plan, Failure> {
+async fn find(config: &Config, options: &Options, is_fenced: &mut bool) -> Result<Found, Failure> {
+    let heir = options.heir.as_ref();
+    if let Some(heir) = heir {
+        inherit(config, heir, is_fenced).await?;
+    }
+    let found = match (&options.shard, heir) {
+        (Some(shard), _) => return shard::find(config, shard, heir).await,
+        (None, Some(_)) => Plan::for_heir(&Store::open(&config.store)?).await,
+        (None, None) => Plan::find(&config.store, &config.target).await,
+    };
+    shard::whole(config, found).await.map(Found::from)
+}
+
+async fn inherit(config: &Config, heir: &Owner, is_fenced: &mut bool) -> Result<(), Failure> {
     let store = Store::open(&config.store)?;
     owner::inherit(&store, heir).await?;
     if !*is_fenced {
         fence(&store).await?;
         *is_fenced = true;
     }
-    Plan::for_heir(&store).await
+    Ok(())
 }
 
 /// Takes the number of the next segment, so that no archiver can append writes of the former servers after the restore

@@ -11,6 +11,9 @@ pub(crate) enum Kind {
     Exec,
     Flush(&'static str),
     HashPersist,
+    Select,
+    /// A command with which a master informs its replicas of a slot migration.
+    Migration,
     Other,
 }
 
@@ -24,6 +27,8 @@ impl Kind {
             b"FLUSHDB" => Self::Flush("FLUSHDB"),
             b"SWAPDB" => Self::Flush("SWAPDB"),
             b"HPERSIST" => Self::HashPersist,
+            b"SELECT" => Self::Select,
+            b"CLUSTER" | b"TRIMSLOTS" => Self::Migration,
             _ => Self::Other,
         }
     }

@@ -32,6 +32,9 @@ pub(crate) struct Run {
     pub(crate) last_segment: u64,
     pub(crate) from: Mark,
     pub(crate) to: Mark,
+    /// The hash slots of a shard, which are the same throughout a run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) slots: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -191,6 +194,7 @@ pub(crate) mod tests {
             last_segment: number,
             from: mark(0, 0),
             to,
+            slots: None,
         };
         Header {
             run,

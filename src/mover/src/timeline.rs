@@ -87,7 +87,8 @@ impl Timeline {
         let run = &self.runs[index];
         self.runs[..index].iter().rposition(|earlier| {
             let exit = earlier.exit_to(&run.history, run.parent.as_ref());
-            exit.is_some_and(|exit| (earlier.from.offset..=exit).contains(&run.from.offset))
+            earlier.slots == run.slots
+                && exit.is_some_and(|exit| (earlier.from.offset..=exit).contains(&run.from.offset))
         })
     }
 

@@ -16,6 +16,7 @@ mod position;
 pub mod restore;
 #[doc(hidden)]
 pub mod session;
+pub mod shard;
 mod store;
 
 pub use self::{

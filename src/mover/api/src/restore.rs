@@ -5,7 +5,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{Failure, Group, Listen, Owner, Position, Store, catalogue::Backup};
+use crate::{Failure, Group, Listen, Owner, Position, Store, catalogue::Backup, shard::Shard};
 
 /// The configuration.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -31,6 +31,9 @@ pub struct Options {
     /// The Pipeline that continues to back up to this store. The mover takes the store over for it, and restores the
     /// newest recoverable state in place of the target.
     pub heir: Option<Owner>,
+    /// The shard that is restored. Without it, the data of a single shard is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shard: Option<Shard>,
 }
 
 /// The state to restore.
@@ -87,4 +90,7 @@ pub struct Coverage {
     pub latest: Option<Timestamp>,
     /// Which writes a restore of the latest state lacks or may lack, as a clause.
     pub omitted: Option<String>,
+    /// The slots of each shard at the target, if [`Shard::slots`] is unset.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub slot_map: Vec<String>,
 }

@@ -13,6 +13,8 @@ use crate::timeline::Timeline;
 pub(super) struct Start {
     pub(super) position: Position,
     pub(super) parent: Option<Position>,
+    /// The hash slots, if the server is in Cluster mode.
+    pub(super) slots: Option<String>,
 }
 
 /// How a server was reached.
@@ -64,6 +66,7 @@ impl Candidate {
         let start = Start {
             position: position("master_replid", info.number("master_repl_offset"))?,
             parent: position("master_replid2", before("second_repl_offset")),
+            slots: None,
         };
         Some((start, before("repl_backlog_first_byte_offset")?))
     }

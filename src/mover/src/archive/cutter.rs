@@ -19,6 +19,8 @@ pub(super) struct Cut {
     pub(super) object: Bytes,
     /// When its first write arrived. `None` if it has only heartbeats.
     pub(super) first_write: Option<Timestamp>,
+    /// Whether the stream has shown a slot migration.
+    pub(super) has_migration: bool,
 }
 
 pub(super) struct Cutter {
@@ -29,6 +31,7 @@ pub(super) struct Cutter {
     first_write: Option<Timestamp>,
     /// The first flush in the unfinished transaction.
     flush: Option<&'static str>,
+    has_migration: bool,
 }
 
 impl Cutter {
@@ -37,6 +40,7 @@ impl Cutter {
         let Start {
             position: Position { history, offset },
             parent,
+            slots,
         } = start;
         let from = Mark {
             time: tail.map_or(now, |tail| tail.run.to.time.max(now)),
@@ -45,6 +49,7 @@ impl Cutter {
         let run = match tail {
             Some(tail)
                 if tail.run.history == history
+                    && tail.run.slots == slots
                     && tail.end == offset
                     && tail.number() + 1 == number =>
             {
@@ -60,6 +65,7 @@ impl Cutter {
                 last_segment: number,
                 from,
                 to: from,
+                slots,
             },
         };
         let header = Header {
@@ -77,6 +83,7 @@ impl Cutter {
             scanner: Scanner::default(),
             first_write: None,
             flush: None,
+            has_migration: false,
         }
     }
 
@@ -116,6 +123,7 @@ impl Cutter {
             if kind != Kind::Heartbeat {
                 self.first_write.get_or_insert(now);
             }
+            self.has_migration |= kind == Kind::Migration;
             if let Kind::Flush(command) = kind {
                 self.flush.get_or_insert(command);
             }
@@ -187,6 +195,7 @@ impl Cutter {
             header,
             object,
             first_write: self.first_write.take(),
+            has_migration: self.has_migration,
         }
     }
 }
@@ -208,6 +217,7 @@ mod tests {
                 offset,
             },
             parent: None,
+            slots: None,
         };
         Cutter::new(start, tail, tail.map_or(0, |tail| tail.number() + 1), NOW)
     }

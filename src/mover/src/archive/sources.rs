@@ -15,6 +15,7 @@ use super::Archiver;
 use super::choice::{Candidate, Route, Start, View};
 use crate::client::{Client, Info, Psync};
 use crate::group::{self, broken};
+use crate::shard;
 
 /// Before a gap is accepted, the Service gets this many chances to select a replica that can continue the archive.
 const RETRIES: u32 = 10;
@@ -73,12 +74,22 @@ impl<'a> Sources<'a> {
                 );
             }
             let mut client = survey.clients.swap_remove(choice.index);
-            replicate(&mut client, &choice.start.position).await?;
-            return Ok((
-                client,
-                survey.candidates.swap_remove(choice.index),
-                choice.start,
-            ));
+            let (server, mut start) = (survey.candidates.swap_remove(choice.index), choice.start);
+            if shard::is_shard(&server.info) {
+                let slots = Some(shard::View::read(&mut client).await?.slots);
+                if self
+                    .archiver
+                    .state
+                    .lock()
+                    .is_before_migration(slots.as_deref())
+                {
+                    let current = server.info.number("master_repl_offset");
+                    start.position.offset = current.unwrap_or(start.position.offset);
+                }
+                start.slots = slots;
+            }
+            replicate(&mut client, &start.position).await?;
+            return Ok((client, server, start));
         }
     }
 

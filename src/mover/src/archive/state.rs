@@ -54,14 +54,27 @@ pub(super) struct State {
     stored_bytes: u64,
     store_failure: Option<Failure>,
     stream_failure: Option<Failure>,
+    /// When the archiver stopped at a slot migration, until it follows a server again.
+    migration: Option<Timestamp>,
 }
 
 impl State {
     pub(super) fn connected(&mut self, server: &Candidate, run: &Run) {
         (self.receiving, self.stream_failure) = (Some(run.clone()), None);
         (self.filling, self.last_contact) = (None, Timestamp::now());
-        self.follows_master = server.info.is_master();
+        (self.follows_master, self.migration) = (server.info.is_master(), None);
         self.final_position.take_if(|_| !server.is_stopping());
+    }
+
+    pub(super) fn stopped_at_migration(&mut self) {
+        self.abandon_queue();
+        self.migration.get_or_insert_with(Timestamp::now);
+    }
+
+    /// Whether a migration lies between the stored stream and a server with these slots.
+    pub(super) fn is_before_migration(&self, slots: Option<&str>) -> bool {
+        let tail = self.tail.as_ref();
+        self.migration.is_some() || tail.is_some_and(|it| it.run.slots.as_deref() != slots)
     }
 
     pub(super) fn follows_replica(&self) -> bool {
@@ -156,17 +169,20 @@ impl State {
     }
 
     pub(super) fn status(&self) -> Status {
+        // Skipping a migration is a gap, not a delay.
+        let skips = self.migration.filter(|_| self.stream_failure.is_none());
         let unstored = self.queue.iter().flatten().copied().chain(self.filling);
         let oldest = unstored
             .chain(self.receiving.is_none().then_some(self.last_contact))
-            .min();
+            .min()
+            .filter(|_| skips.is_none());
         let lag = oldest.map_or(0, |time| Timestamp::now().duration_since(time).as_millis());
         let mut ranges = self.timeline.ranges(&self.backups);
         let mut flushes = self.flushes.clone();
         flushes.retain(|flush| ranges.first().is_some_and(|range| flush.time >= range.from));
         keep_newest(&mut ranges);
         Status {
-            streaming: self.receiving.is_some(),
+            streaming: self.receiving.is_some() || skips.is_some(),
             failure: self
                 .store_failure
                 .as_ref()
@@ -181,7 +197,8 @@ impl State {
             needs_backup_since: self
                 .timeline
                 .without_backup(&self.backups)
-                .map(|run| run.from.time),
+                .map(|run| run.from.time)
+                .or(self.migration),
             ranges,
             flushes,
         }

@@ -84,6 +84,7 @@ mod tests {
         let manifest = Manifest {
             backup: backup(&"a".repeat(40), offset, day * DAY),
             crc64: String::new(),
+            slots: None,
         };
         manifest::create(store, &manifest).await.unwrap();
         manifest.backup

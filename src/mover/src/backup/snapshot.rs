@@ -27,8 +27,7 @@ pub(super) struct Snapshot {
 }
 
 impl Snapshot {
-    pub(super) async fn request(config: &Config) -> Result<Self, Failure> {
-        let (mut client, info) = source(config).await?;
+    pub(super) async fn request(mut client: Client, info: Info) -> Result<Self, Failure> {
         client
             .call(&["REPLCONF", "capa", "eof", "rdb-only", "1"])
             .await
@@ -55,7 +54,7 @@ impl Snapshot {
     }
 }
 
-async fn source(config: &Config) -> Result<(Client, Info), Failure> {
+pub(super) async fn source(config: &Config) -> Result<(Client, Info), Failure> {
     for _ in 0..REPLICA_RETRIES {
         if let Ok(found) = replica(config).await {
             return Ok(found);

@@ -131,7 +131,7 @@ impl Feed<'_> {
         info!(peer = %self.peer, "sending the data");
         self.has_begun = true;
         // Opened for each attempt, to pick up rotated credentials.
-        let store = Store::open(&self.restore.config.store)?;
+        let store = Store::open(plan.store.as_ref().unwrap_or(&self.restore.config.store))?;
         let continued = plan.backup().filter(|_| plan.continues.is_some());
         let mut end = continued.map_or(0, |backup| backup.position.offset);
         self.send_snapshot(&store, plan, end).await?;

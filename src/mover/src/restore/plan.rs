@@ -29,6 +29,10 @@ pub(super) struct Plan {
     pub(super) coverage: Coverage,
     /// The end of the archive, if the restored group is to continue it.
     pub(super) continues: Option<Position>,
+    /// The hash slots of the data, if a shard stored it.
+    pub(super) slots: Option<String>,
+    /// Where the data is, if not in the configured store.
+    pub(super) store: Option<api::Store>,
 }
 
 /// Consecutive segments, and the offsets between which they are replayed.
@@ -52,6 +56,15 @@ impl Span {
 
 impl Plan {
     pub(super) async fn find(config: &api::Store, target: &Target) -> Result<Self, Failure> {
+        Box::pin(Self::find_as(config, target, target)).await
+    }
+
+    /// Finds `target`, and reports what it omits of the `requested` one.
+    pub(super) async fn find_as(
+        config: &api::Store,
+        target: &Target,
+        requested: &Target,
+    ) -> Result<Self, Failure> {
         let store = &Store::open(config)?;
         let (plan, archive) = match target {
             Target::Rdb(key) => {
@@ -98,7 +111,7 @@ impl Plan {
             }
         };
         Ok(Self {
-            coverage: archive.coverage(&plan, target).await?,
+            coverage: archive.coverage(&plan, requested).await?,
             ..plan
         })
     }
@@ -128,6 +141,8 @@ impl Plan {
             time: None,
             coverage: Coverage::default(),
             continues: None,
+            slots: None,
+            store: None,
         }
     }
 
@@ -149,6 +164,7 @@ impl Plan {
         Ok(Self {
             manifest: Some(manifest.clone()),
             time: Some(manifest.backup.time),
+            slots: manifest.slots.clone(),
             ..Self::of_dump(dump)
         })
     }
@@ -403,6 +419,7 @@ impl<'a> Archive<'a> {
         let (backup, legs) = route.ok_or_else(|| self.not_recoverable(target))?;
         let mut plan = Plan::of_backup(self.store, &self.manifests, &backup.id).await?;
         plan.time = Some(end.time.max(backup.time));
+        plan.slots.clone_from(&self.timeline.runs[index].slots);
         for Leg { run, from, to } in legs {
             let first = self
                 .sequence

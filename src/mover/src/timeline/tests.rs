@@ -39,6 +39,7 @@ fn timeline(runs: &[(&str, Option<Position>, u64, u64)]) -> Timeline {
             last_segment: index,
             from: mark(index * 10, *from),
             to: mark(index * 10 + 9, *to),
+            slots: None,
         });
     Timeline {
         runs: runs.collect(),

@@ -15,3 +15,4 @@ mod lifecycle;
 mod released;
 mod restore;
 mod session;
+mod sharded;

@@ -88,7 +88,7 @@ impl<Status: DeserializeOwned> Running<Status> {
         }
     }
 
-    fn logged_port(&self, field: &str) -> u16 {
+    pub(crate) fn logged_port(&self, field: &str) -> u16 {
         let port =
             |line: &str| serde_json::from_str::<serde_json::Value>(line).ok()?[field].as_u64();
         wait("the mover listens", || {

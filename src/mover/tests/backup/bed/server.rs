@@ -20,11 +20,15 @@ pub(crate) struct Server {
 impl Server {
     /// `directives` are separated by semicolons.
     pub(crate) fn start(directives: &str) -> Self {
-        let port = free_port();
+        Self::start_at(free_port(), directives, &[])
+    }
+
+    /// Creates `files` in its data directory first.
+    pub(crate) fn start_at(port: u16, directives: &str, files: &[(&str, &[u8])]) -> Self {
         let config = format!("port {port}; {DEFAULTS}; {directives}").replace(';', "\n");
         let process = Process::start(
             Command::new("redis-server").arg("./config"),
-            &[("config", config.as_bytes())],
+            &[&[("config", config.as_bytes())], files].concat(),
         );
         let server = Self { port, process };
         until("the server has started", || server.info("loading") == "0");
