@@ -24,6 +24,7 @@ pub mod resolved;
 pub mod rights;
 pub mod rule;
 pub mod shard;
+pub mod shard_backup;
 pub mod slots;
 #[expect(
     unreachable_pub,

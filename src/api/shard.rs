@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::Deref};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{label, slots::Slots};
+use super::{label, shard_backup::ShardBackups, slots::Slots};
 
 /// The most shards of a cluster.
 pub const SHARDS_MAX: u16 = 32;
@@ -34,6 +34,9 @@ pub struct ShardSpec {
     /// Whether a rolling update may restart serving pods now. One shard updates at a time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_update: bool,
+    /// How its backups and restores fit with those of the other shards.
+    #[serde(default, skip_serializing_if = "ShardBackups::is_empty")]
+    pub backups: ShardBackups,
 }
 
 /// Slots that are being migrated.
@@ -75,6 +78,10 @@ pub struct ShardStatus {
     /// The master's `cluster_state`: `ok` or `fail`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_state: Option<String>,
+    /// The slots of each shard in the data to restore, while `spec.shard.backups.survey` is set.
+    #[schemars(with = "Vec<String>")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restore_slot_map: Vec<Slots>,
 }
 
 /// The identity of one server process in the cluster.

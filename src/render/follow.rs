@@ -14,6 +14,7 @@ use pipeline_mover_api::{
     connection::{self, Access, ClientTls, Identity},
     link::{Config, Discovery, Sentinels, Source, Target},
     restore,
+    shard::Shard,
 };
 use serde_json::json;
 
@@ -66,12 +67,11 @@ pub(crate) fn objects(resolved: &Resolved, state: &LinkState) -> Vec<Object> {
                 group: mover::group(),
                 listen: Listen::default(),
             };
-            let mover = if resolved.follow.own_store == Some(OwnStore::Restore) {
-                let mut options = restore::Options::default();
-                options.heir = Some(mover::owner(resolved));
-                mover.with_config(&Extended::new(config, options))
-            } else {
+            let options = restore_options(resolved);
+            let mover = if options == restore::Options::default() {
                 mover.with_config(&config)
+            } else {
+                mover.with_config(&Extended::new(config, options))
             };
             mover.with_store(store).deployment(runs)
         }
@@ -82,6 +82,21 @@ pub(crate) fn objects(resolved: &Resolved, state: &LinkState) -> Vec<Object> {
     };
     objects.push(deployment.into());
     objects
+}
+
+fn restore_options(resolved: &Resolved) -> restore::Options {
+    let own_store = resolved.follow.own_store;
+    let mut options = restore::Options::default();
+    options.heir = (own_store == Some(OwnStore::Restore)).then(|| mover::owner(resolved));
+    options.shard = resolved.shard.as_ref().map(|spec| {
+        let mut shard = Shard::default();
+        shard.index = spec.index;
+        shard.slots = (!spec.backups.survey).then(|| spec.slots.to_string());
+        shard.is_own_store = own_store.is_some();
+        shard.as_of = spec.backups.latest.as_ref().map(|it| it.0);
+        shard
+    });
+    options
 }
 
 /// The target in a link's ConfigMap.

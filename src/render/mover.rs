@@ -48,10 +48,14 @@ const LOST_NODE_SECONDS: i64 = 15;
 
 /// The Pipeline as the owner of its store.
 pub(super) fn owner(resolved: &Resolved) -> Owner {
+    let of_cluster = resolved
+        .shard
+        .as_ref()
+        .and_then(|it| it.backups.owner.as_ref());
     Owner {
         namespace: resolved.namespace.clone(),
         name: resolved.name.clone(),
-        uid: resolved.uid.clone(),
+        uid: of_cluster.unwrap_or(&resolved.uid).clone(),
     }
 }
 
