@@ -54,7 +54,8 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
     let text = sentinel_conf::decode(&store::recover(bytes));
     if sentinel_conf::is_closed(&text) {
         log::start(None, None);
-        let driver = assemble(configure(text, lines)?)?;
+        let (settings, is_cluster) = configure(text, lines)?;
+        let driver = assemble(settings, is_cluster)?;
         tokio::select! {
             _ = terminate.recv() => info!(signal = "SIGTERM", "ended"),
             _ = interrupt.recv() => info!(signal = "SIGINT", "ended"),
@@ -104,17 +105,21 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
     Ok(())
 }
 
-/// Reads the configuration: the file's lines, then those of the command line.
-fn configure(mut text: String, lines: &[String]) -> Result<Settings, RunError> {
+/// Reads the configuration: the file's lines, then those of the command line. Also returns whether it selects Cluster mode.
+fn configure(mut text: String, lines: &[String]) -> Result<(Settings, bool), RunError> {
     for line in lines {
         text.push('\n');
         text.push_str(line);
     }
-    settings::parse(&text).map_err(RunError::Config)
+    let settings = settings::parse(&text).map_err(RunError::Config)?;
+    Ok((settings, settings::is_cluster(&text)))
 }
 
 /// Opens every socket, then starts all tasks; the returned future is the driver.
-fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError> {
+fn assemble(
+    mut settings: Settings,
+    is_cluster: bool,
+) -> Result<impl Future<Output = ()>, RunError> {
     let (users, secrets) = (settings.users.clone(), secret::all(&settings.users)?);
     let instance = Instance::from_environment();
     let kept = remember(&settings.state, &instance)?;
@@ -142,7 +147,12 @@ fn assemble(mut settings: Settings) -> Result<impl Future<Output = ()>, RunError
         Store::start(settings.state.clone(), Form::Sealed, senders.durable).owned_by(instance);
     let limits = limits(settings.clients_max);
     let external_port = Port::external(limits.clients_max);
-    let engine = Engine::new(settings, secrets, kept, rand::random(), Time::default());
+    let start = if is_cluster {
+        Engine::for_shard
+    } else {
+        Engine::new
+    };
+    let engine = start(settings, secrets, kept, rand::random(), Time::default());
     let shared = Shared::start(Driver::new(engine, limits), None, senders.clients);
     for listener in metrics.into_iter().flatten() {
         tokio::spawn(metrics::serve(tls.http_port(listener), Arc::clone(&shared)));

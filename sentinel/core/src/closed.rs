@@ -18,6 +18,7 @@ mod node;
 mod reason;
 mod session;
 pub mod settings;
+mod shard;
 #[cfg(test)]
 mod tests;
 pub(crate) mod view;
@@ -38,6 +39,7 @@ use self::{
     node::{Node, Nodes},
     session::{Audience, Session, stranger::Strangers},
     settings::{MasterSettings, Settings},
+    shard::Shard,
     view::metrics::Tally,
 };
 use crate::{
@@ -92,6 +94,8 @@ pub(crate) struct Closed {
     accounts: Accounts,
     last_copy: LastCopy,
     directory: Directory,
+    /// Set in Cluster mode.
+    pub(crate) shard: Option<Shard>,
     /// Connections are made with TLS.
     encrypts: bool,
     certificate: Presented,
@@ -143,6 +147,7 @@ impl Closed {
             accounts: Accounts::default(),
             last_copy: LastCopy::default(),
             directory: Directory::default(),
+            shard: None,
             encrypts: false,
             certificate: Presented::default(),
             reign: Reign::default(),
@@ -170,6 +175,12 @@ impl Closed {
         engine.emit(Output::Control(Control::Ready(engine.durable.memory)));
         engine.advance();
         engine
+    }
+
+    /// Selects Cluster mode, before the first input.
+    pub(crate) fn in_cluster_mode(mut self) -> Self {
+        self.shard = Some(Shard::default());
+        self
     }
 
     /// Takes one thing that happened.

@@ -15,6 +15,7 @@ pub(crate) mod leadership;
 pub(crate) mod ledger;
 pub(crate) mod rival;
 pub(crate) mod roster;
+pub(crate) mod slots;
 pub(crate) mod standing;
 pub(crate) mod steering;
 pub(crate) mod succession;

@@ -143,6 +143,26 @@ impl Info {
         }
     }
 
+    /// In Cluster mode a Duke has detached it, which counts as following this address.
+    pub(crate) fn mark_detached(&mut self, address: SocketAddr) {
+        if self.role == Role::Master {
+            (self.untouched, self.unsynced) = (true, true);
+            self.lineage.is_uncounted = false;
+        }
+        self.role = Role::Replica {
+            host: address.ip().to_string(),
+            port: address.port(),
+            address: Some(address),
+            link_up: false,
+        };
+    }
+
+    /// In Cluster mode it has not finished starting as a replica, which counts as loading while following this address.
+    pub(crate) fn mark_starting(&mut self, address: SocketAddr) {
+        self.mark_detached(address);
+        (self.loading, self.offset) = (true, NO_OFFSET);
+    }
+
     /// Its run id counts as not known.
     pub(crate) fn forget_process(&mut self) {
         self.run_id.clear();

@@ -90,6 +90,18 @@ pub enum DriverMutant {
     ForgetEpochs,
 }
 
+/// A rule of Cluster mode that is broken on purpose.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum ShardMutant {
+    /// A promotion forgets no server.
+    ForgetNothing,
+    /// Servers are promoted during a resharding step, with the slots of before it.
+    IgnoreSteps,
+    /// A server is promoted although its view gives the shard slots of another one.
+    IgnoreViews,
+}
+
 /// The rule that is broken here, if one is.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Broken<R = Mutant>(Option<R>);

@@ -18,6 +18,7 @@ mod metrics;
 mod options;
 mod prober;
 mod rotation;
+mod shard;
 mod stall;
 mod state;
 mod world;

@@ -87,6 +87,7 @@ impl Closed {
             }
             Step::Ask(node) => self.ask_now(node),
             Step::AskAnew(node) => {
+                self.disconnect_earlier_leaders(node);
                 self.invalidate_info(node);
                 self.ask_now(node);
             }
@@ -100,7 +101,9 @@ impl Closed {
                 self.ask_node(master, Purpose::Hold(epoch), &words);
             }
             Step::Release { node, epoch: _ } => {
-                self.ask_node(node, Purpose::Part, &["CLIENT", "UNPAUSE"]);
+                if self.may_unpause(node) {
+                    self.ask_node(node, Purpose::Part, &["CLIENT", "UNPAUSE"]);
+                }
             }
             Step::Order {
                 node,
@@ -145,6 +148,9 @@ impl Closed {
         besides: Besides,
         purpose: Purpose,
     ) {
+        if self.shard.is_some() {
+            return self.give_cluster_role(address, role, purpose);
+        }
         let leads = matches!(purpose, Purpose::Role(_) | Purpose::Part);
         let part = if leads {
             Purpose::Part
@@ -283,7 +289,8 @@ impl Closed {
         let master = self.durable.master;
         let able =
             |node: &Node| !node.is_away() && node.info.priority > 0 && master != Some(node.address);
-        let possible = self.nodes.values().any(able);
+        let mut able = self.nodes.values().filter(|node| able(node));
+        let possible = able.any(|node| self.promotion_bar(node).is_none());
         if possible {
             self.stand(cause);
         }

@@ -200,7 +200,7 @@ impl Closed {
             }
             Some(purpose) => {
                 self.answered(id, &owner.clone(), purpose, reply);
-                false
+                matches!(purpose, Purpose::ClusterView | Purpose::ReplicationUser)
             }
         }
     }
@@ -215,6 +215,10 @@ impl Closed {
             }
             (Owner::Node(address), Purpose::Info(asked)) => {
                 self.info_answered(*address, asked, reply);
+            }
+            (Owner::Node(at), Purpose::ClusterView) => self.cluster_view_answered(*at, reply),
+            (Owner::Node(at), Purpose::ReplicationUser) => {
+                self.replication_user_answered(*at, reply);
             }
             (Owner::Node(_), Purpose::Login) => self.logged_in(owner, id, reply),
             (Owner::Node(_), Purpose::Hold(epoch)) => {
@@ -244,6 +248,8 @@ impl Closed {
             | (
                 Owner::Peer(_),
                 Purpose::Info(_)
+                | Purpose::ClusterView
+                | Purpose::ReplicationUser
                 | Purpose::Login
                 | Purpose::Hold(_)
                 | Purpose::Role(_)

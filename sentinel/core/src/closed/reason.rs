@@ -91,7 +91,13 @@ impl Closed {
         let best = group.best();
         let tell = |node: &Node| format!("{} {}", node.address, self.hindrance(node, &group, best));
         let mut told: Vec<String> = self.nodes.values().map(tell).collect();
-        let is_free = |best| group.awaited_by(best).is_empty();
+        let is_barred = |best| {
+            group
+                .nodes
+                .get(&best)
+                .is_some_and(|said| said.bar.is_some())
+        };
+        let is_free = |best| group.awaited_by(best).is_empty() && !is_barred(best);
         if group.needs_witnesses() && best.is_some_and(is_free) {
             let (count, needed) = (group.witnesses().count(), group.needed_witnesses);
             told.insert(0, if count < needed {
@@ -133,6 +139,8 @@ impl Closed {
                 "waits for {}, which may have more data",
                 awaited.join(" and ")
             )
+        } else if let Some(bar) = self.promotion_bar(node).filter(|_| has_claim) {
+            bar.reason()
         } else if !is_master {
             obstacle.unwrap_or("is eligible")
         } else if !node.is_known() {

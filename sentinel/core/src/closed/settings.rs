@@ -251,6 +251,19 @@ pub fn parse(text: &str) -> Result<Settings, SettingsError> {
     Ok(settings)
 }
 
+/// Whether a configuration selects Cluster mode with `duke cluster yes`. [`Settings`] does not record that.
+#[must_use]
+pub fn is_cluster(text: &str) -> bool {
+    let value = |line: &str| {
+        let line = line.to_ascii_lowercase();
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            ["duke", "cluster", value] => Some(value == "yes"),
+            _ => None,
+        }
+    };
+    text.lines().rev().find_map(value).unwrap_or(false)
+}
+
 enum Line {
     Done,
     Group(String),
@@ -271,7 +284,8 @@ fn read_line(words: &[&str], settings: &mut Settings) -> Result<Line, String> {
         }
         (["maxclients", _], [_, value]) => settings.clients_max = number(value)?,
         // The shell needs no working directory: every path in a closed group's file is absolute.
-        (["dir", _], _) => {}
+        // Cluster mode is read by `is_cluster`.
+        (["dir", _] | ["duke", "cluster", "yes" | "no"], _) => {}
         (["duke", "group", _], [_, _, name]) => return Ok(Line::Group((*name).to_owned())),
         (["duke", "alias", _], [_, _, name]) => add_alias(&mut settings.aliases, name)?,
         (["duke", "automatic-failover", value], _) => {
@@ -281,6 +295,7 @@ fn read_line(words: &[&str], settings: &mut Settings) -> Result<Line, String> {
                 _ => return Err("argument must be 'yes' or 'no'".to_owned()),
             };
         }
+        (["duke", "cluster", _], _) => return Err("argument must be 'yes' or 'no'".to_owned()),
         (["duke", "state", _], [_, _, path]) => settings.state = PathBuf::from(path),
         (["duke", "users", _], [_, _, path]) => settings.users = PathBuf::from(path),
         (["duke", "ready-port", _], [_, _, value]) => settings.ready_port = Some(number(value)?),
@@ -535,6 +550,7 @@ mod tests {
             (many.join("\n").as_str(), "at most 16 aliases"),
             ("duke alias a,b", "letters, digits"),
             ("duke automatic-failover off", "'yes' or 'no'"),
+            ("duke cluster on", "'yes' or 'no'"),
         ] {
             let error = with(lines).unwrap_err().to_string();
             assert!(error.contains(reason), "{error}");

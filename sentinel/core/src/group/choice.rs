@@ -80,7 +80,8 @@ impl NodeView<'_> {
         match self.data {
             Data::Useless(why) | Data::Withheld(why) => Some(why),
             Data::Doubtful(_) => Some("has not completed a full sync"),
-            Data::Sure(_) => (!self.is_able()).then_some("does not answer"),
+            Data::Sure(_) if self.is_able() => self.bar,
+            Data::Sure(_) => Some("does not answer"),
         }
     }
 

@@ -25,6 +25,7 @@ use std::{
 };
 
 use super::gate::Gate;
+use super::slots::Assignment;
 
 #[cfg(test)]
 mod tests;
@@ -149,6 +150,8 @@ pub struct Roster {
     nodes: BTreeSet<SocketAddr>,
     /// How clients reach these nodes, and how many of them confirm a write.
     gate: Gate,
+    /// The slots of a shard, which have a version of their own.
+    assignment: Assignment,
     /// What other Dukes said last, on the list or not.
     said: BTreeMap<String, RosterReport>,
 }
@@ -178,6 +181,10 @@ impl Roster {
     #[must_use]
     pub fn nodes_version(&self) -> u64 {
         self.nodes_version
+    }
+
+    pub(crate) fn assignment(&self) -> &Assignment {
+        &self.assignment
     }
 
     /// How many Dukes must find the master down; 0 if that was not told.
@@ -374,6 +381,11 @@ impl Roster {
         Ok(version != known)
     }
 
+    /// Replaces the slots of a shard.
+    pub(crate) fn assign(&mut self, assignment: Assignment) {
+        self.assignment = assignment;
+    }
+
     /// So many Dukes must find the master down from now on.
     pub(crate) fn set_quorum(&mut self, quorum: u32) {
         self.quorum = quorum;
@@ -397,6 +409,7 @@ impl Roster {
             format!("duke quorum {}", self.quorum),
             format!("duke nodes-version {}", self.nodes_version),
         ];
+        lines.extend(self.assignment.line());
         for node in &self.nodes {
             lines.push(format!("sentinel known-replica {group} {}", place(node)));
         }
@@ -428,6 +441,9 @@ impl Roster {
             ["duke", "gate", option, value] => self.gate = self.gate.with(option, value)?,
             ["duke", "quorum", number] => self.quorum = number.parse().ok()?,
             ["duke", "nodes-version", number] => self.nodes_version = number.parse().ok()?,
+            ["duke", "slots", version, slots, step] => {
+                self.assignment = Assignment::read(version, slots, step)?;
+            }
             ["sentinel", "known-replica", _, ip, port] => {
                 self.nodes.insert(place(ip, port)?);
             }

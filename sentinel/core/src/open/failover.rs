@@ -172,6 +172,7 @@ impl Open {
             departure: None,
             lag: Lag::default(),
             reserve: None,
+            bar: None,
             data: worth(info.offset),
         };
         said.weighed(is_up && is_alive && has_told && is_in_touch, true)

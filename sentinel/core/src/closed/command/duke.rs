@@ -63,6 +63,7 @@ impl Closed {
             ("recover", 3) => self.tell_past(words),
             ("roster", 6..) => self.take_dukes(words),
             ("seed", 8..) => self.take_seed(words),
+            ("slots", _) if self.shard.is_some() => self.take_slots(words),
             ("status", 2) => self.status(),
             ("switchover", 2 | 4) => self.order_switchover(words),
             (
@@ -344,6 +345,7 @@ impl Closed {
             fields.add("certificate", &self.certificate.path);
             fields.add("tls-auth-clients", &self.certificate.asks);
         }
+        self.report_shard(&mut fields);
         let electors = roster.electors().keys().cloned().map(Frame::bulk);
         fields.add_frame("electors", Frame::Array(electors.collect()));
         if let Some((version, members)) = roster.former() {

@@ -6,6 +6,7 @@ use crate::{
     closed::{
         Closed,
         node::{Arrival, Node},
+        shard::Bar,
     },
     group::{
         choice::{Lag, NodeView},
@@ -90,7 +91,8 @@ impl Closed {
             Some(_) | None => whole,
         };
         let is_displaced = self.has_displaced_master(node);
-        let is_passed_over = self.is_passed_over(node, master);
+        let bar = self.promotion_bar(node).map(Bar::reason);
+        let is_passed_over = (node.is_full || bar.is_some()) && self.is_passed_over(node, master);
         let said = NodeView {
             info,
             is_fresh: node.is_known() && !is_displaced,
@@ -103,6 +105,7 @@ impl Closed {
             departure: self.history.departure(info),
             lag: self.lag(node, part, master),
             reserve: None,
+            bar,
             data,
         };
         let reserve = self.reserve(node, &said, master);
@@ -115,17 +118,20 @@ impl Closed {
         let since = if is_reached { down } else { silent };
         let said = said.weighed(is_reached, self.is_in_time(since));
         if is_passed_over && is_reached && !matches!(said.data, Data::Useless(_)) {
-            let data = Data::Withheld("cannot write to its disk");
+            let data = Data::Withheld(bar.unwrap_or("cannot write to its disk"));
             return NodeView { data, ..said };
         }
         said
     }
 
-    /// Whether a replica with a full disk leaves the master's role to a server that can write. It is still promoted when the choice
-    /// is between its data and theirs.
+    /// Whether a replica with a full disk or a [`Bar`] leaves the master's role to a server without either. It is still chosen when
+    /// the choice is between its data and theirs.
     fn is_passed_over(&self, node: &Node, master: SocketAddr) -> bool {
         let is_better = |other: &Node| {
             if other.is_full || other.is_away() || other.info.loading || other.info.priority == 0 {
+                return false;
+            }
+            if self.promotion_bar(other).is_some() {
                 return false;
             }
             if other.address == master {
@@ -137,7 +143,7 @@ impl Closed {
             matches!(worth, Data::Sure(_))
                 && (other.info.offset >= node.info.offset || may_lack_a_moment)
         };
-        node.is_full && node.address != master && self.nodes.values().any(is_better)
+        node.address != master && self.nodes.values().any(is_better)
     }
 
     /// Whether `failover-timeout` has not passed yet for a node that has been missing `since` then, if at all.

@@ -42,6 +42,7 @@ impl Closed {
         if !quiet || !self.assent().is_given() {
             return;
         }
+        self.restore_logins(master);
         let spared = self.spared_master(master);
         let encrypts = self.encrypts_links();
         let listens = |node: &Node| {
@@ -68,6 +69,10 @@ impl Closed {
         let nodes = self.nodes.values().filter(|node| listens(node));
         let strays = nodes.filter_map(|node| self.stray(node));
         for (address, event) in steering::due(strays, patience, self.places(master), self.broken) {
+            if self.shard.is_some() {
+                self.steer_in_cluster(address, master, event);
+                continue;
+            }
             self.publish_node(event, address);
             self.point(address, master);
         }
@@ -229,7 +234,7 @@ impl Closed {
         });
         if let Some(text) = refused {
             let text = String::from_utf8_lossy(&text);
-            tracing::warn!(%address, %text, "a server rejected REPLICAOF");
+            tracing::warn!(%address, %text, "a server rejected its new role");
             if let Some(node) = self.nodes.get_mut(&address) {
                 node.refused_to_follow(self.now.after(REFUSAL));
             }

@@ -22,6 +22,10 @@ pub(crate) enum Purpose {
     Ping,
     /// INFO, asked then.
     Info(Time),
+    /// `CLUSTER NODES`, which precedes INFO in Cluster mode.
+    ClusterView,
+    /// `CONFIG GET masteruser`, likewise.
+    ReplicationUser,
     /// Part of an order that need not wait for the disk; its answer tells nothing.
     Part,
     /// That the master holds its clients' writes, for a switchover in this epoch.
@@ -46,6 +50,8 @@ impl Purpose {
             // What a node says of itself must be asked behind the orders that change it.
             // Whoever leads a succession goes by a vote that is durable, and there is no master meanwhile.
             Self::Info(_)
+            | Self::ClusterView
+            | Self::ReplicationUser
             | Self::News
             | Self::Part
             | Self::Hold(_)
@@ -62,7 +68,10 @@ impl Purpose {
 
     /// Whether a node is to say what it is.
     pub(crate) fn is_info(&self) -> bool {
-        matches!(self, Self::Info(_))
+        matches!(
+            self,
+            Self::Info(_) | Self::ClusterView | Self::ReplicationUser
+        )
     }
 
     /// Whether it is about who we are: the answer counts before we were let in.

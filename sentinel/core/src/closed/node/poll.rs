@@ -72,6 +72,7 @@ impl Closed {
 
     /// Asks a node for INFO now, and again at `next`.
     pub(crate) fn request_info(&mut self, address: SocketAddr, next: Time) {
+        self.request_cluster_state(address);
         self.ask_node(address, Purpose::Info(self.now), &["INFO"]);
         if let Some(node) = self.nodes.get_mut(&address) {
             node.refresh_at(next);
@@ -99,6 +100,7 @@ impl Closed {
         }
         let Some(text) = reply.as_text() else { return };
         let mut read = info::read(text);
+        self.translate_info(address, &mut read);
         let by_tls = self.name_master(&mut read);
         let is_master = self.durable.master == Some(address);
         let context = Context {
@@ -153,6 +155,7 @@ impl Closed {
             self.publish_node("+role-change", address);
         }
         self.remember_caught_up(address);
+        self.cluster_state_recorded(address);
         self.succession.heard(address);
     }
 

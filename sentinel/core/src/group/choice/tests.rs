@@ -38,6 +38,7 @@ fn node(at: u64, info: &Info, data: fn(u64) -> Data) -> (u64, NodeView<'_>) {
         departure: None,
         lag: Lag::default(),
         reserve: None,
+        bar: None,
         data: data(info.offset),
     };
     (at, said)

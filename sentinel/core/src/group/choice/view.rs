@@ -53,7 +53,16 @@ pub(crate) struct NodeView<'a> {
     pub(crate) departure: Option<Position>,
     pub(crate) lag: Lag,
     pub(crate) reserve: Option<Reserve>,
+    /// Why it is not promoted even if it has the best claim. No other node takes its place then.
+    pub(crate) bar: Option<&'static str>,
     pub(crate) data: Data,
+}
+
+impl NodeView<'_> {
+    /// To find out which node has the best claim.
+    pub(crate) fn lift_bar(&mut self) {
+        self.bar = None;
+    }
 }
 
 /// The group as this Duke sees it now.

@@ -58,7 +58,8 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         } else {
             self.best()
         };
-        best.filter(|node| self.awaited_by(*node).is_empty())
+        let is_free = |node: &N| self.nodes.get(node).is_none_or(|said| said.bar.is_none());
+        best.filter(|node| is_free(node) && self.awaited_by(*node).is_empty())
     }
 
     fn best_witness(&self, aside: Option<u64>) -> Option<N> {

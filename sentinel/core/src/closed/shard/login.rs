@@ -1,0 +1,77 @@
+//! The value of a server's `masteruser`, which is how a Duke detaches a server in Cluster mode.
+//!
+//! `REPLICAOF` is refused there. A user that does not exist keeps a replica from its master just as well, whichever master gossip
+//! gives it, and every Duke can read it. The value holds the address that the server would follow outside Cluster mode, and the real
+//! user: `detached,127.0.0.1:1,paused,replica`.
+
+use std::{fmt, net::SocketAddr};
+
+const PREFIX: &str = "detached,";
+
+/// How a Duke has detached a server.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) struct Detachment {
+    /// The address at which nothing listens. It may carry the epoch of an election.
+    pub(super) address: SocketAddr,
+    /// Whether its writes were paused in the same transaction, because it was a master.
+    pub(super) is_paused: bool,
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Login {
+    /// The user with which it replicates when it is not detached.
+    pub(super) user: String,
+    pub(super) detachment: Option<Detachment>,
+}
+
+impl Login {
+    pub(super) fn read(value: &str) -> Self {
+        let detached = || {
+            let (address, rest) = value.strip_prefix(PREFIX)?.split_once(',')?;
+            let (writes, user) = rest.split_once(',')?;
+            let detachment = Detachment {
+                address: address.parse().ok()?,
+                is_paused: writes == "paused",
+            };
+            Some((user, Some(detachment)))
+        };
+        let (user, detachment) = detached().unwrap_or((value, None));
+        Self {
+            user: user.to_owned(),
+            detachment,
+        }
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.detachment.is_some_and(|it| it.is_paused)
+    }
+}
+
+impl fmt::Display for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(Detachment { address, is_paused }) = self.detachment {
+            let writes = if is_paused { "paused" } else { "open" };
+            write!(f, "{PREFIX}{address},{writes},")?;
+        }
+        f.write_str(&self.user)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_real_user_survives_a_detachment() {
+        for (value, user, is_paused) in [
+            ("replica", "replica", false),
+            ("detached,by,hand", "detached,by,hand", false),
+            ("detached,127.0.0.1:1,paused,a,b", "a,b", true),
+            ("detached,127.0.0.7:2,open,", "", false),
+        ] {
+            let login = Login::read(value);
+            assert_eq!((login.user.as_str(), login.is_paused()), (user, is_paused));
+            assert_eq!(login.to_string(), value);
+        }
+    }
+}

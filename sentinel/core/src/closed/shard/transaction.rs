@@ -1,0 +1,114 @@
+//! The transactions that change a server's role in Cluster mode, without their `MULTI` and `EXEC`.
+//!
+//! None disconnects applications, which follow `MOVED`. Those of a leader disconnect the other Dukes instead: that drops their
+//! commands in flight, and has them read the server's state again before they send another.
+
+use std::net::SocketAddr;
+
+use super::{
+    cluster_view::ClusterView,
+    login::{Detachment, Login},
+};
+use crate::group::slots::Slots;
+
+pub(super) type Command = Vec<String>;
+
+pub(super) const DISCONNECT_DUKES: [&str; 4] = ["CLIENT", "KILL", "USER", "duke"];
+/// A master cannot be demoted by command, so it pauses writes until a Duke releases it, or for a day.
+const PAUSE: [&str; 4] = ["CLIENT", "PAUSE", "86400000", "WRITE"];
+
+fn command(words: &[&str]) -> Command {
+    words.iter().copied().map(str::to_owned).collect()
+}
+
+fn set_login(value: &str) -> Command {
+    command(&["CONFIG", "SET", "masteruser", value])
+}
+
+/// `CLUSTER <verb> first last …`, unless there are no slots.
+fn for_slots(verb: &str, slots: &Slots) -> Option<Command> {
+    let mut words = command(&["CLUSTER", verb]);
+    words.extend(slots.ranges().flatten().map(|slot| slot.to_string()));
+    (!slots.is_empty()).then_some(words)
+}
+
+/// Keeps a server from replicating and from accepting writes. The first reply shows what it was until then.
+pub(super) fn detach(view: &ClusterView, login: &Login, address: SocketAddr) -> Vec<Command> {
+    let is_paused = view.is_master || login.is_paused();
+    let detached = Login {
+        user: login.user.clone(),
+        detachment: Some(Detachment { address, is_paused }),
+    };
+    let mut all = vec![command(&["INFO"])];
+    all.extend(is_paused.then(|| command(&PAUSE)));
+    all.push(set_login(&detached.to_string()));
+    all.push(command(&["CLIENT", "KILL", "TYPE", "master"]));
+    all.push(command(&DISCONNECT_DUKES));
+    all
+}
+
+/// Undoes [`detach`].
+pub(super) fn release(login: &Login) -> Vec<Command> {
+    let restore = login.detachment.map(|_| set_login(&login.user));
+    let resume = login.is_paused().then(|| command(&["CLIENT", "UNPAUSE"]));
+    restore.into_iter().chain(resume).collect()
+}
+
+/// Releases a replica of `master_id`. Naming its master again has Redis reconnect at once. Valkey ignores that, and reconnects
+/// within a second.
+pub(super) fn reattach(login: &Login, master_id: &str) -> Vec<Command> {
+    let mut all = release(login);
+    all.push(command(&["CLUSTER", "REPLICATE", master_id]));
+    all
+}
+
+/// Gives a server the shard's `slots` in a new cluster epoch, and removes the `forgotten` nodes from the cluster. Without `slots`
+/// it is a master already, and keeps its slots and its epoch.
+pub(super) fn promote(
+    view: &ClusterView,
+    login: &Login,
+    slots: Option<&Slots>,
+    forgotten: &[&str],
+) -> Vec<Command> {
+    let mut all = vec![command(&DISCONNECT_DUKES)];
+    if let Some(slots) = slots {
+        // Before the takeover, which deletes the keys of slots that it does not own.
+        let lacking = slots.difference(&view.shard_slots);
+        let misplaced = lacking.intersection(&view.assigned_slots);
+        all.extend(for_slots("DELSLOTSRANGE", &misplaced));
+        all.extend(for_slots("ADDSLOTSRANGE", &lacking));
+        all.push(if view.is_master {
+            command(&["CLUSTER", "BUMPEPOCH"])
+        } else {
+            command(&["CLUSTER", "FAILOVER", "TAKEOVER"])
+        });
+    }
+    let forget = |id: &&str| command(&["CLUSTER", "FORGET", id]);
+    all.extend(forgotten.iter().map(forget));
+    all.extend(release(login));
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lacking_slots_are_added_before_the_takeover() {
+        let text = "a :1@2 master - 0 0 1 connected 0-9\nb :1@2 myself,slave a 0 0 1 connected\nc :1@2 master - 0 0 2 connected 10-29\n";
+        let view = ClusterView::read(text).unwrap();
+        let login = Login::read("detached,127.0.0.7:2,open,replica");
+        let slots = "0-19,40".parse().unwrap();
+        let commands = promote(&view, &login, Some(&slots), &["a"]);
+        let commands: Vec<String> = commands.iter().map(|words| words.join(" ")).collect();
+        let expected = [
+            "CLIENT KILL USER duke",
+            "CLUSTER DELSLOTSRANGE 10 19",
+            "CLUSTER ADDSLOTSRANGE 10 19 40 40",
+            "CLUSTER FAILOVER TAKEOVER",
+            "CLUSTER FORGET a",
+            "CONFIG SET masteruser replica",
+        ];
+        assert_eq!(commands, expected);
+    }
+}
