@@ -9,6 +9,7 @@
 //! ([`http::passwords`]), and where the server's data comes from ([`lineage`]), and passes changed passwords
 //! on to the server. It reports incidents to the operator (`status`) and repairs a broken replica (`recovery`).
 //! For synchronous replication it holds replies until replicas have the writes (`gate`).
+//! In Cluster mode it also gives the server its identity, and attaches it to the master that the Dukes report (`shard`).
 
 pub mod dukes;
 mod gate;
@@ -25,6 +26,7 @@ mod recovery;
 pub mod relay;
 mod run;
 pub mod settings;
+mod shard;
 #[cfg(test)]
 mod stage;
 mod status;

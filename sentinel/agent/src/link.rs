@@ -1,6 +1,6 @@
 //! One connection to the server or to a Duke: be let in, ask, and see the other side go.
 //!
-//! The server beside the agent is told the password, as it has to be. A Duke is somewhere in the network: agent and
+//! Data servers are told the password, as they have to be. A Duke is somewhere in the network: agent and
 //! Duke prove to each other that they know it.
 //!
 //! Sets no time limits: whoever calls gives up when it has waited long enough. What the
@@ -139,16 +139,21 @@ impl Link {
 
     /// Connects to the server, and logs in there.
     pub(crate) async fn enter(server: &Server, users: &Path) -> Result<Self, LinkError> {
-        let mut link = Self::connect(&server.to_string()).await?;
-        link.decoder = ReplyDecoder::new(SERVER_LIMIT);
+        let link = Self::connect(&server.to_string()).await?;
+        link.log_in(users).await
+    }
+
+    /// Logs in to a data server.
+    pub(crate) async fn log_in(mut self, users: &Path) -> Result<Self, LinkError> {
+        self.decoder = ReplyDecoder::new(SERVER_LIMIT);
         let mut refusal = LinkError::Refused("the agent has no password".to_owned());
         // A server that was started with files of another time may know only one of them.
         for password in passwords(users)? {
-            match link.order(&["AUTH", USER, &password]).await {
+            match self.order(&["AUTH", USER, &password]).await {
                 Ok(_) => {
                     // Exempts the connection from `maxmemory-clients`. An older ACL refuses this, which is harmless.
-                    link.ask_one(&["CLIENT", "NO-EVICT", "ON"]).await?;
-                    return Ok(link);
+                    self.ask_one(&["CLIENT", "NO-EVICT", "ON"]).await?;
+                    return Ok(self);
                 }
                 Err(error @ LinkError::Refused(_)) if !error.is_full() => refusal = error,
                 Err(error) => return Err(error),

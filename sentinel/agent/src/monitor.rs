@@ -26,6 +26,8 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// The same for a server that is neither master nor in sync. One that is seeded or gets its role back becomes master without an end of its
 /// connections, and has no lease until that is noticed.
 const PERIOD_UNATTACHED: Duration = Duration::from_millis(50);
+/// The longest period in Cluster mode, where gossip changes roles without closing connections.
+const PERIOD_CLUSTER: Duration = Duration::from_millis(250);
 /// From one attempt to connect to the next.
 const RETRY: Duration = Duration::from_millis(100);
 /// The same right after a connection ended that had stood.
@@ -50,6 +52,8 @@ pub struct Monitor {
     active: Mutex<Option<Instant>>,
     /// Whether its last answer was `MISCONF`.
     is_full: AtomicBool,
+    /// In Cluster mode, whether the shard's master lists the server.
+    is_listed: Option<AtomicBool>,
 }
 
 /// Why a session with the server ended.
@@ -70,6 +74,20 @@ impl Monitor {
             wanted: Notify::new(),
             active: Mutex::default(),
             is_full: AtomicBool::new(false),
+            is_listed: None,
+        }
+    }
+
+    /// The same, for a server that may run in Cluster mode.
+    pub(crate) fn in_cluster_mode(mut self, is_shard: bool) -> Self {
+        self.is_listed = is_shard.then(AtomicBool::default);
+        self
+    }
+
+    /// Records whether the shard's master lists the server. An unlisted replica can be in sync, but cannot be promoted.
+    pub(crate) fn set_listed(&self, value: bool) {
+        if let Some(is_listed) = &self.is_listed {
+            is_listed.store(value, Ordering::Relaxed);
         }
     }
 
@@ -125,7 +143,12 @@ impl Monitor {
     ) -> Result<&'static str, String> {
         let mut known = known.clone();
         known.heard = known.heard.max(*self.active());
-        known.readiness(now)
+        let role = known.readiness(now)?;
+        let is_listed = self.is_listed.as_ref();
+        if !known.is_master() && is_listed.is_some_and(|it| !it.load(Ordering::Relaxed)) {
+            return Err("the replica has not joined the cluster".to_owned());
+        }
+        Ok(role)
     }
 
     fn active(&self) -> MutexGuard<'_, Option<Instant>> {
@@ -169,6 +192,7 @@ impl Monitor {
             Err(_) => return Err(lost("connecting to the server timed out")),
         };
         let (mut asked, mut has_run_id) = (begun, false);
+        let mut has_started = self.is_listed.is_none();
         loop {
             let answer = match self
                 .ask(&mut link, &[&["PING"], &["ROLE"]])
@@ -181,6 +205,11 @@ impl Monitor {
             if let Answer::Refused(reason) = answer {
                 return Err(refused(reason));
             }
+            // In Cluster mode a replica reports the role of master until its first reply after loading.
+            if !has_started && answer != Answer::Loading {
+                has_started = true;
+                continue;
+            }
             let is_full = matches!(answer, Answer::Unsaved(..));
             self.is_full.store(is_full, Ordering::Relaxed);
             self.tell(|knowledge| knowledge.learn(asked, answer));
@@ -191,7 +220,7 @@ impl Monitor {
                 self.tell(|knowledge| knowledge.run_id = run_id);
             }
             let period = match self.knowledge.borrow().role() {
-                Some(Role::Master { .. } | Role::Replica(Replication::InSync)) => PERIOD,
+                Some(Role::Master { .. } | Role::Replica(Replication::InSync)) => self.period(),
                 Some(Role::Replica(_)) | None => PERIOD_UNATTACHED,
             };
             tokio::select! {
@@ -201,6 +230,14 @@ impl Monitor {
                 () = sleep_until(asked + period) => {}
             }
             asked = Instant::now();
+        }
+    }
+
+    const fn period(&self) -> Duration {
+        if self.is_listed.is_some() {
+            PERIOD_CLUSTER
+        } else {
+            PERIOD
         }
     }
 

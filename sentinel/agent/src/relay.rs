@@ -46,6 +46,7 @@ use crate::dukes::Dukes;
 use crate::link::LinkError;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
+use crate::readiness::Contact;
 use crate::settings::Settings;
 use crate::supervisor::Supervisor;
 
@@ -118,6 +119,8 @@ pub struct Relay {
     preparation: watch::Sender<Preparation>,
     /// Until when it may do so, once the pod is being stopped.
     lingers_until: OnceLock<Instant>,
+    /// Whether a running server redirects its clients itself, as in Cluster mode. The relay then replaces only a dead one.
+    redirects: bool,
 }
 
 impl Relay {
@@ -139,7 +142,14 @@ impl Relay {
             phase: watch::Sender::new(Phase::Idle),
             preparation: watch::Sender::new(Preparation::Idle),
             lingers_until: OnceLock::new(),
+            redirects: false,
         })
+    }
+
+    /// The same, for a server that may run in Cluster mode.
+    pub(crate) const fn in_cluster_mode(mut self, is_shard: bool) -> Self {
+        self.redirects = is_shard;
+        self
     }
 
     /// The pod is being stopped, and has to be done by the `deadline`: clients are passed on for as long as each [`ROUND`] has one.
@@ -193,6 +203,12 @@ impl Relay {
                     () = return_of_role() => continue,
                     master = self.successor() => master,
                 };
+                if self.redirects && monitor.knowledge().contact != Contact::Absent {
+                    // While the relay is due, a stopping pod keeps its server, so that clients get `MOVED`.
+                    drop(timeout(TIME, return_of_role()).await);
+                    self.phase.send_replace(Phase::Idle);
+                    continue;
+                }
                 taken = self.take_address(master, monitor).await;
             }
             // A pod that is being stopped goes on in rounds.

@@ -36,6 +36,7 @@ use crate::readiness::{Knowledge, Replication, Role};
 use crate::recovery::Recovery;
 use crate::relay::{self, LateClients, Relay};
 use crate::settings::{Environment, Settings};
+use crate::shard::Shard;
 use crate::status::Status;
 use crate::supervisor::Supervisor;
 
@@ -95,6 +96,7 @@ struct Agent {
     recovery: Option<Recovery>,
     relay: Option<Arc<Relay>>,
     gate: Option<Arc<Gate>>,
+    shard: Option<Arc<Shard>>,
     status: Arc<Status>,
     is_ephemeral: bool,
 }
@@ -107,7 +109,7 @@ struct Agent {
 pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     let mut signals = Signals::hear()?;
     let pre_stop = PreStop::listen(settings.pre_stop.as_deref());
-    let agent = Agent::start(settings, Environment::read())?;
+    let agent = Agent::start(settings, Environment::read()?)?;
     let guards = agent.start_guards();
     let hook = tokio::select! {
         biased;
@@ -181,13 +183,26 @@ fn start_gate(
     Some(gate)
 }
 
+/// Starts the task that forwards or disconnects the clients of a former master.
+fn start_relay(relay: Option<Arc<Relay>>, settings: &Settings, monitor: Arc<Monitor>) {
+    if let Some(relay) = relay {
+        tokio::spawn(async move { relay.run(&monitor).await });
+    } else {
+        let late = LateClients::new(settings);
+        tokio::spawn(async move { late.run(&monitor).await });
+    }
+}
+
 impl Agent {
     /// Starts all that goes on beside the server.
     fn start(settings: Settings, environment: Environment) -> io::Result<Self> {
         let metrics = Arc::<Metrics>::default();
-        let supervisor = Arc::new(Supervisor::new(&settings, Arc::clone(&metrics))?);
+        let is_shard = environment.shard.is_some();
+        let supervisor = Supervisor::new(&settings, Arc::clone(&metrics))?;
+        let supervisor = Arc::new(supervisor.in_cluster_mode(is_shard));
         let (server, users) = (&settings.server, &settings.users);
-        let monitor = Arc::new(Monitor::new(server.clone(), users.clone()));
+        let monitor = Monitor::new(server.clone(), users.clone());
+        let monitor = Arc::new(monitor.in_cluster_mode(is_shard));
         let asking = Arc::clone(&monitor);
         tokio::spawn(async move { asking.run().await });
         let dukes = Dukes::new(&settings);
@@ -201,7 +216,7 @@ impl Agent {
         let service = environment.master_service;
         let gate = start_gate(&settings, service.clone(), &dukes, &monitor, &metrics);
         let relay = Relay::new(&settings, service, dukes.clone(), &supervisor, &metrics);
-        let relay = relay.map(Arc::new);
+        let relay = relay.map(|it| Arc::new(it.in_cluster_mode(is_shard)));
         let endpoints = Endpoints {
             host: settings.announce_ip,
             monitor: Arc::clone(&monitor),
@@ -219,13 +234,7 @@ impl Agent {
             let watching = Arc::clone(&monitor);
             tokio::spawn(async move { lineage.run(&watching).await });
         }
-        let watching = Arc::clone(&monitor);
-        if let Some(relay) = relay.clone() {
-            tokio::spawn(async move { relay.run(&watching).await });
-        } else {
-            let late = LateClients::new(&settings);
-            tokio::spawn(async move { late.run(&watching).await });
-        }
+        start_relay(relay.clone(), &settings, Arc::clone(&monitor));
         if let Some(folder) = settings.data.clone() {
             Arc::clone(&metrics.status).watch_disk(folder)?;
         }
@@ -239,8 +248,10 @@ impl Agent {
         let lease = Lease::new(&settings, dukes.clone(), metrics);
         let asking = Arc::clone(&monitor);
         tokio::spawn(async move { lease.run(&asking).await });
+        let shard = |it| Arc::new(Shard::new(it, &settings, &dukes, &supervisor, &monitor));
         Ok(Self {
             link: link(),
+            shard: environment.shard.map(shard),
             settings,
             supervisor,
             monitor,
@@ -275,6 +286,9 @@ impl Agent {
             status: Arc::clone(&status),
         };
         let mut guards = JoinSet::new();
+        if let Some(shard) = self.shard.clone() {
+            guards.spawn(async move { shard.run().await });
+        }
         guards.spawn(async move { Box::pin(stalls.run()).await });
         guards.spawn(async move {
             tokio::select! {
@@ -306,7 +320,14 @@ impl Agent {
                 Box::pin(recovery.discard_stale_snapshot()).await;
             }
         };
-        let supervise = || self.supervisor.keep_running(&self.monitor, &after_end);
+        let before_start = async || match &self.shard {
+            Some(shard) => Box::pin(shard.before_start()).await,
+            None => Ok(Vec::new()),
+        };
+        let supervise = || {
+            self.supervisor
+                .keep_running(&self.monitor, &before_start, &after_end)
+        };
         let Some(recovery) = &self.recovery else {
             return Ok(supervise().await?.0);
         };

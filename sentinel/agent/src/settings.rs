@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-pub(crate) use self::environment::Environment;
+pub(crate) use self::environment::{Environment, ShardVariables};
 
 mod environment;
 
@@ -178,6 +178,9 @@ Options:
 Environment:
   DUKE_AGENT_EPHEMERAL=true            Skip the final snapshot, and delete an outdated one, if another master has the data
   DUKE_AGENT_MASTER_SERVICE=HOST:PORT  After a switchover, forward clients while this address still routes here
+  DUKE_AGENT_SHARD_ID=HEX              Run a server of this shard in Cluster mode; 40 hexadecimal digits
+  DUKE_AGENT_SLOTS=FILE                File with the shard's slots, such as 0-5460,6000; required for a shard
+  DUKE_AGENT_PLACEHOLDER=FILE          File with the IP:PORT to replicate from while the shard has no master
 
 Commands:
   install   Copy this program into FOLDER

@@ -38,7 +38,7 @@ use tracing::{info, warn};
 use self::backoff::{Backoff, Life};
 use self::child::{Child, ExitCode, Reaper};
 pub(crate) use self::diagnosis::Fault;
-use self::diagnosis::Finding;
+use self::diagnosis::{Finding, REJECTED_LOGIN};
 use self::memory::Memory;
 use self::output::Output;
 pub(crate) use self::process::Process;
@@ -69,6 +69,7 @@ pub(crate) struct Supervisor {
     /// Passed for each start.
     gate: Gate<()>,
     metrics: Arc<Metrics>,
+    is_shard: bool,
 }
 
 impl Supervisor {
@@ -88,7 +89,14 @@ impl Supervisor {
             memory: Arc::new(Memory::new(&settings.cgroup, Arc::clone(&metrics.status))),
             gate: Gate::default(),
             metrics,
+            is_shard: false,
         })
+    }
+
+    /// The same, for a server that may run in Cluster mode.
+    pub(crate) const fn in_cluster_mode(mut self, is_shard: bool) -> Self {
+        self.is_shard = is_shard;
+        self
     }
 
     /// Whether the server has a process, which may hold its port.
@@ -108,6 +116,13 @@ impl Supervisor {
         }
     }
 
+    /// Has the server save and exit. [`Self::keep_running`] starts it again.
+    pub(crate) fn terminate(&self) {
+        if let Some(server) = &*self.server() {
+            server.signal(Signal::TERM);
+        }
+    }
+
     /// Kills the forks of an `exiting` server, which keep its clients' sockets open. A wrapper script is left to finish.
     pub(crate) fn kill_forks(&self, exiting: &Process) {
         if let Some(server) = self.server().as_ref().filter(|it| it.pid == exiting.pid) {
@@ -124,7 +139,17 @@ impl Supervisor {
     pub(crate) fn controls_stale_reads(&self) -> bool {
         let names = [SERVE_STALE_DATA, "slave-serve-stale-data"];
         server_arguments(&self.command)
-            .is_some_and(|arguments| matches!(configuration::sets(arguments, &names), Ok(false)))
+            .is_some_and(|arguments| matches!(configuration::value(arguments, &names), Ok(None)))
+    }
+
+    /// The value that the server's next start would give a directive, if its arguments or files set one.
+    pub(crate) fn directive(&self, name: &str) -> io::Result<Option<String>> {
+        let script =
+            "the command must run redis-server or valkey-server directly, not through a script";
+        let arguments = server_arguments(&self.command).ok_or_else(|| io::Error::other(script))?;
+        configuration::value(arguments, &[name]).map_err(|error| {
+            io::Error::other(format!("cannot read the server's configuration: {error}"))
+        })
     }
 
     /// Keeps the server from being started for as long as the result lives.
@@ -134,16 +159,18 @@ impl Supervisor {
 
     /// Runs the server until it is given up, and says how it ended last. If this is dropped the server goes on.
     ///
+    /// `before_start` returns more options for each start.
     /// `after_end` is awaited after each end, with what was known of the server then. The result has a [`Fault`] if the server
     /// could not load its files at startup.
     pub(crate) async fn keep_running(
         &self,
         monitor: &Monitor,
+        before_start: impl AsyncFn() -> io::Result<Vec<String>>,
         after_end: impl AsyncFn(&Knowledge),
     ) -> io::Result<(ExitCode, Option<Fault>)> {
         let mut backoff = Backoff::new(self.restarts);
         loop {
-            let server = self.start().await?;
+            let server = self.start(before_start()).await?;
             let started = Instant::now();
             let code = server.ended().await;
             let (ended, known) = (Instant::now(), monitor.knowledge());
@@ -215,12 +242,16 @@ impl Supervisor {
         }
     }
 
-    async fn start(&self) -> io::Result<Child> {
+    async fn start(
+        &self,
+        options: impl Future<Output = io::Result<Vec<String>>>,
+    ) -> io::Result<Child> {
         let (program, arguments) = self.command.split_first().ok_or(io::ErrorKind::NotFound)?;
         let mut command = Command::new(program);
         command.args(arguments);
         let _gate = self.gate.lock().await;
         self.remove_leftovers().await;
+        command.args(options.await?);
         if let Some(value) = self.appendonly().await {
             command.args(["--appendonly", value]);
         }
@@ -241,8 +272,10 @@ impl Supervisor {
     /// Acts on the log of the server in this process `group`. Scripts can write to that log, so process ids are verified.
     fn log_handler(&self, group: Pid) -> impl Fn(Finding) + Send + use<> {
         let (memory, status) = (Arc::clone(&self.memory), Arc::clone(&self.metrics.status));
-        let runtime = Handle::current();
+        let (runtime, is_shard) = (Handle::current(), self.is_shard);
         move |finding| match finding {
+            // In Cluster mode the Dukes detach a server by giving it an invalid login.
+            Finding::Incident(_, detail) if is_shard && detail == REJECTED_LOGIN => {}
             Finding::Incident(kind, detail) => status.record(kind, detail),
             Finding::ForkKilled => {
                 memory.explain_kill("the server's fork for a snapshot, AOF rewrite or full sync");

@@ -208,6 +208,14 @@ impl Keeper {
             let reply = self.link.order(&["INFO", section]).await.ok()?;
             info.push_str(&String::from_utf8_lossy(reply.as_text()?));
         }
+        // In Cluster mode a replica reports the role of master until its first reply after loading.
+        if info.contains("_mode:cluster") && field(&info, "role") == Some("master") {
+            let role = self.link.order(&["ROLE"]).await.ok()?;
+            role.as_array()?
+                .first()?
+                .as_text()
+                .filter(|it| *it == "master")?;
+        }
         Some(info)
     }
 

@@ -35,7 +35,7 @@ impl Relay {
     /// Announces a switchover away from this server. Returns whether the agent now listens at its address.
     pub(crate) async fn prepare_switchover(&self) -> bool {
         let prepared = timeout(PREPARE_TIMEOUT, async {
-            if self.named().await != Some(self.address.announced) {
+            if self.redirects || self.named().await != Some(self.address.announced) {
                 return false;
             }
             self.preparation.send_modify(|state| {

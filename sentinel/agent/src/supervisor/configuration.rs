@@ -1,4 +1,4 @@
-//! Finds out whether the user has set a directive, in the server's arguments or in its configuration files.
+//! Finds the value of a directive, in the server's arguments or in its configuration files.
 
 use std::ffi::OsString;
 use std::fs;
@@ -8,23 +8,25 @@ use std::path::{Path, PathBuf};
 /// Bounds a loop of `include` lines.
 const DEPTH_MAX: usize = 8;
 
-/// Whether a server with these `arguments` has one of these `names` set.
+/// The last value that a server with these `arguments` gets for one of these `names`.
 ///
 /// # Errors
 ///
 /// When a configuration file cannot be read.
-pub(super) fn sets(arguments: &[OsString], names: &[&str]) -> io::Result<bool> {
-    let mut options = arguments
-        .iter()
-        .filter_map(|word| word.to_str()?.strip_prefix("--"));
-    if options.any(|option| is_one_of(option, names)) {
-        return Ok(true);
+pub(super) fn value(arguments: &[OsString], names: &[&str]) -> io::Result<Option<String>> {
+    let is_option = |word: &OsString| {
+        let option = word.to_str().and_then(|word| word.strip_prefix("--"));
+        option.is_some_and(|option| is_one_of(option, names))
+    };
+    if let Some(index) = arguments.iter().rposition(is_option) {
+        let value = arguments.get(index + 1).map(|it| it.to_string_lossy());
+        return Ok(Some(value.unwrap_or_default().into_owned()));
     }
     match arguments.first() {
         Some(file) if !file.to_string_lossy().starts_with('-') => {
-            file_sets(Path::new(file), names, DEPTH_MAX)
+            value_in_file(Path::new(file), names, DEPTH_MAX)
         }
-        Some(_) | None => Ok(false),
+        Some(_) | None => Ok(None),
     }
 }
 
@@ -32,24 +34,27 @@ fn is_one_of(word: &str, names: &[&str]) -> bool {
     names.iter().any(|name| name.eq_ignore_ascii_case(word))
 }
 
-fn file_sets(path: &Path, names: &[&str], depth: usize) -> io::Result<bool> {
+fn value_in_file(path: &Path, names: &[&str], depth: usize) -> io::Result<Option<String>> {
     let depth = depth.checked_sub(1).ok_or(io::ErrorKind::InvalidData)?;
-    for line in String::from_utf8_lossy(&fs::read(path)?).lines() {
+    for line in String::from_utf8_lossy(&fs::read(path)?).lines().rev() {
         let Some((name, value)) = line.trim().split_once(char::is_whitespace) else {
             continue;
         };
+        let value = value.trim().trim_matches(['"', '\'']);
         if is_one_of(name, names) {
-            return Ok(true);
+            return Ok(Some(value.to_owned()));
         }
         if name.eq_ignore_ascii_case("include") {
-            for included in expand(value.trim().trim_matches(['"', '\''])) {
-                if file_sets(&included, names, depth)? {
-                    return Ok(true);
+            let mut files = expand(value);
+            files.sort();
+            for included in files.iter().rev() {
+                if let Some(value) = value_in_file(included, names, depth)? {
+                    return Ok(Some(value));
                 }
             }
         }
     }
-    Ok(false)
+    Ok(None)
 }
 
 /// The files that match a path with at most one `*` in its last component.
@@ -80,21 +85,22 @@ mod tests {
             ("direct", format!("include \"{home}/a.conf\"\n")),
             ("pattern", format!("include {home}/*.conf\n")),
             ("loop", format!("include {home}/loop\n")),
-            ("a.conf", "  SAVE 1 1\n".to_owned()),
+            ("a.conf", "save 2 2\n  SAVE \"1 1\"\n".to_owned()),
         ] {
             fs::write(folder.join(name), text).unwrap();
         }
         for (line, expected) in [
-            (format!("{home}/plain --port 1"), Some(false)),
-            (format!("{home}/plain --save 1"), Some(true)),
-            (format!("{home}/direct"), Some(true)),
-            (format!("{home}/pattern"), Some(true)),
+            (format!("{home}/plain --port 1"), Some(None)),
+            (format!("{home}/direct --save 3"), Some(Some("3"))),
+            (format!("{home}/direct"), Some(Some("1 1"))),
+            (format!("{home}/pattern"), Some(Some("1 1"))),
             (format!("{home}/loop"), None),
             (format!("{home}/missing"), None),
-            ("--port 1".to_owned(), Some(false)),
+            ("--port 1".to_owned(), Some(None)),
         ] {
             let arguments: Vec<OsString> = line.split(' ').map(OsString::from).collect();
-            assert_eq!(sets(&arguments, &["save"]).ok(), expected, "{line}");
+            let found = value(&arguments, &["save"]).ok();
+            assert_eq!(found.as_ref().map(Option::as_deref), expected, "{line}");
         }
         fs::remove_dir_all(&folder).unwrap();
     }

@@ -56,6 +56,8 @@ const DISK_FULL: &[&str] = &[
     "Short write while writing to the AOF",
 ];
 
+pub(super) const REJECTED_LOGIN: &str = "the master rejected the replica's password";
+
 /// The messages with which a replica abandons a sync, by cause.
 const SYNC_FAILURES: &[(&str, &[&str])] = &[
     (
@@ -74,10 +76,7 @@ const SYNC_FAILURES: &[(&str, &[&str])] = &[
         "the master could not start a full sync",
         &["aborted replication with an error"],
     ),
-    (
-        "the master rejected the replica's password",
-        &["Unable to AUTH to"],
-    ),
+    (REJECTED_LOGIN, &["Unable to AUTH to"]),
     (
         "the replica could not write the master's RDB file to its data directory",
         &["<-> REPLICA synchronization: "],

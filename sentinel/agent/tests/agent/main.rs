@@ -14,6 +14,7 @@ mod lease;
 mod process;
 mod recovery;
 mod relay;
+mod shard;
 mod supervision;
 
 use std::thread;

@@ -311,7 +311,8 @@ pub(crate) fn answer(patience: Duration, stream: &mut TcpStream) -> Option<Frame
 
 /// Writes a server's configuration, by which it obeys an agent.
 fn configure(name: &str, port: u16, bind: &str, lines: &str) {
-    let rights = "+ping +info +role +client|pause +config|get +config|set +client|kill +client|list +acl|list";
+    let rights = "+ping +info +role +client|pause +config|get +config|set +client|kill +client|list +acl|list \
+        +cluster|nodes +cluster|forget";
     let user = format!("user agent on >secret resetkeys resetchannels -@all {rights}");
     let conf =
         format!("port {port}\nbind {bind}\nsave \"\"\nrepl-diskless-sync-delay 0\n{user}\n{lines}");
