@@ -35,6 +35,7 @@ pub mod network_policy;
 pub mod pod;
 pub mod server_config;
 pub mod service;
+pub(crate) mod shard;
 pub mod stateful_set;
 pub mod tls;
 pub mod user;
@@ -189,6 +190,8 @@ pub(crate) struct State<'a> {
     /// What the binding Secret contains, once that is known.
     pub(crate) binding: Option<Binding<'a>>,
     pub(crate) files: &'a Files,
+    /// The mover that a shard's servers replicate from.
+    pub(crate) placeholder: Option<std::net::SocketAddr>,
     pub(crate) data_replicas: u16,
     /// Whether the StatefulSet is scaled to zero. The Services of its pods stay.
     pub(crate) stops_data: bool,
@@ -236,6 +239,7 @@ pub fn objects(
         password_history: None,
         binding: None,
         files: &Files::of(resolved),
+        placeholder: None,
         data_replicas: resolved.data.replicas,
         duke_replicas: resolved.duke.replicas.into(),
         stops_data: false,
@@ -288,7 +292,7 @@ fn without_gate(resolved: &Resolved, state: &State<'_>) -> Objects {
         certificate: state
             .issuer
             .map(|issuer| hash::stamp(tls::certificate::wanted(resolved, issuer))),
-        data_config: hash::stamp(server_config::config_map(resolved, state.files)),
+        data_config: data_config(resolved, state),
         duke_config: hash::stamp(duke_config::config_map(&for_dukes, state.encryption)),
         data_service: hash::stamp(service::data(resolved)),
         replicas_service: hash::stamp(service::with_fallback(
@@ -304,7 +308,7 @@ fn without_gate(resolved: &Resolved, state: &State<'_>) -> Objects {
         ),
         data_budget: hash::stamp(budget::data(resolved, state.data_budget_closed)),
         duke_budget: hash::stamp(budget::duke(resolved, state.duke_budget_closed)),
-        data_policy: access.map(|access| hash::stamp(network_policy::data(resolved, access))),
+        data_policy: network_policy::of_data_pods(resolved).map(hash::stamp),
         duke_policy: access.map(|access| hash::stamp(network_policy::duke(resolved, access))),
         stateful_set: hash::stamp(stateful_set),
         deployment: hash::stamp(deployment),
@@ -320,6 +324,13 @@ fn without_gate(resolved: &Resolved, state: &State<'_>) -> Objects {
         pod_monitor: monitoring::pod_monitor(resolved).map(hash::stamp),
         prometheus_rule: monitoring::prometheus_rule(resolved).map(hash::stamp),
     }
+}
+
+fn data_config(resolved: &Resolved, state: &State<'_>) -> ConfigMap {
+    let mut config_map = server_config::config_map(resolved, state.files);
+    let data = config_map.data.get_or_insert_default();
+    data.extend(shard::files(resolved, state.placeholder));
+    hash::stamp(config_map)
 }
 
 fn users_secret(resolved: &Resolved, state: &State<'_>) -> Secret {

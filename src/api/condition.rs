@@ -375,6 +375,14 @@ pub enum AddedReason {
     WaitingForReplicas,
     /// An application recently connected to a `Synchronous` master without passing its gate.
     Bypassed,
+    /// A shard's master replies `CLUSTERDOWN`.
+    ClusterDown,
+    /// A shard's master has not met every other master.
+    MasterNotJoined,
+    /// A shard's replica has not met every other master.
+    ReplicaNotJoined,
+    /// A shard's master holds other slots than the shard is assigned.
+    SlotMismatch,
 }
 
 impl AddedReason {
@@ -386,6 +394,10 @@ impl AddedReason {
         Self::VolumeDeleted,
         Self::WaitingForReplicas,
         Self::Bypassed,
+        Self::ClusterDown,
+        Self::MasterNotJoined,
+        Self::ReplicaNotJoined,
+        Self::SlotMismatch,
     ];
 
     /// The word in the status, in events and in metric labels.
@@ -398,6 +410,10 @@ impl AddedReason {
             Self::VolumeDeleted => "VolumeDeleted",
             Self::WaitingForReplicas => "WaitingForReplicas",
             Self::Bypassed => "Bypassed",
+            Self::ClusterDown => "ClusterDown",
+            Self::MasterNotJoined => "MasterNotJoined",
+            Self::ReplicaNotJoined => "ReplicaNotJoined",
+            Self::SlotMismatch => "SlotMismatch",
         }
     }
 
@@ -415,6 +431,10 @@ impl AddedReason {
                 Reason::TooFewReplicas,
             ),
             Self::Bypassed => (ConditionType::ConfigApplied, false, Reason::Blocked),
+            Self::ClusterDown | Self::MasterNotJoined | Self::SlotMismatch => {
+                (ConditionType::MasterAvailable, false, Reason::NoMaster)
+            }
+            Self::ReplicaNotJoined => (ConditionType::ReplicasInSync, false, Reason::Syncing),
         };
         Verdict {
             kind,

@@ -65,7 +65,7 @@ pub const REFUSED: &[(&str, &str)] = &[
 pub const REFUSED_PREFIXES: &[(&str, &str)] = &[
     (
         "cluster-",
-        "a Pipeline is a replication group, not a Redis Cluster",
+        "the operator manages Cluster mode; use a ShardedPipeline for it",
     ),
     ("tls-", "use spec.tls"),
 ];

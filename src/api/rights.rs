@@ -14,7 +14,10 @@ pub const DENIED: [(&str, &str); 15] = [
         "client|unpause",
         "resumes writes during a switchover or fencing",
     ),
-    ("cluster", "is only for Redis Cluster"),
+    (
+        "cluster",
+        "changes a cluster's topology; in a shard, every user may read that",
+    ),
     (
         "config",
         "changes the configuration and reveals the replication password",
@@ -32,6 +35,11 @@ pub const DENIED: [(&str, &str); 15] = [
 
 /// What a standby needs of its source: the stream, the topology, and the write fence.
 pub(crate) const REPLICATION: &str = "+psync +replconf +info +ping +role +config|get";
+
+/// What a cluster client needs in a shard. All of it only reads the topology or marks its own connection.
+pub(crate) const CLUSTER_CLIENT: &str = "+asking +readonly +readwrite +cluster|help +cluster|info \
+    +cluster|keyslot +cluster|myid +cluster|myshardid +cluster|nodes +cluster|replicas +cluster|shards \
+    +cluster|slaves +cluster|slots";
 
 /// Users that are the group's own, or that `spec.auth` itself speaks for.
 pub const RESERVED_USERS: [&str; 8] = [

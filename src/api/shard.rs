@@ -111,6 +111,14 @@ impl Deref for Shard {
 }
 
 impl ShardSpec {
+    /// The shard's slots and those of its open step.
+    pub(crate) fn possible_slots(&self) -> Slots {
+        match &self.step {
+            Some(step) => &self.slots | &step.slots,
+            None => self.slots.clone(),
+        }
+    }
+
     /// The labels of the shard's objects and pods.
     #[must_use]
     pub fn labels(&self) -> BTreeMap<String, String> {

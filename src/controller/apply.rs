@@ -36,6 +36,7 @@ use crate::{
     telemetry::traces::within,
 };
 
+mod cluster;
 mod error;
 mod outcome;
 mod write;
@@ -340,6 +341,11 @@ impl Executor<'_> {
             } => duke::tell_nodes(*duke, user, *version, nodes, limit).await,
             Action::TellPasswords { node, passwords } => {
                 let known = Identity::AT_SERVERS.map(|who| (who.key(), passwords.access(who)));
+                let of_shard = self.shard_user();
+                let of_shard = of_shard
+                    .as_deref()
+                    .map(|it| (it, passwords.access(Identity::Replica)));
+                let known: Vec<_> = of_shard.into_iter().chain(known).collect();
                 let shown = passwords.of(Identity::Replica);
                 node::set_own_users(*node, user, &known, shown, limit).await
             }

@@ -30,6 +30,7 @@ use crate::{
         label::{self, Component},
         names::Names,
         resolved::Resolved,
+        shard::Shard,
     },
     certificate::Authority,
     kubernetes::{
@@ -140,7 +141,7 @@ impl DesiredState {
                     wanted: Requirements {
                         encryption: encryption.wish,
                         passwords: status,
-                        ..without_spec(namespace, caches, names)
+                        ..without_spec(pipeline, caches, names)
                     },
                     credentials,
                     errors: error.to_string(),
@@ -274,7 +275,7 @@ fn wanted(
         let log = live.entry("appendonly".to_owned());
         log.or_insert_with(|| "no".to_owned());
     }
-    let mut text = server_config::text(&resolved.data);
+    let mut text = server_config::text_for(resolved);
     let speaking = encryption.as_ref().map(|wish| &wish.speaking);
     if speaking.is_some_and(|speaking| !speaking.is_empty()) {
         // A server may start again before its pod is replaced by one without a certificate.
@@ -308,6 +309,7 @@ fn wanted(
         history: PasswordHistory::default(),
         binding: resolved.binding,
         follow: resolved.follow.clone(),
+        shard: resolved.shard.clone(),
         activity: Activity::default(),
         external: external::wanted(resolved),
         encryption,
@@ -347,7 +349,8 @@ fn has_served(pipeline: &Pipeline, caches: &Caches, names: &Names) -> bool {
 }
 
 /// What is needed to go on serving a group whose spec went bad: as many pods as it was given last.
-fn without_spec(namespace: &str, caches: &Caches, names: Names) -> Requirements {
+fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requirements {
+    let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
     let stateful_set = caches.stateful_sets.get(namespace, &names.data());
     let data = stateful_set.and_then(|live| u16::try_from(live.spec.replicas?).ok());
     let deployment = caches.deployments.get(namespace, &names.duke());
@@ -372,6 +375,11 @@ fn without_spec(namespace: &str, caches: &Caches, names: Names) -> Requirements 
         history: PasswordHistory::default(),
         binding: true,
         follow: crate::api::follow::Request::default(),
+        shard: pipeline
+            .spec
+            .shard
+            .clone()
+            .map(|spec| Shard { spec: *spec }),
         activity: Activity::default(),
         external: Vec::new(),
         encryption: None,
@@ -396,5 +404,8 @@ fn plain(
     let bare = resolve(&plain, defaults);
     // Admission policies may require these labels, so keep them unless they are what is invalid.
     plain.spec.inherited_metadata = pipeline.spec.inherited_metadata.clone();
-    resolve(&plain, defaults).or(bare).ok()
+    let mut resolved = resolve(&plain, defaults).or(bare).ok()?;
+    let of_shard = pipeline.spec.shard.iter().flat_map(|it| it.labels());
+    resolved.inherited.labels.extend(of_shard);
+    Some(resolved)
 }

@@ -273,6 +273,10 @@ pub struct Memory {
     /// What was known of the kubelets of vanished data nodes when these were first missed, by the
     /// pod's uid: whatever is new was said after the pod was gone.
     pub missed: BTreeMap<String, Missed>,
+    /// The node IDs of a shard's servers that every other master was seen to know.
+    pub(crate) joined: BTreeSet<String>,
+    /// Whether a shard's promotion is due, which needs the views of all other servers.
+    pub(crate) awaits_survey: bool,
     /// What the agents reported last.
     pub(crate) incidents: Incidents,
     /// The master's write rate and failing full syncs.

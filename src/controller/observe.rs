@@ -51,6 +51,7 @@ pub(crate) mod gate;
 pub(crate) mod incident;
 pub(crate) mod job;
 pub(crate) mod mover;
+pub(crate) mod peer;
 pub mod warning;
 
 mod agent;
@@ -157,6 +158,8 @@ pub struct Observation {
     pub dukes: Vec<DukePod>,
     /// The mover pods, oldest first.
     pub(crate) movers: Vec<mover::MoverPod>,
+    /// The other shards of its cluster.
+    pub(crate) peers: peer::Peers,
     /// The backup Jobs, oldest first.
     pub(crate) jobs: Vec<job::BackupJob>,
     /// Like `warnings`, for mover pods and Jobs.
@@ -404,6 +407,7 @@ fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
         lost: objects(Ownership::Lost),
         warnings: Vec::new(),
         movers: mover::read(caches, &namespace, &names),
+        peers: peer::Peers::of(caches, pipeline),
         jobs: job::read(caches, &namespace, pipeline),
         mover_warnings: Vec::new(),
         data,

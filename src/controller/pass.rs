@@ -201,7 +201,7 @@ impl Pass<'_> {
         let seen = tokio::select! {
             biased;
             () = self.group.wake.notified() => return Ok(None),
-            seen = self.observe(&questions) => seen,
+            seen = self.observe(&desired.wanted, &questions) => seen,
         };
         let seen = self.collect_warnings(&desired.wanted, seen).await;
         let seen = self.ask_kubelets(&desired.wanted, seen).await;
@@ -242,7 +242,11 @@ impl Pass<'_> {
         Action::requeue(pacing::jittered(interval, rand::random()))
     }
 
-    async fn observe(&self, questions: &observe::Questions) -> observe::Observation {
+    async fn observe(
+        &self,
+        wanted: &plan::Requirements,
+        questions: &observe::Questions,
+    ) -> observe::Observation {
         let reticent = self.group.memory().reticent.clone();
         let (caches, pool) = (&self.context.caches, &self.group.connections);
         let mut seen = observe::observe(caches, self.pipeline, pool, questions, &reticent).await;
@@ -255,6 +259,10 @@ impl Pass<'_> {
         }
         if seen.anyone_answers() {
             KnownPasswords::have_worked(&mut self.group.passwords());
+        }
+        let survey = plan::shard::survey(wanted, &seen, &self.group.memory());
+        if let Some(survey) = survey {
+            Box::pin(seen.peers.ask(caches, &self.key.0, survey)).await;
         }
         seen
     }
@@ -332,7 +340,7 @@ impl Pass<'_> {
         questions: &observe::Questions,
         renderer: &impl plan::RenderSlices,
     ) -> Result<Action, Error> {
-        let seen = self.observe(questions).await;
+        let seen = self.observe(wanted, questions).await;
         self.listen(&seen, questions.credentials.as_ref());
         let plan = {
             let mut memory = self.group.memory();

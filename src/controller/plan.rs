@@ -47,6 +47,7 @@ pub mod objects;
 pub mod order;
 mod pods;
 mod selection;
+pub(crate) mod shard;
 pub mod situation;
 pub mod status;
 pub mod step;
@@ -108,6 +109,8 @@ pub struct Requirements {
     pub encryption: Option<Wish>,
     /// The restore, standby or write fence that the spec asks for.
     pub(crate) follow: crate::api::follow::Request,
+    /// Its place in a cluster, if it is a shard.
+    pub(crate) shard: Option<crate::api::shard::Shard>,
     /// What the group is doing. The first stage of a plan sets it.
     pub(crate) activity: mode::Activity,
 }
@@ -168,6 +171,8 @@ pub struct RenderInput {
     pub(crate) stops_data: bool,
     /// Whether the replicas Service selects the master.
     pub(crate) reads_from_master: bool,
+    /// The mover that a shard's servers replicate from.
+    pub(crate) placeholder: Option<std::net::SocketAddr>,
     /// What a standby's link has to know of the servers.
     pub(crate) link: crate::render::follow::LinkState,
 }
@@ -333,6 +338,7 @@ fn render_input(
         users: config.users.in_file.clone(),
         next_passwords: config.rotation.next(),
         link: master.follow.link(now),
+        placeholder: shard::placeholder(now),
     }
 }
 
@@ -355,7 +361,7 @@ fn requeue(
     if steps.is_empty() && is_at_rest {
         LATER
     } else {
-        SOON
+        shard::pause(steps, SOON)
     }
 }
 

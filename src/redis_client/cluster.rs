@@ -45,6 +45,11 @@ impl View {
         self.nodes.iter().find(|node| node.is_myself)
     }
 
+    /// Whether the server knows no master besides itself.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.nodes.iter().all(|it| it.is_myself || !it.is_master)
+    }
+
     pub(crate) fn get(&self, id: &str) -> Option<&ClusterNode> {
         self.nodes.iter().find(|node| node.id == id)
     }
@@ -54,7 +59,7 @@ impl ClusterNode {
     fn parse(line: &str) -> Option<Self> {
         let mut words = line.splitn(9, ' ');
         let (id, address, flags) = (words.next()?, words.next()?, words.next()?);
-        let (master, epoch, link) = (words.next()?, words.nth(2)?, words.next()?);
+        let (master, epoch, state) = (words.next()?, words.nth(2)?, words.next()?);
         // Open key-by-key migrations follow the slots, in brackets.
         let slots = words.next().and_then(|rest| rest.split('[').next());
         let has = |flag: &str| flags.split(',').any(|it| it == flag);
@@ -65,7 +70,7 @@ impl ClusterNode {
             is_myself: has("myself"),
             is_master: has("master"),
             is_failing: has("fail") || has("fail?") || has("noaddr"),
-            is_connected: link == "connected",
+            is_connected: state == "connected",
             master: (master != "-").then(|| master.to_owned()),
             epoch: epoch.parse().ok()?,
             slots: slots.unwrap_or_default().parse().ok()?,
@@ -80,4 +85,37 @@ pub(crate) async fn view(connection: &Connection) -> Result<View, Error> {
         address: connection.address(),
         message: "CLUSTER NODES has an unknown format".to_owned(),
     })
+}
+
+/// What a server in Cluster mode reports besides `INFO`.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct ClusterReport {
+    pub(crate) view: View,
+    /// A master's `cluster_state`.
+    pub(crate) state: Option<String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_view_has_roles_slots_and_failures() {
+        let view = View::parse(
+            "a fd00::1:6379@16379,,shard-id=x myself,master - 0 0 1798900000000 connected 0-9 12 [3->-b]\n\
+             b 10.0.0.2:6379@16379 slave,nofailover a 0 1 7 connected\n\
+             c :0@0 master,fail?,noaddr - 5 1 2 disconnected 20\n\
+             d 10.0.0.4:6379@16379 handshake - 0 0 0 disconnected\n",
+        )
+        .unwrap();
+        let [a, b, c] = view.nodes.as_slice() else {
+            panic!("{view:?}");
+        };
+        assert_eq!(view.myself(), Some(a));
+        assert_eq!(a.ip, "fd00::1".parse().ok());
+        assert_eq!(a.slots.to_string(), "0-9,12");
+        assert_eq!((b.is_master, b.master.as_deref()), (false, Some("a")));
+        assert_eq!((c.ip, c.is_failing, c.is_connected), (None, true, false));
+        assert_eq!(View::parse("b 10.0.0.2:6379@16379 slave"), None);
+    }
 }

@@ -21,6 +21,7 @@ use super::{Connection, Credentials, Error};
 
 mod known_node;
 mod legacy;
+pub(crate) mod slots;
 
 /// The name under which clients know the group's master.
 pub const MASTER_NAME: &str = "mymaster";
@@ -427,6 +428,11 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
         CLIENT_PORTS,
     ]
     .into_iter()
+    .chain(
+        slots::FIELDS
+            .into_iter()
+            .filter(|it| fields.contains_key(*it)),
+    )
     .map(|key| Ok((key.to_owned(), word(key)?)))
     .collect::<Result<_, String>>()?;
     let electors = fields.get("electors").copied();

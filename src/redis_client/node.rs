@@ -14,7 +14,7 @@ use pipeline_mover_api::RdbFormat;
 use redis::cmd;
 use sha2::{Digest as _, Sha256};
 
-use super::{Connection, Credentials, Error, history::History, info::Info};
+use super::{Connection, Credentials, Error, cluster::ClusterReport, history::History, info::Info};
 use crate::{api::access::Logins, render::hash};
 
 pub use client_access::{delete_user, set_client_access, set_own_users, set_user};
@@ -23,6 +23,7 @@ pub(crate) use usage::Usage;
 
 mod client_access;
 mod replicate;
+pub(crate) mod shard;
 mod usage;
 
 /// The directive with the password that a node shows to its master. Its value is told by its hash.
@@ -111,6 +112,8 @@ pub struct NodeReport {
     pub logins: Option<Logins>,
     /// Its use of memory and connections.
     pub(crate) usage: Usage,
+    /// Its view of the cluster, if it is in Cluster mode.
+    pub(crate) cluster: Option<ClusterReport>,
 }
 
 /// A server's log of every write (`appendonly`). When it is switched on, the server first writes down all that it has.
@@ -298,6 +301,7 @@ impl NodeReport {
             config,
             logins: None,
             usage: Usage::of(info),
+            cluster: None,
         }
     }
 }
@@ -464,7 +468,12 @@ pub async fn promote(
 
 async fn read_report(connection: &Connection) -> Result<NodeReport, Error> {
     let text: String = connection.ask(&cmd("INFO")).await?;
-    Ok(NodeReport::from_info(&Info::parse(&text), BTreeMap::new()))
+    let info = Info::parse(&text);
+    let mut report = NodeReport::from_info(&info, BTreeMap::new());
+    if info.flag("cluster_enabled") {
+        shard::complete(connection, &mut report).await?;
+    }
+    Ok(report)
 }
 
 /// Sets one configuration key on a living node. It may have no room for another connection than the one that is kept.

@@ -44,7 +44,11 @@ pub fn text(resolved: &Resolved, encryption: Option<Encryption>) -> String {
             tls::DUKE_FILE
         )
     });
-    let parts = std::iter::once(head).chain(settings);
+    let cluster = resolved
+        .shard
+        .iter()
+        .map(|_| "duke cluster yes\n".to_owned());
+    let parts = std::iter::once(head).chain(cluster).chain(settings);
     parts.chain(promises(resolved)).chain(tls).collect()
 }
 

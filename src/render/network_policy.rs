@@ -10,9 +10,10 @@ use k8s_openapi::{
     apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
 };
 
-use super::metadata;
+use super::{metadata, shard};
 use crate::api::{
-    AGENT_PORT, DUKE_METRICS_PORT, DUKE_PORT, Expose, METRICS_PORT, REDIS_PORT, REDIS_TLS_PORT,
+    AGENT_PORT, CLUSTER_BUS_PORT, DUKE_METRICS_PORT, DUKE_PORT, Expose, METRICS_PORT, REDIS_PORT,
+    REDIS_TLS_PORT,
     external::{DUKE_EXTERNAL_PORT, External},
     label::{self, Component},
     resolved::{NetworkAccess, Resolved},
@@ -43,6 +44,23 @@ pub fn data(resolved: &Resolved, access: &NetworkAccess) -> NetworkPolicy {
         rules.push(rule(&ports, source_ranges(external)));
     }
     policy(resolved, Component::Data, resolved.names.data(), rules)
+}
+
+/// The same if the data pods have one. A shard always does, because the cluster bus has no password.
+pub(super) fn of_data_pods(resolved: &Resolved) -> Option<NetworkPolicy> {
+    let asked = resolved.network.as_ref().map(|it| data(resolved, it));
+    let Some(spec) = &resolved.shard else {
+        return asked;
+    };
+    let mut whole = asked.unwrap_or_else(|| {
+        let open = shard::all_but_bus(&[REDIS_PORT, REDIS_TLS_PORT, AGENT_PORT, METRICS_PORT]);
+        policy(resolved, Component::Data, resolved.names.data(), vec![open])
+    });
+    // Slots migrate over the data ports.
+    let ports = [REDIS_PORT, REDIS_TLS_PORT, CLUSTER_BUS_PORT];
+    let rules = whole.spec.as_mut()?.ingress.get_or_insert_default();
+    rules.push(rule(&ports, vec![shard::data_pods(spec)]));
+    Some(whole)
 }
 
 /// The policy of the Dukes.

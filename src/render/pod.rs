@@ -29,7 +29,7 @@ pub(super) use template::{apply_overrides, template};
 pub const HTTPS: &str = "HTTPS";
 
 /// The label of a node that is its own.
-const HOST: &str = "kubernetes.io/hostname";
+pub(super) const HOST: &str = "kubernetes.io/hostname";
 /// Readable for the owner and the pod's group, writable for nobody.
 const SECRET_MODE: i32 = 0o440;
 

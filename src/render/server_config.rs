@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use duke_core::settings::Durability;
 use k8s_openapi::api::core::v1::{ConfigMap, VolumeMount};
 
-use super::{hash, metadata, pod, tls};
+use super::{hash, metadata, pod, shard, tls};
 use crate::api::{
     REDIS_PORT,
     directive::{self, value::OURS},
@@ -90,7 +90,7 @@ impl Files {
         let data = &resolved.data;
         let live: Vec<String> = data.live().into_keys().collect();
         Self {
-            proven: text(data),
+            proven: text_for(resolved),
             live: live.join(" "),
             pods: data.replicas,
             is_bounded: resolved.durability.when_cut_off() == Durability::Bounded,
@@ -224,8 +224,13 @@ pub fn name_of(text: &str) -> String {
 /// The name that a server tells, if it was started with a text that has one.
 #[must_use]
 pub fn told_name(config: &BTreeMap<String, String>) -> Option<&str> {
-    let name = config.get(NAME_DIRECTIVE)?;
+    let name = config.get(NAME_DIRECTIVE)?.rsplit('/').next()?;
     name.starts_with("start-").then_some(name)
+}
+
+/// The text of redis.conf, also for a shard.
+pub(crate) fn text_for(resolved: &Resolved) -> String {
+    shard::server_text(resolved, text(&resolved.data), NAME_DIRECTIVE)
 }
 
 /// The text of redis.conf.

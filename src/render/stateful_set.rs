@@ -20,7 +20,7 @@ use k8s_openapi::{
 use super::{
     agent, made_for, metadata,
     pod::{self, exporter, variable},
-    server_config, service, tls, user,
+    server_config, service, shard, tls, user,
 };
 use crate::api::{
     AGENT_PORT, DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT,
@@ -125,6 +125,7 @@ fn template(resolved: &Resolved) -> PodTemplateSpec {
     }
     spec.termination_grace_period_seconds = Some(data.grace_period);
     spec.volumes = Some(volumes(resolved));
+    shard::adapt_pod(resolved, &mut spec);
     pod::template(resolved, Component::Data, spec)
 }
 
@@ -172,6 +173,7 @@ fn server(resolved: &Resolved) -> Container {
     variables.extend(agent::variables(resolved));
     container.env = Some(variables);
     container.volume_mounts = Some(mounts);
+    shard::adapt_server(resolved, &mut container, server_config::CONFIG_FOLDER);
     container
 }
 

@@ -18,6 +18,7 @@ mod options;
 mod pod_state;
 mod pod_template;
 mod pods;
+mod shard;
 
 /// Every Pipeline in a file of `example/`, by the file's name.
 fn examples() -> Vec<(String, Pipeline, Value)> {

@@ -14,13 +14,14 @@ use self::{
     password::{IN_FORCE_JSON, Passwords},
     rotation::ROTATION_JSON,
 };
-use super::metadata;
+use super::{metadata, shard};
 use crate::api::{
     REDIS_PORT, REDIS_TLS_PORT,
     access::{CLIENT_USER, ClientAccess, Logins},
     label::Component,
     resolved::Resolved,
     rights,
+    shard::replication_user,
 };
 
 pub mod application;
@@ -164,15 +165,16 @@ pub fn secret(
     let all = client_rights(clients);
     let narrowed = rights::without_backup(&all, &resolved.data.container.image);
     let acl = users_acl(passwords, clients, users).replacen(&all, &narrowed, 1);
-    data.insert(USERS_ACL.to_owned(), acl);
+    data.insert(USERS_ACL.to_owned(), shard::users_acl(resolved, acl));
     // Also where Dukes ask nobody: those that did until now have it mounted.
     data.insert(CLIENTS.to_owned(), client_list(clients));
     let replica = Identity::Replica;
+    let of_shard = resolved.shard.as_ref().map(|it| replication_user(it.index));
     data.insert(
         REPLICATION_CONF.to_owned(),
         format!(
             "masteruser {}\nmasterauth {}\n",
-            replica.key(),
+            of_shard.unwrap_or_else(|| replica.key().to_owned()),
             passwords.of(replica)
         ),
     );

@@ -35,7 +35,10 @@ pub fn of_template(path: &str) -> Vec<Rule> {
         ),
         (
             "pipeline.image",
-            format!("!{path}.?pipeline.?image.orValue('').matches(r'{OLD_IMAGE}')"),
+            // The API server cannot bound the length of an `orValue`, and would refuse the rule's cost.
+            format!(
+                "!{path}.?pipeline.?image.hasValue() || !{path}.pipeline.image.matches(r'{OLD_IMAGE}')"
+            ),
             OLD_SERVER,
         ),
         (

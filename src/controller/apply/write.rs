@@ -114,6 +114,7 @@ impl Executor<'_> {
             Task::ExpandClaim(size) => writer.expand_claim(name, uid, size).await,
             Task::DeleteClaim(version) => writer.delete_claim(name, uid, version).await,
             Task::Orphan(successor) => writer.orphan(uid, successor).await,
+            Task::Cluster(command) => return self.command_cluster(command).await,
         };
         done.map_err(|source| refused(task.name(), name, source))
     }

@@ -68,6 +68,7 @@ impl Render for DesiredState {
             password_history: history.as_deref().map(|json| (HISTORY_JSON, json)),
             binding: self.binding(tls),
             files: &input.files,
+            placeholder: input.placeholder,
             data_replicas: input.data,
             stops_data: input.stops_data,
             reads_from_master: input.reads_from_master,

@@ -8,7 +8,7 @@ use super::{
     objects::{self, external},
     order,
     pods::disruption,
-    selection,
+    selection, shard,
     situation::Situation,
     status::{self, figures::Figures},
 };
@@ -30,6 +30,7 @@ pub fn halt(
 ) -> Plan {
     let wanted = selection::halted(wanted, seen);
     let now = Situation::of(&wanted, seen);
+    shard::remember(&now, memory);
     let status = status::halted(&now, why, memory);
     let kept = renderer.render_kept(&Kept {
         // What the only pod of a group keeps is in its spec.

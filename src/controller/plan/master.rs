@@ -4,7 +4,7 @@ use self::{
     data_loss::Order, follow::Follow, membership::Membership, seeding::Seeding,
     switchover::Switchover,
 };
-use super::{mode::Change, situation::Situation, step::Step};
+use super::{mode::Change, shard, situation::Situation, step::Step};
 use crate::controller::memory::Memory;
 
 pub mod data_loss;
@@ -28,13 +28,16 @@ pub(super) struct Master<'a> {
 impl<'a> Master<'a> {
     pub(super) fn plan(now: &Situation<'a>, memory: &mut Memory) -> Self {
         let mut follow = Follow::of(now);
+        shard::remember(now, memory);
         if !now.may(Change::Master) {
             return Self::hibernating(now, follow, memory);
         }
         let order = follow.order(now);
+        let switchover = switchover::read(now, memory);
+        let seeding = follow.intercept(now, manual_failover::seed(now, memory, &order));
         Self {
-            switchover: switchover::read(now, memory),
-            seeding: follow.intercept(now, manual_failover::seed(now, memory, &order)),
+            switchover,
+            seeding: shard::adapt(now, memory, seeding),
             follow,
             order,
         }
@@ -59,7 +62,7 @@ impl<'a> Master<'a> {
     /// A bootstrap, or else the membership lists, which Dukes also need to recover their state from each other.
     pub(super) fn duke_steps(&self, now: &Situation<'_>) -> Vec<Step> {
         match &self.seeding {
-            Seeding::Steps(steps) => steps.clone(),
+            Seeding::Steps(steps) => [shard::slot_steps(now), steps.clone()].concat(),
             Seeding::NotNeeded | Seeding::Waiting(_) | Seeding::Undecided(_) => lists(now),
         }
     }
@@ -78,5 +81,6 @@ impl<'a> Master<'a> {
 /// The steps that bring the Dukes' membership lists up to date.
 pub(super) fn lists(now: &Situation<'_>) -> Vec<Step> {
     let membership = Membership::of(now).filter(|_| now.may(Change::Membership));
-    membership.map(|it| it.steps(now)).unwrap_or_default()
+    let lists = membership.map(|it| it.steps(now)).unwrap_or_default();
+    [shard::slot_steps(now), lists, shard::steps(now)].concat()
 }

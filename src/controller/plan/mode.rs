@@ -2,7 +2,7 @@
 //!
 //! [`super::selection`] decides the mode before anything is planned. Each concern then asks [`Mode::allows`].
 
-use super::step::{Action, maintenance::Task};
+use super::step::{Action, cluster::Verb, maintenance::Task};
 use crate::{
     api::names::Names,
     kubernetes::kind::{Kind, ObjectId},
@@ -115,6 +115,8 @@ impl Change {
             Action::DeletePod { .. } => Self::PodRemoval,
             Action::Maintain(maintenance) => match maintenance.task {
                 Task::ExpandClaim(_) => Self::Volumes,
+                Task::Cluster(ref it) if matches!(it.verb, Verb::TakeOver { .. }) => Self::Master,
+                Task::Cluster(_) => Self::Membership,
                 Task::MarkPod(_)
                 | Task::ResizePod(_)
                 | Task::FinishResize(_)

@@ -31,6 +31,7 @@ use super::{
         roll::{self, Roll},
         storage,
     },
+    shard,
     situation::Situation,
 };
 use crate::{
@@ -108,7 +109,9 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     nodes::count(&mut status, now);
     show_decisions(&mut status, now, decisions);
     let mut verdicts = verdicts(now, decisions, memory);
+    shard::show(&mut status, now);
     let mut findings = resources::added(now, decisions.sizing, memory);
+    findings.extend(shard::findings(now));
     let promise = synchronous::Finding::of(now, decisions.synchronous);
     findings.extend(promise.report(&mut verdicts));
     promise.write(&mut status, now);
@@ -292,6 +295,7 @@ pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
 #[must_use]
 pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineStatus {
     let mut status = observed(now, memory);
+    shard::show(&mut status, now);
     status.target_master = None;
     synchronous::expire(&mut status, now);
     status.waiting_for = vec![why.message().to_owned()];

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, net::SocketAddr};
 use duke_core::ExternalAddress;
 use jiff::Timestamp;
 
+use self::cluster::ClusterCommand;
 use crate::{
     api::{PipelineStatus, access::ClientAccess},
     controller::observe::PodFacts,
@@ -16,6 +17,7 @@ use crate::{
     render::{ApplicationUser, Passwords},
 };
 
+pub(crate) mod cluster;
 pub mod maintenance;
 
 /// One request.
@@ -260,6 +262,7 @@ impl Action {
             | Self::SetTls { node, .. }
             | Self::SetUser { node, .. }
             | Self::TellPasswords { node, .. } => Some(*node),
+            Self::Maintain(_) => self.cluster_command().map(|it| it.address),
             Self::Adopt { .. }
             | Self::Apply(_)
             | Self::Create(_)
@@ -267,7 +270,6 @@ impl Action {
             | Self::DeletePod { .. }
             | Self::LabelPod { .. }
             | Self::RecordSeed { .. }
-            | Self::Maintain(_)
             | Self::RefreshSlice { .. }
             | Self::RenewFiles { .. } => None,
         }
@@ -336,7 +338,7 @@ impl Action {
             Self::LabelPod {
                 name, uid, role, ..
             } => Some((format!("label Pod/{name}"), format!("{role:?} {uid}"))),
-            Self::Maintain(maintenance) => Some(maintenance.request()),
+            Self::Maintain(maintenance) => maintenance.request(),
             Self::RefreshSlice { name, .. } => {
                 Some((format!("refresh EndpointSlice/{name}"), String::new()))
             }
@@ -378,6 +380,9 @@ impl Action {
         match self {
             Self::Promote { .. } | Self::RecordSeed { .. } => true,
             Self::LabelPod { deposes, .. } => *deposes,
+            Self::Maintain(_) => self
+                .cluster_command()
+                .is_some_and(ClusterCommand::is_foundation),
             Self::Adopt { .. }
             | Self::Apply(_)
             | Self::Create(_)
@@ -385,7 +390,6 @@ impl Action {
             | Self::DeletePod { .. }
             | Self::DeleteUser { .. }
             | Self::FailOver { .. }
-            | Self::Maintain(_)
             | Self::RefreshSlice { .. }
             | Self::RenewFiles { .. }
             | Self::Replicate { .. }

@@ -19,6 +19,7 @@ mod refusal;
 mod scale;
 mod scene;
 mod seeding;
+mod shard;
 mod spread;
 mod status;
 mod switchover;

@@ -151,3 +151,6 @@ standby.source.replicaAddress: *address
 standby.source.sentinel:
   with: { standby: { source: { address: null, sentinel: { addresses: ["old:26379"], secretName: one } } } }
 standby.source.sentinel.addresses: { values: [["one:26379"], ["two:26379"]] }
+
+# A shard needs the name `<parent>-s<index>`, which this Pipeline lacks. The render and plan tests of shards cover the field.
+shard: { values: [null], isInvisible: true }

@@ -36,6 +36,7 @@ use crate::{
             LATER, SOON,
             answer::OrderAnswer,
             mode::Change,
+            shard,
             situation::{Situation, majority},
             step::{Action, Step},
         },
@@ -267,6 +268,7 @@ impl Follow {
             .servers()
             .filter(|(_, it)| it.role != Role::Master && (is_unmanaged || follows_mover(it)));
         self.steps = attached
+            .filter(|_| now.wanted.shard.is_none())
             .filter_map(|(pod, it)| point(pod, it, nowhere))
             .collect();
         promoting()
@@ -385,6 +387,9 @@ fn promoting() -> Finding {
 
 /// Points every server at the mover's Service, whose address outlasts the mover's pods.
 fn attach(now: &Situation<'_>) -> Vec<Step> {
+    if now.wanted.shard.is_some() {
+        return shard::restarts(now);
+    }
     let step = |(pod, report): (&DataPod, &NodeReport)| {
         let uses_tls = report
             .config

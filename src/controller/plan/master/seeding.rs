@@ -160,7 +160,9 @@ pub fn nodes_to_ask(
 #[must_use]
 pub fn is_needed(now: &Situation<'_>) -> bool {
     if now.has_majority() {
-        return is_orphaned(now) || is_half_seeded(now);
+        // The Dukes of a shard promote only cluster members.
+        let asking = now.remembering().filter(|(_, it)| it.awaits_bootstrap());
+        return is_orphaned(now) || is_half_seeded(now) || asking.count() >= now.majority();
     }
     !now.is_following() && !now.may_have_majority()
 }

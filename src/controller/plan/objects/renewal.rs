@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 
 use super::{Changes, mounts};
 use crate::{
@@ -26,6 +26,7 @@ use crate::{
     },
     kubernetes::kind::{Kind, Object},
     render,
+    render::shard::PLACEHOLDER,
 };
 
 /// How long kubelets are given to hear of a Secret. One that is asked before that writes the old files again.
@@ -47,6 +48,7 @@ pub fn steps(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Vec
     memory.stale_files_since = if rewrites_a_mounted_secret(now, changes)
         || rewrites_link_config(now, changes)
         || changes_gate_mode(now, changes)
+        || moves_placeholder(now, changes)
     {
         Some(time)
     } else if behind.is_empty() {
@@ -117,6 +119,19 @@ fn with_former_gate<'a>(now: &Situation<'a>) -> Vec<&'a str> {
     };
     let behind = now.seen.data.iter().filter(is_behind);
     behind.map(|pod| pod.facts.name.as_str()).collect()
+}
+
+/// The agents of a shard watch the address of their placeholder.
+fn moves_placeholder(now: &Situation<'_>, changes: &Changes) -> bool {
+    let address = |it: &Object| {
+        it.downcast::<ConfigMap>()?
+            .data
+            .as_ref()?
+            .get(PLACEHOLDER)
+            .cloned()
+    };
+    let mut written = changes.others.iter().filter_map(|it| it.action.object());
+    written.any(|it| address(it) != now.seen.live.get(&it.id()).and_then(address))
 }
 
 fn request(pod: &PodFacts, at: Timestamp) -> Step {

@@ -17,6 +17,7 @@ use crate::{
         observe::{DataPod, Hindrance, MainContainer},
         plan::{
             config::config_file,
+            shard,
             situation::{Situation, current_revision},
             step::Removal,
         },
@@ -120,6 +121,7 @@ pub fn may_hand_over(now: &Situation<'_>, master: &DataPod) -> Result<(), String
 /// Why not, as a sentence for people.
 pub fn may_take_over(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     the_dukes_hold(now)?;
+    shard::may_disrupt(now, now.master)?;
     holds(now, pod)
 }
 
@@ -148,6 +150,7 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
     // The roll counts on its server while it takes other pods.
     let is_relied_on = |pod: &DataPod| waits_for_its_sidecar(now, pod);
     if the_dukes_hold(now).is_err()
+        || shard::may_disrupt(now, None).is_err()
         || now.seen.data.iter().any(is_unsynced)
         || now.seen.data.iter().any(is_relied_on)
         || (is_only_one && now.seen.data.iter().any(is_unprepared))
@@ -381,7 +384,7 @@ fn each_who_stays(
         };
         check(now, pod)?;
     }
-    Ok(())
+    shard::may_disrupt(now, pod)
 }
 
 /// Whether one pod has all the data, and is ready unless the roll is yet to mend its sidecar.

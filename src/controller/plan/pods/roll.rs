@@ -21,6 +21,7 @@ use crate::{
         observe::{DataPod, MainContainer},
         plan::{
             mode::Change,
+            shard,
             situation::{Situation, current_revision},
             step::{Action, Step, maintenance::Task},
         },
@@ -117,6 +118,9 @@ pub(crate) fn select(
         .collect();
     if !now.may(Change::RollingUpdate) && !stale.is_empty() {
         return Ok(Roll::Waiting(PAUSED.to_owned()));
+    }
+    if let Some(why) = shard::hold_updates(now, &mut stale) {
+        return Ok(Roll::Waiting(why));
     }
     let master = now.master.map(|master| master.facts.uid.as_str());
     let is_master = |pod: &DataPod| Some(pod.facts.uid.as_str()) == master;

@@ -1,4 +1,4 @@
-//! The requests that resize pods and change volumes. Pure data.
+//! The requests that resize pods, change volumes and manage a shard. Pure data.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 
@@ -28,6 +28,8 @@ pub(crate) enum Task {
     DeleteClaim(String),
     /// Delete the StatefulSet but not its pods, to make room for this one.
     Orphan(Box<StatefulSet>),
+    /// Send a command to a server or Duke of a cluster.
+    Cluster(Box<super::ClusterCommand>),
 }
 
 /// The name of [`Task::ResizePod`].
@@ -52,13 +54,14 @@ impl Task {
             Self::ExpandClaim(_) => "ExpandClaim",
             Self::DeleteClaim(_) => "DeleteClaim",
             Self::Orphan(_) => "OrphanStatefulSet",
+            Self::Cluster(command) => command.verb.name(),
         }
     }
 
     /// The reason of the event that reports it, if any.
     pub(crate) fn event(&self) -> Option<&'static str> {
         match self {
-            Self::MarkPod(_) | Self::ResizePod(_) => None,
+            Self::MarkPod(_) | Self::ResizePod(_) | Self::Cluster(_) => None,
             Self::FinishResize(_) => Some("ResizedPod"),
             Self::ExpandClaim(_) => Some("ExpandingVolume"),
             Self::DeleteClaim(_) | Self::Orphan(_) => Some("DeletedObject"),
@@ -68,8 +71,11 @@ impl Task {
 
 impl Maintenance {
     /// See [`Action::request`].
-    pub(super) fn request(&self) -> (String, String) {
+    pub(super) fn request(&self) -> Option<(String, String)> {
+        if matches!(self.task, Task::Cluster(_)) {
+            return None;
+        }
         let target = format!("{} {}", self.task.name(), self.name);
-        (target, format!("{} {:?}", self.uid, self.task))
+        Some((target, format!("{} {:?}", self.uid, self.task)))
     }
 }

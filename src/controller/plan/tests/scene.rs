@@ -19,7 +19,7 @@ use crate::{
     controller::{
         client_access::overwritten::PasswordHistory,
         memory::Memory,
-        observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase},
+        observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase, peer::Peers},
         plan::{
             Halt, Kept, Plan, Render, RenderInput, RenderSlices, Requirements,
             config_file::ConfigFile, credentials::PasswordStatus, halt, mode::Activity, plan,
@@ -168,6 +168,7 @@ impl Scene {
             history: PasswordHistory::default(),
             binding: true,
             follow: api::follow::Request::default(),
+            shard: None,
             activity: Activity::default(),
             external: Vec::new(),
             encryption: None,
@@ -183,6 +184,7 @@ impl Scene {
             warnings: Vec::new(),
             movers: Vec::new(),
             jobs: Vec::new(),
+            peers: Peers::default(),
             mover_warnings: Vec::new(),
             data: (0..data).map(data_pod).collect(),
             gates: BTreeMap::new(),

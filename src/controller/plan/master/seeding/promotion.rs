@@ -48,7 +48,9 @@ pub(super) fn choose<'a>(now: &Situation<'a>) -> Option<Choice<'a>> {
         return None;
     }
     // Offsets can be compared only after they have stopped moving.
-    if let Some((pod, _)) = eligible.iter().find(|(_, it)| !it.is_blank() || it.loading) {
+    // A shard's servers cannot be detached, but the stream of its restore has ended.
+    let may_move = |it: &NodeReport| !it.is_blank() && now.wanted.shard.is_none();
+    if let Some((pod, _)) = eligible.iter().find(|(_, it)| may_move(it) || it.loading) {
         let why = format!("{} is still replicating or loading", pod.facts.name);
         return Some(Choice::Wait(why));
     }

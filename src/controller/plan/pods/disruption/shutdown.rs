@@ -4,7 +4,7 @@ use super::{TIME_TO_SAVE, is_volume_leaving, saves};
 use crate::{
     controller::{
         observe::{DataPod, MainContainer},
-        plan::{config::config_file, situation::Situation, step::Removal},
+        plan::{config::config_file, shard, situation::Situation, step::Removal},
     },
     redis_client::node::LastSave,
 };
@@ -20,6 +20,7 @@ pub(in crate::controller::plan) fn has_to_save(pod: &DataPod) -> bool {
 /// # Errors
 /// Why not, with the remedy.
 pub(in crate::controller::plan) fn may_lose_all(now: &Situation<'_>) -> Result<(), String> {
+    shard::no_open_step(now)?;
     for pod in &now.seen.data {
         if pod.facts.claim.is_none() || is_volume_leaving(now, pod) {
             return Err(format!("{} has yet to move to a new PVC", pod.facts.name));

@@ -271,6 +271,7 @@ impl Model {
                 assert_ne!(ordinal(), self.master, "the master's volume was deleted");
                 self.scene.seen.claims.get_mut(&ordinal()).unwrap().leaving = true;
             }
+            Task::Cluster(_) => unreachable!("the model is no shard"),
             Task::Orphan(_) => {
                 let policy = &self
                     .set()

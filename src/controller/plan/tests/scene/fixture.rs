@@ -239,6 +239,7 @@ fn replica(host: &str, port: u16, link_up: bool, offset: u64, keys: u64) -> Node
         config: BTreeMap::new(),
         logins: None,
         usage: Usage::default(),
+        cluster: None,
     }
 }
 

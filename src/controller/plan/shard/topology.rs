@@ -1,0 +1,136 @@
+//! What the servers' views say about a shard's place in its cluster. Pure.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    api::{ShardIdentity, Slots},
+    controller::{
+        observe::{
+            DataPod, MainContainer,
+            peer::{Peer, PeerServer},
+        },
+        plan::situation::Situation,
+    },
+    redis_client::cluster::{ClusterNode, View},
+};
+
+/// A server of this shard that reported its view.
+#[derive(Clone, Copy)]
+pub(super) struct Server<'a> {
+    pub(super) pod: &'a DataPod,
+    pub(super) view: &'a View,
+    pub(super) node: &'a ClusterNode,
+}
+
+impl<'a> Server<'a> {
+    pub(super) fn of(pod: &'a DataPod) -> Option<Self> {
+        let view = &pod.answer.given()?.cluster.as_ref()?.view;
+        let node = view.myself()?;
+        Some(Self { pod, view, node })
+    }
+}
+
+/// The Dukes' master, if it answers as one.
+pub(super) fn master<'a>(now: &Situation<'a>) -> Option<Server<'a>> {
+    Server::of(now.master.filter(|_| now.master_answers())?)
+}
+
+/// The master, and those of its replicas that it knows. A forgotten server must not be introduced again.
+pub(super) fn members<'a>(now: &Situation<'a>) -> Vec<Server<'a>> {
+    let Some(master) = master(now) else {
+        return Vec::new();
+    };
+    let follows = |it: &Server<'_>| {
+        it.node.master.as_ref() == Some(&master.node.id) && master.view.get(&it.node.id).is_some()
+    };
+    let replicas = now.others().filter_map(Server::of).filter(follows);
+    std::iter::once(master).chain(replicas).collect()
+}
+
+/// The identities of this shard's servers. One that does not answer keeps its identity while its container runs.
+pub(super) fn identities(now: &Situation<'_>) -> Vec<ShardIdentity> {
+    let identity = |pod: &DataPod| {
+        let (name, address) = (&pod.facts.name, pod.address()?.to_string());
+        let id = if let Some(server) = Server::of(pod) {
+            &server.node.id
+        } else {
+            let runs = pod.facts.main == MainContainer::Running && !pod.facts.is_over();
+            let mut known = recorded(now).iter();
+            &known
+                .find(|it| runs && it.pod == *name && it.address == address)?
+                .id
+        };
+        Some(ShardIdentity {
+            pod: name.clone(),
+            id: id.clone(),
+            address,
+        })
+    };
+    now.seen.data.iter().filter_map(identity).collect()
+}
+
+/// The identities in the stored status.
+pub(super) fn recorded<'a>(now: &Situation<'a>) -> &'a [ShardIdentity] {
+    let status = now.seen.status.shard.as_ref();
+    status.map_or(&[], |it| &it.identities)
+}
+
+/// The node IDs of the other shards' servers.
+pub(super) fn foreign_ids<'a>(now: &Situation<'a>) -> BTreeSet<&'a str> {
+    let peers = now.seen.peers.shards.iter();
+    let published = peers.flat_map(|peer| &peer.identities);
+    let surveyed = peer_views(now).filter_map(|(_, _, view)| view.myself());
+    let published = published.map(|it| it.id.as_str());
+    published.chain(surveyed.map(|it| it.id.as_str())).collect()
+}
+
+/// The servers of other shards that answered.
+pub(super) fn peer_views<'a>(
+    now: &Situation<'a>,
+) -> impl Iterator<Item = (&'a Peer, &'a PeerServer, &'a View)> + use<'a> {
+    now.seen.peers.shards.iter().flat_map(|peer| {
+        let servers = peer.servers.iter();
+        servers.filter_map(move |server| Some((peer, server, server.view.as_ref()?)))
+    })
+}
+
+/// A member of this shard and another shard's master, of which at least one does not know the other.
+pub(super) struct Gap<'a> {
+    pub(super) own: Server<'a>,
+    pub(super) peer: &'a Peer,
+    pub(super) server: &'a PeerServer,
+    pub(super) node: &'a ClusterNode,
+}
+
+/// All gaps to the masters that answered, the master's first.
+pub(super) fn gaps<'a>(now: &Situation<'a>) -> Vec<Gap<'a>> {
+    let mut gaps = Vec::new();
+    for own in members(now) {
+        gaps.extend(now.seen.peers.shards.iter().filter_map(|peer| {
+            let (server, view) = peer.answering_master()?;
+            let node = view.myself()?;
+            let are_acquainted =
+                view.get(&own.node.id).is_some() && own.view.get(&node.id).is_some();
+            (!are_acquainted).then_some(Gap {
+                own,
+                peer,
+                server,
+                node,
+            })
+        }));
+    }
+    gaps
+}
+
+/// Whether a node holds any of these slots.
+pub(super) fn claims(node: &ClusterNode, slots: &Slots) -> bool {
+    !(&node.slots & slots).is_empty()
+}
+
+/// The IDs of the matching nodes that a server can forget: all but itself and its master.
+pub(super) fn forgettable(view: &View, matches: impl Fn(&ClusterNode) -> bool) -> Vec<String> {
+    let master = view.myself().and_then(|it| it.master.as_ref());
+    let nodes = view.nodes.iter();
+    let found = nodes.filter(|it| !it.is_myself && Some(&it.id) != master && matches(it));
+    found.map(|it| it.id.clone()).collect()
+}
