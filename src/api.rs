@@ -25,6 +25,12 @@ pub mod rights;
 pub mod rule;
 pub mod shard;
 pub mod shard_backup;
+#[expect(
+    unreachable_pub,
+    reason = "the derive of KubeSchema repeats the type inside a function"
+)]
+#[expect(clippy::duplicated_attributes, reason = "printer columns share types")]
+pub mod sharded;
 pub mod slots;
 #[expect(
     unreachable_pub,

@@ -24,7 +24,7 @@ pub struct Arguments {
 /// What to do.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Subcommand)]
 pub enum Command {
-    /// Print the Pipeline CRD as YAML.
+    /// Print the CRDs as YAML.
     Crd,
     /// Run the operator (default).
     #[default]

@@ -13,8 +13,8 @@ fn main() -> anyhow::Result<()> {
     let arguments = cli::Arguments::parse();
     match arguments.command.unwrap_or_default() {
         cli::Command::Crd => std::io::stdout()
-            .write_all(api::crd_yaml().as_bytes())
-            .context("writing the CRD"),
+            .write_all(api::crd::crds_yaml().as_bytes())
+            .context("writing the CRDs"),
         cli::Command::Run => {
             let (log, run) = (arguments.log, arguments.run);
             let runtime = tokio::runtime::Builder::new_multi_thread()

@@ -5,7 +5,10 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 };
 use kube::CustomResourceExt;
 
-use super::Pipeline;
+use super::{
+    Pipeline,
+    sharded::{self, ShardedPipeline},
+};
 
 /// Fields whose types are Kubernetes' own.
 ///
@@ -29,7 +32,24 @@ const FOREIGN: &[&str] = &[
 /// The custom resource definition of a Pipeline.
 #[must_use]
 pub fn definition() -> CustomResourceDefinition {
-    let mut definition = Pipeline::crd();
+    completed(Pipeline::crd())
+}
+
+/// The custom resource definition of a `ShardedPipeline`.
+#[must_use]
+pub fn sharded_definition() -> CustomResourceDefinition {
+    let mut definition = completed(ShardedPipeline::crd());
+    let rules = serde_json::from_value(serde_json::json!(sharded::rule::all()));
+    let versions = definition.spec.versions.iter_mut();
+    let mut schemas = versions.filter_map(|it| it.schema.as_mut()?.open_api_v3_schema.as_mut());
+    if let Some(schema) = schemas.next() {
+        schema.x_kubernetes_validations = rules.ok();
+    }
+    definition
+}
+
+/// Adds what the derive cannot express.
+fn completed(mut definition: CustomResourceDefinition) -> CustomResourceDefinition {
     // Tells implementations of the Service Binding specification that `status.binding` names a Secret.
     let provisioned = "servicebinding.io/provisioned-service".to_owned();
     definition.metadata.labels = Some([(provisioned, "true".to_owned())].into());
@@ -83,13 +103,29 @@ fn declare_name(schema: &mut JSONSchemaProps) {
     properties.insert("metadata".to_owned(), metadata);
 }
 
-/// The CRD as YAML, the output of `pipeline-operator crd`.
+/// The CRD of a Pipeline as YAML.
 ///
 /// # Panics
 /// Never in practice: the definition is made of types known at compile time.
 #[must_use]
 pub fn crd_yaml() -> String {
-    match serde_saphyr::to_string(&definition()) {
+    yaml(&definition())
+}
+
+/// The CRD of a `ShardedPipeline` as YAML.
+#[must_use]
+pub fn sharded_crd_yaml() -> String {
+    yaml(&sharded_definition())
+}
+
+/// Both CRDs as YAML, the output of `pipeline-operator crd`.
+#[must_use]
+pub fn crds_yaml() -> String {
+    format!("{}---\n{}", crd_yaml(), sharded_crd_yaml())
+}
+
+fn yaml(definition: &CustomResourceDefinition) -> String {
+    match serde_saphyr::to_string(definition) {
         Ok(text) => text,
         Err(error) => unreachable!("the definition is plain data: {error}"),
     }
@@ -133,9 +169,27 @@ mod tests {
 
     #[test]
     fn the_definition_fits_into_kubectls_annotation() {
-        let size = serde_json::to_vec(&definition()).unwrap().len();
-        // Annotations may total 256 KiB.
-        assert!(size < 180_000, "{size} bytes");
+        for definition in [definition(), sharded_definition()] {
+            let size = serde_json::to_vec(&definition).unwrap().len();
+            // Annotations may total 256 KiB.
+            assert!(size < 180_000, "{size} bytes");
+        }
+    }
+
+    #[test]
+    fn the_rules_of_a_sharded_pipeline_refer_to_its_template() {
+        let definition = sharded_definition();
+        let schema = definition.spec.versions[0].schema.as_ref().unwrap();
+        let schema = schema.open_api_v3_schema.as_ref().unwrap();
+        let rules = schema.x_kubernetes_validations.as_ref().unwrap();
+        assert_eq!(rules.len(), sharded::rule::all().len());
+        for rule in rules {
+            let outside = rule.rule.replace("elf.spec.template", "");
+            assert!(!outside.contains("elf.spec"), "{}", rule.rule);
+            let mut path = rule.field_path.as_deref().unwrap().split('.').skip(1);
+            let field = path.try_fold(schema, |at, name| at.properties.as_ref()?.get(name));
+            assert!(field.is_some(), "{:?}", rule.field_path);
+        }
     }
 
     #[test]

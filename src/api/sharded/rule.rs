@@ -1,0 +1,68 @@
+//! The CEL rules at the root of a `ShardedPipeline`. Rules on single fields come with the template's schema.
+
+use kube::core::{Message, Rule};
+
+use super::NAME_MAX;
+use crate::api::rule;
+
+const TEMPLATE: &str = "self.spec.template";
+
+/// All rules.
+pub(in crate::api) fn all() -> Vec<Rule> {
+    let name_length = Rule::new(format!("self.metadata.name.size() <= {NAME_MAX}"))
+        .field_path(".metadata.name")
+        .message(Message::Message(format!(
+            "metadata.name: must be at most {NAME_MAX} characters, because the names of the \
+             shards include it"
+        )));
+    let own = [
+        name_length,
+        rule::name_shape(),
+        rule::name_ending(),
+        rule::shard::tls_is_fixed("spec.template"),
+        Rule::new(format!("!has({TEMPLATE}.shard)"))
+            .field_path(".spec.template.shard")
+            .message("is set by the operator; remove it"),
+        Rule::new(format!(
+            "!has({TEMPLATE}.bootstrap) || has(oldSelf.spec.template.bootstrap)"
+        ))
+        .field_path(".spec.template.bootstrap")
+        .message("can only be set at creation; restore into a new ShardedPipeline"),
+        restore_stays(),
+    ];
+    let inherited = [
+        rule::storage::volumes_do_not_shrink(),
+        rule::storage::hibernation(),
+    ];
+    own.into_iter()
+        .chain(inherited.map(for_template))
+        .chain(rule::shard::of_template(TEMPLATE))
+        .collect()
+}
+
+/// Without the source of a restore, the shards that have not begun would start empty.
+fn restore_stays() -> Rule {
+    Rule::new(format!(
+        "!has(oldSelf.status) || !has(oldSelf.status.restore) || \
+         oldSelf.status.restore.stage in ['Surveying', 'Done'] || has({TEMPLATE}.bootstrap) || \
+         (!has(oldSelf.spec.template.bootstrap) && \
+         {TEMPLATE}.?backup.?restoreWhenEmpty.orValue(false))"
+    ))
+    .field_path(".spec.template")
+    .message(
+        "the source of a restore cannot be removed while the shards hold a part of it; correct it, \
+         or delete the ShardedPipeline and its PVCs",
+    )
+}
+
+/// Points a rule about a Pipeline's `spec` at `spec.template`.
+fn for_template(mut rule: Rule) -> Rule {
+    for root in ["self", "oldSelf"] {
+        let (from, to) = (format!("{root}.spec."), format!("{root}.spec.template."));
+        rule.rule = rule.rule.replace(&from, &to);
+    }
+    rule.field_path = rule
+        .field_path
+        .map(|path| path.replacen(".spec.", ".spec.template.", 1));
+    rule
+}
