@@ -9,10 +9,14 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use self::pipeline::Pipelines;
-use crate::{api::PipelineStatus, controller::plan::status::figures::Figures};
+use self::{pipeline::Pipelines, sharded::Clusters};
+use crate::{
+    api::{PipelineStatus, sharded::ShardedPipelineStatus},
+    controller::plan::status::figures::Figures,
+};
 
 mod pipeline;
+mod sharded;
 
 /// How something ended.
 #[derive(Clone, Copy, Debug, EncodeLabelValue, Eq, Hash, PartialEq)]
@@ -60,6 +64,7 @@ pub struct Metrics {
     announce: Histogram,
     api_requests: Family<ApiLabels, Counter>,
     pipelines: Pipelines,
+    clusters: Clusters,
 }
 
 impl Default for Metrics {
@@ -82,6 +87,7 @@ impl Metrics {
             announce: Histogram::new(buckets),
             api_requests: Family::default(),
             pipelines: Pipelines::default(),
+            clusters: Clusters::default(),
         };
         metrics.register();
         metrics
@@ -123,6 +129,7 @@ impl Metrics {
         let build = Info::new(BuildLabels { version });
         to.register("build", "Operator version", build);
         to.register_collector(Box::new(self.pipelines.clone()));
+        to.register_collector(Box::new(self.clusters.clone()));
     }
 
     /// Whether this replica works. One that does not tells nothing of Pipelines: what it knew grows old.
@@ -130,6 +137,7 @@ impl Metrics {
         self.leading.set(i64::from(leads));
         if !leads {
             self.pipelines.clear();
+            self.clusters.clear();
         }
     }
 
@@ -183,6 +191,22 @@ impl Metrics {
     /// Forgets a deleted Pipeline.
     pub fn forget(&self, namespace: &str, pipeline: &str) {
         self.pipelines.forget(namespace, pipeline);
+    }
+
+    /// The state of one `ShardedPipeline` that should have `shards` shards.
+    pub fn show_sharded(
+        &self,
+        namespace: &str,
+        name: &str,
+        shards: i32,
+        status: &ShardedPipelineStatus,
+    ) {
+        self.clusters.show((namespace, name), shards, status);
+    }
+
+    /// Forgets a deleted `ShardedPipeline`.
+    pub(crate) fn forget_sharded(&self, namespace: &str, name: &str) {
+        self.clusters.forget(namespace, name);
     }
 
     /// The text that Prometheus reads.
