@@ -5,26 +5,31 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use tokio_util::sync::CancellationToken;
 
 use super::{Controller, Groups, Setup, reaches};
+use crate::sharded;
 
 /// The controllers of one operator process.
 #[derive(Debug)]
-pub(crate) struct Controllers(Vec<Controller>);
+pub(crate) struct Controllers(Vec<Controller>, Vec<sharded::Controller>);
 
 impl Controllers {
     /// Starts the watches of each namespace. An empty set keeps the scope of `setup`.
     pub(crate) fn new(setup: &Setup, namespaces: &BTreeSet<String>) -> Self {
-        if namespaces.is_empty() {
-            return Self(vec![Controller::new(setup.clone())]);
-        }
+        let unscoped = namespaces.is_empty().then(|| setup.clone());
         let scoped = namespaces.iter().map(|namespace| Setup {
             namespace: Some(namespace.clone()),
             ..setup.clone()
         });
-        Self(scoped.map(Controller::new).collect())
+        let pairs = scoped.chain(unscoped).map(|setup| {
+            let pipelines = Controller::new(setup.clone());
+            let sharded = sharded::Controller::new(&setup, &pipelines.context.caches);
+            (pipelines, sharded)
+        });
+        let (pipelines, sharded) = pairs.unzip();
+        Self(pipelines, sharded)
     }
 
     /// Like [`Controller::reach`], over the groups of all namespaces.
@@ -36,7 +41,9 @@ impl Controllers {
 
     /// Runs [`Controller::work`] for all namespaces concurrently.
     pub(crate) async fn work(&mut self, stop: CancellationToken) {
-        join_all(self.0.iter_mut().map(|it| it.work(stop.clone()))).await;
+        let pipelines = join_all(self.0.iter_mut().map(|it| it.work(stop.clone())));
+        let sharded = join_all(self.1.iter_mut().map(|it| it.work(stop.clone())));
+        join(pipelines, sharded).await;
     }
 
     /// After [`Self::work`] was dropped, waits until its reconciles have stopped.

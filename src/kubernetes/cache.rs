@@ -7,7 +7,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Debug,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -79,6 +79,9 @@ impl<K> OwnWrite<K> {
     }
 }
 
+/// Called with each object that a watch reports as changed or deleted.
+type Listener = Box<dyn Fn(&ObjectMeta) + Send + Sync>;
+
 /// One kind's cache.
 #[derive(Clone)]
 pub struct Cache<K: Resource<DynamicType = ()> + Clone + 'static> {
@@ -89,6 +92,7 @@ pub struct Cache<K: Resource<DynamicType = ()> + Clone + 'static> {
     written: Arc<Mutex<BTreeMap<NamespacedName, OwnWrite<K>>>>,
     /// Whether the API server does not let us list the kind.
     refused: watch::Sender<bool>,
+    listener: Arc<OnceLock<Listener>>,
 }
 
 impl<K: Resource<DynamicType = ()> + Clone + 'static> Debug for Cache<K> {
@@ -183,13 +187,21 @@ where
                         }
                         None
                     }
+                    Err(error) if is_lasting(&error) => {
+                        if refusal_logged.is_none_or(|at| at.elapsed() >= REFUSAL_LOG_INTERVAL) {
+                            refusal_logged = Some(Instant::now());
+                            tracing::warn!(kind = %K::kind(&()), "the CRD is not installed; the watch starts once it is");
+                        }
+                        None
+                    }
                     Err(error) => {
                         tracing::warn!(kind = %K::kind(&()), %error, "watch failed, retrying");
                         None
                     }
                 };
-                if change.is_some() {
+                if let Some(change) = &change {
                     next_pause = Duration::ZERO;
+                    watched.notify(change);
                 }
                 async move {
                     if let Some(pause) = pause {
@@ -243,6 +255,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
             owners,
             written: Arc::default(),
             refused: watch::Sender::default(),
+            listener: Arc::default(),
         };
         (cache, writer)
     }
@@ -278,6 +291,19 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
         }
         if self.index.is_none() || matches!(event, watcher::Event::InitDone) {
             writer.apply_watcher_event(event);
+        }
+    }
+
+    /// Sets the cache's only listener, for a second controller that shares the cache.
+    pub(crate) fn on_change(&self, listener: impl Fn(&ObjectMeta) + Send + Sync + 'static) {
+        self.listener.get_or_init(|| Box::new(listener));
+    }
+
+    fn notify(&self, change: &Change<K>) {
+        if let (Change::Applied(object) | Change::Deleted(object), Some(listener)) =
+            (change, self.listener.get())
+        {
+            listener(object.meta());
         }
     }
 
@@ -428,12 +454,13 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
     }
 }
 
-/// The Pipeline that an object names in its label.
+/// The Pipeline that an object names in its label, or else the `ShardedPipeline`.
 pub(super) fn by_label(meta: &ObjectMeta) -> Vec<&str> {
-    let name = meta
-        .labels
-        .as_ref()
-        .and_then(|all| all.get(label::PIPELINE));
+    let labels = meta.labels.as_ref();
+    let name = labels.and_then(|all| {
+        all.get(label::PIPELINE)
+            .or_else(|| all.get(label::SHARDED_PIPELINE))
+    });
     name.map(String::as_str).into_iter().collect()
 }
 

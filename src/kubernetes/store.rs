@@ -28,7 +28,7 @@ use super::{
     kind::{Kind, Object, ObjectId, Owned, owned_kinds},
     ownership::{Owner, Ownership},
 };
-use crate::api::{Pipeline, PipelineSpec};
+use crate::api::{Pipeline, PipelineSpec, sharded::SLOT_MAP};
 
 pub mod named_secret;
 pub mod terminated_pods;
@@ -116,7 +116,7 @@ macro_rules! caches {
             }
 
             /// The objects of all owned kinds that carry a Pipeline's label.
-            fn labelled(&self, namespace: &str, pipeline: &str) -> Vec<Object> {
+            pub(crate) fn labelled(&self, namespace: &str, pipeline: &str) -> Vec<Object> {
                 let mut all = Vec::new();
                 $(
                     let found = self.$field.cache().of_pipeline(namespace, pipeline);
@@ -369,10 +369,12 @@ async fn has_group(client: &Client, group: &str) -> bool {
     groups.is_ok_and(|known| known.groups.iter().any(|known| known.name == group))
 }
 
-/// What is kept of a volume claim: all but its annotations, if it may be a data pod's.
+/// What is kept of a volume claim: all but its annotations, if it may be a data pod's. A shard's keeps its slot map.
 fn claim(mut claim: PersistentVolumeClaim) -> Option<PersistentVolumeClaim> {
     claim.metadata.name.as_ref()?.contains(CLAIMS).then(|| {
-        claim.metadata.annotations = None;
+        let annotations = claim.metadata.annotations.take();
+        let slot_map = annotations.and_then(|mut all| all.remove_entry(SLOT_MAP));
+        claim.metadata.annotations = slot_map.map(|entry| [entry].into());
         claim
     })
 }

@@ -29,7 +29,7 @@ mod maintenance;
 
 /// A version that no object ever has: an application that names it can only make an object, and
 /// meets a conflict if there is one of the name already.
-const NEVER: &str = "1";
+pub(crate) const NEVER: &str = "1";
 
 /// The outcome of an attempt to create an object.
 pub(crate) enum Creation {

@@ -158,6 +158,7 @@ fn the_pure_parts_of_the_operator_stay_pure() {
         "src/controller/resolve",
         "src/controller/plan",
         "src/api",
+        "src/sharded/plan",
     ];
     let impure = ["kube::Client", "async fn", "::now(", "::now)", ".elapsed()"];
     let offenders: Vec<String> = sources_without_tests()

@@ -1,0 +1,153 @@
+//! Reads a `ShardedPipeline`'s objects from the caches, and queries the servers that a resharding involves.
+
+use std::collections::BTreeMap;
+
+use futures::future::join_all;
+use jiff::Timestamp;
+use kube::ResourceExt as _;
+
+use super::{
+    migration::Shard,
+    observation::{Claim, Observation, Question, Server, SharedChanges},
+    plan::shards,
+    shared,
+};
+use crate::{
+    api::{
+        Pipeline, PipelineSpec,
+        names::{DATA_VOLUME, Names},
+        shard::SHARDS_MAX,
+        sharded::{MigrationStep, SLOT_MAP, ShardedPipeline},
+    },
+    controller::{
+        desired_state::encryption::Known,
+        resolve::{Defaults, Resolved, resolve},
+    },
+    kubernetes::store::Caches,
+};
+
+/// Everything but the servers.
+pub(super) fn objects(
+    parent: &ShardedPipeline,
+    caches: &Caches,
+    defaults: &Defaults,
+    certificates: &mut Known,
+) -> Observation {
+    let (namespace, name) = (parent.namespace().unwrap_or_default(), parent.name_any());
+    let mut seen = Observation {
+        now: Timestamp::now(),
+        parent: parent.clone(),
+        invalid: None,
+        failure: None,
+        shards: BTreeMap::new(),
+        taken: Vec::new(),
+        has_namesake: caches.pipelines.get(&namespace, &name).is_some(),
+        claims: BTreeMap::new(),
+        shared: SharedChanges::default(),
+        servers: BTreeMap::new(),
+    };
+    for index in 0..SHARDS_MAX {
+        let shard = seen.shard_name(index);
+        if let Some(found) = caches.pipelines.get(&namespace, &shard) {
+            match found.0.as_ref().ok().filter(|it| is_shard_of(it, &name)) {
+                Some(pipeline) => drop(seen.shards.insert(index, pipeline.clone())),
+                None => seen.taken.push(index),
+            }
+        }
+        let claims = claims(&parent.spec.template, caches, &namespace, &shard);
+        seen.claims.insert(index, claims);
+    }
+    match resolved(&seen, defaults) {
+        Ok(resolved) => seen.shared = shared::changes(&seen, &resolved, caches, certificates),
+        Err(why) => seen.invalid = Some(why),
+    }
+    seen
+}
+
+fn is_shard_of(pipeline: &Pipeline, parent: &str) -> bool {
+    let shard = pipeline.spec.shard.as_ref();
+    shard.is_some_and(|shard| shard.parent == parent)
+}
+
+/// The PVCs that the pods of `shard` would mount.
+fn claims(template: &PipelineSpec, caches: &Caches, namespace: &str, shard: &str) -> Vec<Claim> {
+    let Some(storage) = &template.pipeline.storage else {
+        return Vec::new();
+    };
+    let volume = match &storage.persistent_volume_claim {
+        Some(claim) => claim.metadata.as_ref().and_then(|it| it.name.as_deref()),
+        None if storage.size.is_some() => None,
+        None => return Vec::new(),
+    };
+    let prefix = format!("{}-", volume.unwrap_or(DATA_VOLUME));
+    let names = Names::new(shard);
+    let found = caches.full_claims.of_pipeline(namespace, shard);
+    let claims = found.iter().map(|claim| Claim {
+        name: claim.name_any(),
+        uid: claim.uid().unwrap_or_default(),
+        record: claim.annotations().get(SLOT_MAP).cloned(),
+        is_deleted: claim.metadata.deletion_timestamp.is_some(),
+        is_dependent: claim
+            .owner_references()
+            .iter()
+            .any(|it| it.kind == "StatefulSet"),
+    });
+    let is_mounted = |claim: &Claim| {
+        let pod = claim.name.strip_prefix(&prefix);
+        pod.is_some_and(|pod| names.ordinal(pod).is_some())
+    };
+    claims.filter(is_mounted).collect()
+}
+
+/// Resolves the template as a shard, and then under the parent's name for the shared objects.
+fn resolved(seen: &Observation, defaults: &Defaults) -> Result<Resolved, String> {
+    let mut whole = Pipeline::new("", seen.parent.spec.template.clone());
+    whole.metadata = seen.parent.metadata.clone();
+    whole.spec.pipeline.image = Some(shards::image(seen));
+    let check = |pipeline: &Pipeline| {
+        resolve(pipeline, defaults).map_err(|invalid| {
+            let problems = invalid.problems.iter().map(|problem| {
+                let field = problem.field.replacen("spec.", "spec.template.", 1);
+                format!("{field}: {}", problem.message)
+            });
+            problems.collect::<Vec<_>>().join("; ")
+        })
+    };
+    check(&shards::sample(seen))?;
+    check(&whole)
+}
+
+/// The shards of a step by the node IDs of their servers.
+fn identities(seen: &Observation, step: &MigrationStep) -> BTreeMap<String, u16> {
+    let mut all = BTreeMap::new();
+    for index in [step.source, step.target] {
+        let status = seen
+            .shards
+            .get(&index)
+            .and_then(|it| it.status.as_ref()?.shard.as_ref());
+        let known = status.iter().flat_map(|status| &status.identities);
+        all.extend(known.map(|identity| (identity.id.clone(), index)));
+    }
+    all
+}
+
+/// Puts the questions to the servers. A server that does not answer is left out.
+pub(super) async fn servers(
+    seen: &Observation,
+    questions: &[Question],
+    caches: &Caches,
+) -> BTreeMap<u16, Vec<Server>> {
+    let answers = questions.iter().map(|question| async move {
+        let (Question::Migration(index, _) | Question::Load(index, _)) = question;
+        let shard = Shard::of(seen.shards.get(index)?, caches)?;
+        let servers = match question {
+            Question::Migration(_, step) => {
+                let slot = step.slots.iter().next()?;
+                shard.servers(slot, &identities(seen, step)).await
+            }
+            Question::Load(_, slots) => shard.loaded_master(slots).await.into_iter().collect(),
+        };
+        Some((*index, servers))
+    });
+    join_all(answers).await.into_iter().flatten().collect()
+}

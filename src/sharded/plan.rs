@@ -1,0 +1,180 @@
+//! Decides what a `ShardedPipeline` needs. Pure: no I/O and no clock.
+
+use std::time::Duration;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt as _;
+
+use self::{
+    action::{Command, Delay, Notice, Plan, Write},
+    record::Record,
+    status::Findings,
+};
+use super::{
+    backup,
+    observation::{Observation, Question},
+};
+use crate::api::sharded::{SLOT_OWNER, ShardedPipelineStatus, StepStage};
+
+pub(super) mod action;
+mod layout;
+mod record;
+mod reshard;
+pub(super) mod shards;
+mod spread;
+mod status;
+mod step;
+
+/// The poll interval at rest. Changes of objects trigger a reconcile at once.
+const IDLE: Duration = Duration::from_secs(30);
+/// The poll interval while a resharding waits for a user, or for memory.
+const BLOCKED: Duration = Duration::from_secs(5);
+/// The poll interval while a resharding waits for something else.
+const WAITING: Duration = Duration::from_secs(1);
+/// The shortest poll interval while servers migrate. It grows with the age of the step, up to [`WAITING`].
+const MOVING: Duration = Duration::from_millis(50);
+
+/// What [`plan`] needs to know from the servers.
+pub(super) fn questions(seen: &Observation) -> Vec<Question> {
+    let status = seen.parent.status.as_ref();
+    status.map_or_else(Vec::new, |status| reshard::questions(seen, status))
+}
+
+pub(super) fn plan(seen: &Observation) -> Plan {
+    let mut plan = Plan {
+        status: seen.parent.status.clone().unwrap_or_default(),
+        ..Plan::default()
+    };
+    let mut findings = Findings {
+        invalid: seen.invalid.clone(),
+        ..Findings::default()
+    };
+    let had_map = plan.status.slot_map.is_some();
+    if !had_map && record::has_garbage(seen) {
+        findings.pending =
+            Some("waiting for the deletion of the shards of a previous ShardedPipeline");
+    } else if let Err(why) = slot_map(seen, &mut plan) {
+        findings.invalid.get_or_insert(why);
+    } else {
+        if had_map {
+            findings.resharding = reshard::plan(seen, &mut plan);
+        } else {
+            findings.pending = Some("creating the shards");
+        }
+        objects(seen, &mut findings, &mut plan);
+    }
+    // It is removed only after the status has recorded the decision, and must not decide a later cut-over.
+    let step = plan
+        .status
+        .resharding
+        .as_ref()
+        .and_then(|it| it.step.as_ref());
+    let is_open = step.is_some_and(|step| step.stage == StepStage::CuttingOver);
+    if !is_open && seen.parent.annotations().contains_key(SLOT_OWNER) {
+        plan.writes.push(Write::RemoveDecision);
+    }
+    status::complete(seen, &findings, &mut plan);
+    plan.requeue = requeue(seen, &findings, &plan);
+    plan
+}
+
+/// Gives a new `ShardedPipeline` its map: a recovered one, that of a restore, or an even one.
+fn slot_map(seen: &Observation, plan: &mut Plan) -> Result<(), String> {
+    let (now, shards) = (Time(seen.now), seen.pipelines());
+    let status = &mut plan.status;
+    if status.slot_map.is_some() {
+        status.restore = backup::restore(&seen.parent, &shards, false);
+    } else {
+        if let Some(why) = seen.invalid.as_ref().or(seen.shared.blocked.as_ref()) {
+            return Err(why.clone());
+        }
+        let recovered = record::recover(seen)?;
+        // Only data that was restored completely has a map, so a manifest may keep its `bootstrap`.
+        let restore = backup::restore(&seen.parent, &shards, recovered.is_some());
+        status.restore = restore.filter(|_| recovered.is_none());
+        if let Some(record) = &recovered {
+            let note = format!(
+                "Found the slot map of {} existing shards",
+                record.shards.len()
+            );
+            plan.notices.push(Notice::normal("SlotMapRecovered", note));
+        }
+        let even = || Record {
+            shards: layout::even(seen.desired_shards()),
+            ..Record::default()
+        };
+        recovered.unwrap_or_else(even).install(status, &now);
+    }
+    let restore = status.restore.as_ref().filter(|it| it.is_under_way());
+    if let Some((restore, map)) = restore.zip(status.slot_map.as_mut())
+        && !restore.slot_map.is_empty()
+        && restore.slot_map != map.shards
+    {
+        map.shards.clone_from(&restore.slot_map);
+        map.version += 1;
+    }
+    Ok(())
+}
+
+fn objects(seen: &Observation, findings: &mut Findings, plan: &mut Plan) {
+    if seen.invalid.is_none() {
+        plan.status.image = Some(shards::image(seen));
+    }
+    plan.writes_shared = true;
+    let mut changes = shards::changes(seen, &plan.status);
+    let is_deleted = |name: String| {
+        let mut writes = plan.writes.iter();
+        writes.any(|write| matches!(write, Write::Delete { shard, .. } if *shard == name))
+    };
+    changes
+        .writes
+        .retain(|write| !matches!(write, Write::Update(shard) if is_deleted(shard.name_any())));
+    plan.writes.extend(changes.writes);
+    findings.blocked = changes.blocked.or_else(|| seen.shared.blocked.clone());
+    if changes.is_behind || seen.shared.is_behind {
+        findings.pending.get_or_insert("applying the spec");
+    } else if seen.shards.values().any(spread::is_switching) {
+        findings.pending.get_or_insert("switching a master over");
+    } else if findings.resharding.is_none()
+        && let Some(switchover) = spread::switchover(seen)
+    {
+        plan.writes.push(switchover);
+        findings.pending = Some("spreading the masters over the nodes");
+    }
+}
+
+fn requeue(seen: &Observation, findings: &Findings, plan: &Plan) -> Duration {
+    let progress = |status: &ShardedPipelineStatus| {
+        (
+            status.slot_map.clone(),
+            status.resharding.clone(),
+            status.restore.clone(),
+        )
+    };
+    let is_recorded = |command: &Command| matches!(command, Command::Record(_));
+    if seen.parent.status.as_ref().map(progress) != Some(progress(&plan.status))
+        || plan.commands.iter().any(is_recorded)
+    {
+        return Duration::ZERO;
+    }
+    match &findings.resharding {
+        Some(delay) if delay.needs_user() => BLOCKED,
+        Some(delay) if delay.reason == Delay::MOVING => {
+            let step = plan
+                .status
+                .resharding
+                .as_ref()
+                .and_then(|it| it.step.as_ref());
+            let age = step.map(|step| seen.now.duration_since(step.started_at.0));
+            let age = age.and_then(|age| Duration::try_from(age).ok());
+            (age.unwrap_or_default() / 20).clamp(MOVING, WAITING)
+        }
+        Some(_) => WAITING,
+        None if findings.invalid.is_some() || findings.blocked.is_some() => BLOCKED,
+        None if plan.status.slot_map.is_none() => WAITING,
+        None => IDLE,
+    }
+}
+
+#[cfg(test)]
+mod tests;

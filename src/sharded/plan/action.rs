@@ -1,0 +1,168 @@
+//! What a plan consists of.
+
+use std::time::Duration;
+
+use kube::ResourceExt as _;
+
+use crate::api::{
+    Pipeline,
+    sharded::{MigrationStep, ShardedPipelineStatus},
+};
+
+/// The decisions of one reconcile.
+#[derive(Clone, Debug, Default)]
+pub(in crate::sharded) struct Plan {
+    /// Written first. Nothing else happens if that fails.
+    pub(in crate::sharded) status: ShardedPipelineStatus,
+    /// Published once the status is written.
+    pub(in crate::sharded) notices: Vec<Notice>,
+    /// Whether the shared objects may be written.
+    pub(in crate::sharded) writes_shared: bool,
+    /// Independent of each other.
+    pub(in crate::sharded) writes: Vec<Write>,
+    /// In order, up to the first failure.
+    pub(in crate::sharded) commands: Vec<Command>,
+    /// Whether the plan waits before it repeats a migration.
+    pub(in crate::sharded) is_backing_off: bool,
+    pub(in crate::sharded) requeue: Duration,
+}
+
+/// An event.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(in crate::sharded) struct Notice {
+    pub(in crate::sharded) is_warning: bool,
+    pub(in crate::sharded) reason: &'static str,
+    pub(in crate::sharded) note: String,
+}
+
+impl Notice {
+    pub(super) fn normal(reason: &'static str, note: String) -> Self {
+        Self {
+            is_warning: false,
+            reason,
+            note,
+        }
+    }
+
+    pub(super) fn warning(reason: &'static str, note: String) -> Self {
+        Self {
+            is_warning: true,
+            reason,
+            note,
+        }
+    }
+}
+
+/// A request to the API server.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sharded) enum Write {
+    Create(Box<Pipeline>),
+    Update(Box<Pipeline>),
+    Delete { shard: String, uid: String },
+    Switchover { shard: String, pod: String },
+    MarkClaim { claim: String, record: String },
+    DeleteClaim { claim: String, uid: String },
+    RemoveDecision,
+}
+
+impl Write {
+    /// The label of the metric.
+    pub(in crate::sharded) fn name(&self) -> &'static str {
+        match self {
+            Self::Create(_) => "CreateShard",
+            Self::Update(_) => "UpdateShard",
+            Self::Delete { .. } => "DeleteShard",
+            Self::Switchover { .. } => "SpreadMaster",
+            Self::MarkClaim { .. } => "RecordSlotMap",
+            Self::DeleteClaim { .. } => "DeleteShardClaim",
+            Self::RemoveDecision => "RemoveSlotOwner",
+        }
+    }
+
+    pub(in crate::sharded) fn target(&self) -> String {
+        match self {
+            Self::Create(shard) | Self::Update(shard) => format!("Pipeline/{}", shard.name_any()),
+            Self::Delete { shard, .. } | Self::Switchover { shard, .. } => {
+                format!("Pipeline/{shard}")
+            }
+            Self::MarkClaim { claim, .. } | Self::DeleteClaim { claim, .. } => {
+                format!("PersistentVolumeClaim/{claim}")
+            }
+            Self::RemoveDecision => "the annotations".to_owned(),
+        }
+    }
+
+    /// The event for a write that succeeded.
+    pub(in crate::sharded) fn notice(&self) -> Option<Notice> {
+        let (reason, note) = match self {
+            Self::Create(shard) => ("ShardCreated", format!("Created {}", shard.name_any())),
+            Self::Delete { shard, .. } => (
+                "ShardDeleted",
+                format!("Deleted {shard}, which has no slots left"),
+            ),
+            Self::Switchover { shard, pod } => (
+                "MasterSpread",
+                format!("Requested a switchover of {shard} to {pod}, whose node has fewer masters"),
+            ),
+            Self::Update(_)
+            | Self::MarkClaim { .. }
+            | Self::DeleteClaim { .. }
+            | Self::RemoveDecision => return None,
+        };
+        Some(Notice::normal(reason, note))
+    }
+}
+
+/// A command to the masters of the numbered shards.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(in crate::sharded) enum Command {
+    /// Starts the copy, held before the cut-over.
+    Start(MigrationStep),
+    /// Lifts the hold.
+    Release(u16),
+    Cancel(u16),
+    /// Withdraws the source's login from the target.
+    Revoke {
+        source: u16,
+        target: u16,
+    },
+    Save(u16),
+    /// Writes the step into the status, now that the commands before this one have succeeded.
+    Record(Option<MigrationStep>),
+}
+
+impl Command {
+    /// The label of the metric.
+    pub(in crate::sharded) fn name(&self) -> &'static str {
+        match self {
+            Self::Start(_) => "StartMigration",
+            Self::Release(_) => "CutOver",
+            Self::Cancel(_) => "CancelMigration",
+            Self::Revoke { .. } => "RevokeMigration",
+            Self::Save(_) => "SaveMovedSlots",
+            Self::Record(_) => "RecordMigration",
+        }
+    }
+}
+
+/// Why the slots are not where the spec wants them.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Delay {
+    /// The reason of the condition `Resharding`.
+    pub(super) reason: &'static str,
+    pub(super) message: String,
+}
+
+impl Delay {
+    pub(super) const MOVING: &'static str = "MovingSlots";
+    pub(super) const WAITING: &'static str = "Waiting";
+
+    pub(super) fn new(reason: &'static str, message: String) -> Self {
+        Self { reason, message }
+    }
+
+    /// Whether it lasts until a user acts.
+    pub(super) fn needs_user(&self) -> bool {
+        ![Self::MOVING, Self::WAITING].contains(&self.reason)
+    }
+}

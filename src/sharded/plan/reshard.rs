@@ -1,0 +1,287 @@
+//! Takes the slot map to the desired number of shards: adds shards, opens steps, and removes drained shards.
+
+use std::collections::BTreeMap;
+
+use jiff::SignedDuration;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt as _;
+
+use super::{
+    action::{Delay, Notice, Plan, Write},
+    layout::{self, Move},
+    shards, step,
+};
+use crate::{
+    api::{
+        Slots,
+        shard_backup::ShardedRestore,
+        sharded::{MigrationStep, Resharding, ShardedPipelineStatus, StepStage},
+    },
+    sharded::{
+        backup,
+        observation::{Observation, Question, current, is_acknowledged, is_in_sync},
+    },
+};
+
+/// How long drained shards keep redirecting clients that have an older map.
+const REDIRECT_TIME: SignedDuration = SignedDuration::from_secs(5);
+
+fn map(status: &ShardedPipelineStatus) -> &[Slots] {
+    status.slot_map.as_ref().map_or(&[], |map| &map.shards)
+}
+
+fn count(number: usize) -> i32 {
+    i32::try_from(number).unwrap_or(i32::MAX)
+}
+
+/// Why no step may start, whatever the state of the shards.
+fn hold(seen: &Observation, status: &ShardedPipelineStatus) -> Option<&'static str> {
+    let template = &seen.parent.spec.template;
+    let holds = [
+        (seen.invalid.is_some(), "a valid spec"),
+        (template.paused == Some(true), "the end of the pause"),
+        (template.hibernated == Some(true), "the end of hibernation"),
+        (
+            status.restore.iter().any(ShardedRestore::is_under_way),
+            "the restore",
+        ),
+    ];
+    holds
+        .into_iter()
+        .find_map(|(holds, what)| holds.then_some(what))
+}
+
+/// A shard that does not yet serve what the map gives it, or that `next` involves and that is not in sync.
+fn unsettled(seen: &Observation, map: &[Slots], next: Option<&Move>) -> Option<u16> {
+    let mut shards = (0..).zip(map);
+    let found = shards.find(|(index, slots)| {
+        let is_involved = next.is_some_and(|it| [it.source, it.target].contains(index));
+        let shard = seen.shards.get(index);
+        let held = shard.and_then(|shard| current(shard)?.slots.as_ref());
+        let is_needed = !slots.is_empty() || *index < seen.desired_shards();
+        let is_serving = held.map_or(!is_needed, |held| held == *slots);
+        !is_serving
+            || (is_involved && !shard.is_some_and(|it| is_in_sync(it) && is_acknowledged(it)))
+    });
+    found.map(|(index, _)| index)
+}
+
+/// What the planner needs from the servers. Nothing while the slots are balanced.
+pub(super) fn questions(seen: &Observation, status: &ShardedPipelineStatus) -> Vec<Question> {
+    if let Some(step) = status.resharding.as_ref().and_then(|it| it.step.as_ref()) {
+        return [step.source, step.target]
+            .map(|index| Question::Migration(index, step.clone()))
+            .into();
+    }
+    let moves = layout::moves(map(status), seen.desired_shards());
+    let lacks_shards = map(status).len() < usize::from(seen.desired_shards());
+    if lacks_shards
+        || hold(seen, status).is_some()
+        || unsettled(seen, map(status), moves.first()).is_some()
+    {
+        return Vec::new();
+    }
+    let mut asked = BTreeMap::<u16, Slots>::new();
+    for one in &moves {
+        asked.entry(one.target).or_default();
+        let leaving = asked.entry(one.source).or_default();
+        *leaving = &*leaving | &one.slots;
+    }
+    let asked = asked.into_iter();
+    asked
+        .map(|(index, slots)| Question::Load(index, slots))
+        .collect()
+}
+
+/// Plans the next change of the map. `None` if the map is as desired.
+pub(super) fn plan(seen: &Observation, plan: &mut Plan) -> Option<Delay> {
+    let desired = seen.desired_shards();
+    let moves = layout::moves(map(&plan.status), desired);
+    let hold = hold(seen, &plan.status);
+    let open = plan
+        .status
+        .resharding
+        .as_ref()
+        .and_then(|it| it.step.clone());
+    let is_balanced = moves.is_empty() && map(&plan.status).len() == usize::from(desired);
+    let delay = if let Some(step) = open {
+        let is_part = |one: &Move| {
+            (one.source, one.target) == (step.source, step.target)
+                && (&step.slots - &one.slots).is_empty()
+        };
+        let is_desired = hold.is_none() && moves.iter().any(is_part);
+        Some(step::advance(seen, &step, is_desired, plan))
+    } else if is_balanced {
+        finish(seen, plan);
+        None
+    } else if let Some(what) = hold {
+        Some(waiting(what))
+    } else if map(&plan.status).len() < usize::from(desired) {
+        Some(add_shards(seen, plan))
+    } else if let Some(index) = unsettled(seen, map(&plan.status), moves.first()) {
+        Some(waiting_for_shard(seen, index))
+    } else if moves.is_empty() {
+        Some(remove_shards(seen, plan))
+    } else {
+        Some(open_step(seen, &moves, plan))
+    };
+    let remaining = layout::moves(map(&plan.status), desired);
+    let remaining: usize = remaining.iter().map(|one| one.slots.len()).sum();
+    plan.status.progress = plan.status.resharding.as_mut().map(|it| {
+        (it.to, it.total_slots) = (desired.into(), it.moved_slots + count(remaining));
+        let percent = (100 * i64::from(it.moved_slots)).checked_div(it.total_slots.into());
+        format!("{}%", percent.unwrap_or(100))
+    });
+    delay
+}
+
+fn waiting(what: &str) -> Delay {
+    Delay::new(Delay::WAITING, format!("the resharding waits for {what}"))
+}
+
+fn waiting_for_shard(seen: &Observation, index: u16) -> Delay {
+    let name = seen.shard_name(index);
+    waiting(&format!("{name} to be in sync and to serve its slots"))
+}
+
+fn begin(seen: &Observation, plan: &mut Plan) {
+    if plan.status.resharding.is_some() {
+        return;
+    }
+    let (from, to) = (count(map(&plan.status).len()), seen.desired_shards().into());
+    plan.status.resharding = Some(Resharding {
+        from,
+        to,
+        moved_slots: 0,
+        total_slots: 0,
+        started_at: Time(seen.now),
+        moved_at: None,
+        step: None,
+    });
+    let note = format!("Resharding from {from} to {to} shards");
+    plan.notices.push(Notice::normal("ReshardingStarted", note));
+}
+
+fn finish(seen: &Observation, plan: &mut Plan) {
+    if let Some(done) = plan.status.resharding.take() {
+        plan.status.last_resharded = Some(Time(seen.now));
+        let (slots, shards) = (done.moved_slots, seen.desired_shards());
+        let note = format!("Moved {slots} slots; the cluster has {shards} shards");
+        plan.notices
+            .push(Notice::normal("ReshardingFinished", note));
+    }
+}
+
+fn resize(plan: &mut Plan, shards: u16) {
+    if let Some(map) = &mut plan.status.slot_map {
+        map.shards.resize(shards.into(), Slots::default());
+        map.version += 1;
+    }
+}
+
+fn add_shards(seen: &Observation, plan: &mut Plan) -> Delay {
+    let present = map(&plan.status).len();
+    for index in (0..seen.desired_shards()).skip(present) {
+        if seen.taken.contains(&index) {
+            return Delay::new("NameTaken", shards::name_is_taken(seen, index));
+        }
+        // A server claims the slots of the keys that it finds on its volume.
+        match seen.claims_of(index).first() {
+            Some(claim) if claim.is_deleted => {
+                return waiting(&format!("the deletion of PVC {}", claim.name));
+            }
+            Some(claim) => {
+                let message = format!(
+                    "PVC {} exists and may hold other data, but a new shard must start empty; \
+                     delete the PVCs of {}",
+                    claim.name,
+                    seen.shard_name(index)
+                );
+                return Delay::new("ExistingData", message);
+            }
+            None => {}
+        }
+    }
+    begin(seen, plan);
+    resize(plan, seen.desired_shards());
+    waiting("the new shards")
+}
+
+fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
+    let mut loads = BTreeMap::new();
+    for index in moves.iter().flat_map(|one| [one.source, one.target]) {
+        let Some(load) = seen.master(index).and_then(|it| it.load.as_ref()) else {
+            let name = seen.shard_name(index);
+            return waiting(&format!("the master of {name} to report its memory use"));
+        };
+        loads.insert(index, load);
+    }
+    let is_scale_in = moves.iter().any(|one| one.source >= seen.desired_shards());
+    if let Some((index, needed, allowed)) = layout::overflow(moves, &loads, is_scale_in) {
+        let message = format!(
+            "with {} shards, {} would hold about {} MiB, but its maxmemory leaves room for {} MiB; \
+             raise the memory in spec.template, or change spec.shards",
+            seen.desired_shards(),
+            seen.shard_name(index),
+            needed.div_ceil(1 << 20),
+            allowed >> 20
+        );
+        return Delay::new("InsufficientMemory", message);
+    }
+    let Some(resharding) = &mut plan.status.resharding else {
+        begin(seen, plan);
+        return waiting("its first step");
+    };
+    if resharding.moved_slots == 0
+        && let Some(why) = backup::awaited(&seen.parent, &seen.pipelines(), seen.now)
+    {
+        return Delay::new(Delay::WAITING, why);
+    }
+    resharding.step = moves.first().and_then(|next| {
+        Some(MigrationStep {
+            source: next.source,
+            target: next.target,
+            slots: layout::step(next, loads.get(&next.source)?),
+            stage: StepStage::Copying,
+            started_at: Time(seen.now),
+            attempts: 0,
+        })
+    });
+    Delay::new(Delay::MOVING, "starting the next step".to_owned())
+}
+
+/// Deletes the shards beyond the desired number, then their PVCs, and then their entries in the map.
+///
+/// They have no slots, and the other masters hold all of them.
+fn remove_shards(seen: &Observation, plan: &mut Plan) -> Delay {
+    begin(seen, plan);
+    let moved_at = plan
+        .status
+        .resharding
+        .as_ref()
+        .and_then(|it| it.moved_at.as_ref());
+    if moved_at.is_some_and(|at| seen.now.duration_since(at.0) < REDIRECT_TIME) {
+        return waiting("clients to leave the drained shards");
+    }
+    let mut remains = false;
+    let present = map(&plan.status).len();
+    for index in (0..).take(present).skip(seen.desired_shards().into()) {
+        if let Some(shard) = seen.shards.get(&index) {
+            remains = true;
+            if shard.metadata.deletion_timestamp.is_none() {
+                let (shard, uid) = (shard.name_any(), shard.uid().unwrap_or_default());
+                plan.writes.push(Write::Delete { shard, uid });
+            }
+        } else if !seen.taken.contains(&index) {
+            for claim in seen.claims_of(index).iter().filter(|it| !it.is_deleted) {
+                remains = true;
+                let (claim, uid) = (claim.name.clone(), claim.uid.clone());
+                plan.writes.push(Write::DeleteClaim { claim, uid });
+            }
+        }
+    }
+    if !remains {
+        resize(plan, seen.desired_shards());
+    }
+    waiting("the deletion of the drained shards")
+}

@@ -1,0 +1,224 @@
+//! The Pipelines of the shards, and whose turn it is to restart pods.
+
+use std::collections::BTreeMap;
+
+use kube::ResourceExt as _;
+
+use super::{action::Write, record::Record};
+use crate::{
+    api::{
+        PasswordSecret, Pipeline, PipelineSpec, ServicesSpec, ShardSpec, image, label,
+        names::Names,
+        shard_backup::RestoreStage,
+        sharded::{SLOT_MAP, ShardedPipeline, ShardedPipelineStatus},
+    },
+    kubernetes::drift,
+    render::{client, hash},
+    sharded::{
+        backup,
+        observation::{Observation, current, is_in_sync},
+    },
+};
+
+/// The server image. A running cluster keeps its image when the template names none.
+pub(in crate::sharded) fn image(seen: &Observation) -> String {
+    let parent = &seen.parent;
+    let recorded = parent.status.as_ref().and_then(|it| it.image.as_ref());
+    let mut shards = seen.shards.values();
+    let running = shards.find_map(|it| it.spec.pipeline.image.as_ref());
+    let named = parent.spec.template.pipeline.image.as_ref();
+    let image = named.or(recorded).or(running);
+    image.map_or(image::SHARDED, String::as_str).to_owned()
+}
+
+/// A shard as the template describes it, for validation.
+pub(in crate::sharded) fn sample(seen: &Observation) -> Pipeline {
+    let mut pipeline = Pipeline::new(&seen.shard_name(0), from_template(seen, 0));
+    pipeline.metadata.namespace = seen.parent.namespace();
+    pipeline.spec.shard = Some(Box::new(ShardSpec {
+        parent: seen.parent.name_any(),
+        version: 1,
+        ..ShardSpec::default()
+    }));
+    pipeline
+}
+
+/// The template, with references to the objects that the shards share.
+fn from_template(seen: &Observation, index: u16) -> PipelineSpec {
+    let names = Names::new(&seen.parent.name_any());
+    let mut spec = seen.parent.spec.template.clone();
+    spec.pipeline.image = Some(image(seen));
+    if let Some(auth) = &mut spec.auth {
+        auth.secret.get_or_insert_with(|| PasswordSecret {
+            name: names.auth_secret(),
+            keys: vec![client::PASSWORD.to_owned()],
+        });
+    }
+    if let Some(tls) = &mut spec.tls {
+        let written = tls.written_by_others(&names);
+        tls.secret_name = Some(written.unwrap_or_else(|| names.tls_secret()));
+        tls.issuer_ref = None;
+    }
+    // The parent's binding is derived from that of the first shard.
+    spec.binding.enabled &= index == 0;
+    spec.binding.template.clear();
+    spec.services = ServicesSpec::default();
+    spec
+}
+
+/// What the shards need.
+#[derive(Debug, Default)]
+pub(super) struct Changes {
+    pub(super) writes: Vec<Write>,
+    /// Whether a shard is missing or was rendered for another spec.
+    pub(super) is_behind: bool,
+    /// Why a shard cannot be created.
+    pub(super) blocked: Option<String>,
+}
+
+/// Compares the shards with `status`, which is recorded before any of the writes.
+pub(super) fn changes(seen: &Observation, status: &ShardedPipelineStatus) -> Changes {
+    let parent = ShardedPipeline {
+        status: Some(status.clone()),
+        ..seen.parent.clone()
+    };
+    let is_moving = status.resharding.iter().any(|it| it.step.is_some());
+    let stage = status.restore.as_ref().map(|it| it.stage);
+    let is_copying = matches!(stage, Some(RestoreStage::Surveying | RestoreStage::Copying));
+    let renderer = Renderer {
+        seen,
+        parent: &parent,
+        record: Record::of(status),
+        updating: updating(seen, is_moving),
+        is_resharding: status.resharding.is_some(),
+        is_moving,
+        is_copying,
+    };
+    let is_surveying = stage == Some(RestoreStage::Surveying);
+    let mut changes = Changes::default();
+    for (index, slots) in (0..).zip(&renderer.record.shards) {
+        let is_leaving =
+            index >= seen.desired_shards() && slots.is_empty() && !is_moving && !is_copying;
+        match seen.shards.get(&index) {
+            Some(live) if live.metadata.deletion_timestamp.is_some() => changes.is_behind = true,
+            Some(live) => renderer.update(index, live, &mut changes),
+            None if is_leaving || (is_surveying && index > 0) => {}
+            None if seen.taken.contains(&index) => {
+                changes.blocked = Some(name_is_taken(seen, index));
+            }
+            None => {
+                changes.is_behind = true;
+                if seen.invalid.is_none() && seen.shared.blocked.is_none() {
+                    let desired = Box::new(renderer.render(index, None));
+                    changes.writes.push(Write::Create(desired));
+                }
+            }
+        }
+    }
+    changes
+}
+
+pub(super) fn name_is_taken(seen: &Observation, index: u16) -> String {
+    format!(
+        "Pipeline {} exists and is not a shard of this cluster; delete it and its PVCs, or choose \
+         another name",
+        seen.shard_name(index)
+    )
+}
+
+/// The shard that may restart pods. It keeps its turn until it is in sync again, so a template that
+/// breaks one shard reaches no other pod.
+fn updating(seen: &Observation, is_moving: bool) -> Option<u16> {
+    let is_pending = |shard: &Pipeline| current(shard).is_some_and(|it| it.update_pending);
+    let holder = seen.shards.iter().find(|(_, shard)| {
+        let has_turn = shard.spec.shard.iter().any(|it| it.may_update);
+        has_turn && (is_pending(shard) || !is_in_sync(shard))
+    });
+    let mut shards = seen.shards.iter();
+    let next = shards.find(|(_, shard)| !is_moving && is_pending(shard));
+    holder.or(next).map(|(index, _)| *index)
+}
+
+struct Renderer<'a> {
+    seen: &'a Observation,
+    /// With the new status.
+    parent: &'a ShardedPipeline,
+    record: Record,
+    updating: Option<u16>,
+    is_resharding: bool,
+    is_moving: bool,
+    /// Whether a restore has yet to fill the volumes. They get no slot map until then.
+    is_copying: bool,
+}
+
+impl Renderer<'_> {
+    fn update(&self, index: u16, live: &Pipeline, changes: &mut Changes) {
+        let mut desired = self.render(index, Some(live));
+        let record = desired.annotations().get(SLOT_MAP).cloned();
+        let claims = self.seen.claims_of(index).iter();
+        let outdated = claims.filter(|claim| claim.record != record && !claim.is_deleted);
+        changes.writes.extend(outdated.filter_map(|claim| {
+            let (claim, record) = (claim.name.clone(), record.clone()?);
+            Some(Write::MarkClaim { claim, record })
+        }));
+        let hash = |pipeline: &Pipeline| pipeline.annotations().get(label::HASH).cloned();
+        changes.is_behind |= hash(&desired) != hash(live);
+        let json = |it: &Pipeline| serde_json::json!({ "metadata": it.metadata, "spec": it.spec });
+        if drift::difference(&json(&desired), &json(live)).is_some() {
+            desired.metadata.uid = live.uid();
+            changes.writes.push(Write::Update(Box::new(desired)));
+        }
+    }
+
+    fn render(&self, index: u16, live: Option<&Pipeline>) -> Pipeline {
+        let (seen, parent) = (self.seen, self.parent);
+        let before = live.and_then(|it| it.spec.shard.as_deref());
+        let slots = self.record.shards.get(usize::from(index));
+        let step = self.record.step.clone();
+        let mut shard = ShardSpec {
+            parent: parent.name_any(),
+            index,
+            slots: slots.cloned().unwrap_or_default(),
+            step: step.filter(|step| [step.from, step.to].contains(&index)),
+            may_update: self.updating == Some(index),
+            ..ShardSpec::default()
+        };
+        // A step rewrites only its own two shards.
+        let unchanged = before.filter(|it| it.slots == shard.slots && it.step == shard.step);
+        shard.version = match unchanged {
+            Some(before) => before.version,
+            None => (self.record.version).max(before.map_or(0, |it| it.version.saturating_add(1))),
+        };
+        let kept = live.filter(|_| unchanged.is_some() && self.is_resharding);
+        let record = kept.and_then(|it| it.annotations().get(SLOT_MAP).cloned());
+
+        // With an invalid template, the shards still have to learn how an open step ended.
+        let spec = if let Some(live) = live.filter(|_| seen.invalid.is_some()) {
+            let mut spec = live.spec.clone();
+            if let Some(kept) = &mut spec.shard {
+                (kept.slots, kept.step, kept.version) = (shard.slots, shard.step, shard.version);
+            }
+            spec
+        } else {
+            let mut spec = from_template(seen, index);
+            spec.shard = Some(Box::new(shard));
+            spec.hibernated = spec.hibernated.filter(|_| !self.is_moving);
+            backup::adapt(&mut spec, parent, seen.now);
+            spec
+        };
+        let mut labels = spec.inherited_metadata.labels.clone();
+        labels.extend(spec.shard.iter().flat_map(|it| it.labels()));
+        labels.insert(label::MANAGED_BY.to_owned(), label::MANAGER.to_owned());
+        let record = record.unwrap_or_else(|| self.record.text());
+        let mut annotations = BTreeMap::new();
+        annotations.extend((!self.is_copying).then(|| (SLOT_MAP.to_owned(), record)));
+        let restart = parent.annotations().get_key_value(label::RESTARTED_AT);
+        annotations.extend(restart.map(|(key, at)| (key.clone(), at.clone())));
+        let mut pipeline = Pipeline::new(&seen.shard_name(index), spec);
+        pipeline.metadata.namespace = parent.namespace();
+        pipeline.metadata.owner_references = Some(seen.owners());
+        pipeline.metadata.labels = Some(labels);
+        pipeline.metadata.annotations = Some(annotations);
+        hash::stamp(pipeline)
+    }
+}

@@ -1,0 +1,332 @@
+//! Advances the open step of a resharding.
+//!
+//! The source keeps the slots until every server of the target has their keys. Only the cut-over
+//! that follows has an uncertain owner, so only then do the Dukes hold their promotions. The owner is
+//! taken from the servers' views, never from the commands that were sent.
+
+use std::time::Duration;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt as _;
+
+use super::{
+    action::{Command, Delay, Notice, Plan},
+    record::Record,
+};
+use crate::{
+    api::sharded::{MigrationStep, SLOT_OWNER, StepStage},
+    kubernetes::backoff,
+    sharded::observation::{
+        Job, JobState, Observation, Server, Snapshot, is_acknowledged, is_in_sync,
+    },
+};
+
+/// How long promotions may be held for a cut-over before it is cancelled.
+const CUT_OVER_LIMIT: Duration = Duration::from_secs(15);
+/// The first and the longest pause before a failed copy is repeated. Each attempt forks the source.
+const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_mins(5));
+/// Attempts after which the status calls for a user.
+const ATTEMPTS_REPORTED: u16 = 5;
+
+/// One step, and the masters that answered.
+struct Stage<'a> {
+    seen: &'a Observation,
+    step: &'a MigrationStep,
+    source: Option<&'a Server>,
+    target: Option<&'a Server>,
+}
+
+/// Plans what comes next. A step that is no longer `is_desired` is dropped if its cut-over has not begun.
+pub(super) fn advance(
+    seen: &Observation,
+    step: &MigrationStep,
+    is_desired: bool,
+    plan: &mut Plan,
+) -> Delay {
+    let stage = Stage {
+        seen,
+        step,
+        source: seen.master(step.source),
+        target: seen.master(step.target),
+    };
+    let delay = match step.stage {
+        StepStage::Copying | StepStage::CuttingOver if stage.has_moved() => stage.commit(plan),
+        StepStage::Copying => stage.copy(is_desired, plan),
+        StepStage::CuttingOver => stage.cut_over(plan),
+        StepStage::Moved | StepStage::Saving => stage.secure(plan),
+    };
+    delay.unwrap_or_else(|| Delay::new(Delay::MOVING, format!("moving {}", stage.subject())))
+}
+
+impl Stage<'_> {
+    fn subject(&self) -> String {
+        let [from, to] = self.shards().map(|index| self.seen.shard_name(index));
+        format!("slots {} from {from} to {to}", self.step.slots)
+    }
+
+    fn shards(&self) -> [u16; 2] {
+        [self.step.source, self.step.target]
+    }
+
+    fn age(&self) -> Duration {
+        let age = self.seen.now.duration_since(self.step.started_at.0);
+        age.try_into().unwrap_or_default()
+    }
+
+    fn at(&self, stage: StepStage) -> MigrationStep {
+        MigrationStep {
+            stage,
+            started_at: Time(self.seen.now),
+            ..self.step.clone()
+        }
+    }
+
+    fn waiting(&self, what: &str) -> Delay {
+        let message = format!("moving {} waits for {what}", self.subject());
+        Delay::new(Delay::WAITING, message)
+    }
+
+    /// Whether any server of the two shards gives the slots to `shard`.
+    fn is_named(&self, shard: u16) -> bool {
+        let mut servers = self
+            .shards()
+            .into_iter()
+            .flat_map(|index| self.seen.servers_of(index));
+        servers.any(|server| server.owner == Some(shard))
+    }
+
+    /// Whether any server has heard of the cut-over. That news is final.
+    fn has_moved(&self) -> bool {
+        // The source no longer recognizes a target whose servers have all been replaced.
+        let is_gone = self.source.is_some_and(|master| master.owner.is_none());
+        self.is_named(self.step.target) || (is_gone && self.step.stage == StepStage::CuttingOver)
+    }
+
+    fn jobs(&self) -> [Option<&Job>; 2] {
+        [self.source, self.target].map(|master| master?.job.as_ref())
+    }
+
+    /// Whether both masters run this step's migration.
+    fn is_running(&self) -> bool {
+        let is_ours = |job: &Job| job.slots == self.step.slots && job.state != JobState::Failed;
+        self.jobs().into_iter().all(|job| job.is_some_and(is_ours))
+    }
+
+    /// Whether every server of the target has the keys.
+    fn is_replicated(&self) -> bool {
+        let ([_, job], index) = (self.jobs(), self.step.target);
+        let servers = self.seen.servers_of(index).iter();
+        let copies = 1 + servers.filter(|server| server.has_caught_up).count();
+        let pods = self
+            .seen
+            .shards
+            .get(&index)
+            .map(|it| it.spec.pipeline.replicas);
+        self.is_running()
+            && job.is_some_and(|job| job.state == JobState::Copied)
+            && copies >= 2
+            && i32::try_from(copies).ok() >= pods
+    }
+
+    /// A shard of the step that is not ready for it.
+    fn unsettled(&self) -> Option<u16> {
+        self.shards().into_iter().find(|index| {
+            let shard = self.seen.shards.get(index);
+            !shard.is_some_and(|shard| is_in_sync(shard) && is_acknowledged(shard))
+        })
+    }
+
+    fn waiting_for_shard(&self, index: u16) -> Delay {
+        let name = self.seen.shard_name(index);
+        self.waiting(&format!("all servers and Dukes of {name} to be in sync"))
+    }
+
+    fn cancel(&self, plan: &mut Plan) {
+        let jobs = self.shards().into_iter().zip(self.jobs());
+        let running = jobs.filter(|(_, job)| job.is_some());
+        let commands = running.map(|(index, _)| Command::Cancel(index));
+        plan.commands.extend(commands);
+        self.revoke(plan);
+    }
+
+    fn revoke(&self, plan: &mut Plan) {
+        let [source, target] = self.shards();
+        let revoke = self.target.map(|_| Command::Revoke { source, target });
+        plan.commands.extend(revoke);
+    }
+
+    fn copy(&self, is_desired: bool, plan: &mut Plan) -> Option<Delay> {
+        let jobs = self.jobs();
+        let is_foreign = |job: &Job| job.slots != self.step.slots || job.state == JobState::Failed;
+        if !is_desired {
+            self.cancel(plan);
+            plan.commands.push(Command::Record(None));
+        } else if jobs.into_iter().flatten().any(is_foreign) {
+            self.cancel(plan);
+        } else if let Some(index) = self.unsettled() {
+            return Some(self.waiting_for_shard(index));
+        } else if self.source.is_none() || self.target.is_none() {
+            return Some(self.waiting("both masters to answer"));
+        } else if jobs == [None, None] {
+            return self.start(plan);
+        } else if self.is_replicated() {
+            record(plan, self.at(StepStage::CuttingOver));
+            raise_version(plan);
+        }
+        None
+    }
+
+    fn start(&self, plan: &mut Plan) -> Option<Delay> {
+        let attempts = self.step.attempts;
+        let pause = backoff::doubled(RETRY.0, attempts.saturating_sub(1).into(), RETRY.1);
+        if attempts == 0 || self.age() >= pause {
+            let step = MigrationStep {
+                attempts: attempts.saturating_add(1),
+                ..self.at(StepStage::Copying)
+            };
+            plan.commands.push(Command::Start(step.clone()));
+            record(plan, step);
+            return None;
+        }
+        plan.is_backing_off = true;
+        let masters = [self.source, self.target].into_iter().flatten();
+        let errors = masters.filter_map(|master| master.error.as_deref());
+        let errors: Vec<&str> = self
+            .seen
+            .failure
+            .as_deref()
+            .into_iter()
+            .chain(errors)
+            .collect();
+        let reason = if attempts < ATTEMPTS_REPORTED {
+            Delay::WAITING
+        } else {
+            "MigrationFailing"
+        };
+        let message = format!(
+            "attempt {attempts} to move {} failed and will be repeated; see the logs of both \
+             masters. {}",
+            self.subject(),
+            errors.join("; ")
+        );
+        Some(Delay::new(reason, message.trim_end().to_owned()))
+    }
+
+    fn cut_over(&self, plan: &mut Plan) -> Option<Delay> {
+        if self.source.is_none() && self.target.is_none() {
+            return self.ask_user(plan);
+        }
+        if self.jobs() == [None, None] {
+            // Without one master's job, the other cannot complete the cut-over.
+            self.roll_back(plan);
+        } else if self.age() >= CUT_OVER_LIMIT || self.jobs().contains(&None) {
+            self.cancel(plan);
+        } else if self.is_replicated() && self.is_announced(plan) {
+            plan.commands.push(Command::Release(self.step.source));
+        }
+        None
+    }
+
+    /// Whether the Dukes and the volumes of both shards know that the owner is about to be uncertain.
+    fn is_announced(&self, plan: &Plan) -> bool {
+        let record = Record::of(&plan.status);
+        self.shards().into_iter().all(|index| {
+            let is_told = self.seen.shards.get(&index).is_some_and(|shard| {
+                let step = shard.spec.shard.as_ref().map(|it| &it.step);
+                step == Some(&record.step) && is_acknowledged(shard)
+            });
+            let mut claims = self.seen.claims_of(index).iter();
+            let has_step =
+                |text: &str| Record::parse(text).is_some_and(|it| it.step == record.step);
+            is_told && claims.all(|it| it.is_deleted || it.record.as_deref().is_some_and(has_step))
+        })
+    }
+
+    fn ask_user(&self, plan: &mut Plan) -> Option<Delay> {
+        let [source, target] = self.shards().map(|index| self.seen.shard_name(index));
+        let decision = self.seen.parent.annotations().get(SLOT_OWNER);
+        if decision == Some(&target) {
+            return self.commit(plan);
+        }
+        if decision == Some(&source) {
+            self.roll_back(plan);
+            return None;
+        }
+        if self.age() < CUT_OVER_LIMIT {
+            return Some(self.waiting("a master of either shard"));
+        }
+        let message = format!(
+            "both masters were lost during the cut-over of {}, so the owner is unknown. If the \
+             servers of {source} still have keys in these slots (CLUSTER COUNTKEYSINSLOT), annotate \
+             this object with {SLOT_OWNER}={source}, otherwise with {SLOT_OWNER}={target}",
+            self.subject()
+        );
+        Some(Delay::new("NeedsDecision", message))
+    }
+
+    fn roll_back(&self, plan: &mut Plan) {
+        record(plan, self.at(StepStage::Copying));
+        raise_version(plan);
+        let note = format!("The cut-over of {} did not happen", self.subject());
+        plan.notices.push(Notice::warning("StepRolledBack", note));
+    }
+
+    fn commit(&self, plan: &mut Plan) -> Option<Delay> {
+        let (step, map) = (self.step, plan.status.slot_map.as_mut()?);
+        for (index, slots) in (0..).zip(&mut map.shards) {
+            *slots = if index == step.target {
+                &*slots | &step.slots
+            } else {
+                &*slots - &step.slots
+            };
+        }
+        let resharding = plan.status.resharding.as_mut()?;
+        resharding.moved_slots += i32::try_from(step.slots.len()).unwrap_or_default();
+        resharding.moved_at = Some(Time(self.seen.now));
+        record(plan, self.at(StepStage::Moved));
+        raise_version(plan);
+        let note = format!("Moved {}", self.subject());
+        plan.notices.push(Notice::normal("SlotsMoved", note));
+        None
+    }
+
+    /// Closes the step once the new owner is known to both shards, and is on their disks.
+    fn secure(&self, plan: &mut Plan) -> Option<Delay> {
+        let (Some(source), Some(target)) = (self.source, self.target) else {
+            return Some(self.waiting("both masters to answer"));
+        };
+        if target.owner != Some(self.step.target) || self.is_named(self.step.source) {
+            return None;
+        }
+        let snapshots = [source.snapshot, target.snapshot];
+        if snapshots.contains(&Snapshot::Saving) {
+            return None;
+        }
+        if self.step.stage == StepStage::Moved {
+            self.revoke(plan);
+            let shards = self.shards().into_iter().zip(snapshots).rev();
+            let saves = shards.filter(|(_, snapshot)| *snapshot != Snapshot::Unneeded);
+            let saves: Vec<Command> = saves.map(|(index, _)| Command::Save(index)).collect();
+            let next = (!saves.is_empty()).then(|| self.at(StepStage::Saving));
+            plan.commands.extend(saves);
+            plan.commands.push(Command::Record(next));
+        } else if snapshots.contains(&Snapshot::Failed) {
+            return Some(self.waiting("a snapshot, which failed; see the shards' status"));
+        } else {
+            plan.commands.push(Command::Record(None));
+        }
+        None
+    }
+}
+
+fn record(plan: &mut Plan, step: MigrationStep) {
+    if let Some(resharding) = &mut plan.status.resharding {
+        resharding.step = Some(step);
+    }
+}
+
+fn raise_version(plan: &mut Plan) {
+    if let Some(map) = &mut plan.status.slot_map {
+        map.version += 1;
+    }
+}

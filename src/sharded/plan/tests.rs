@@ -1,0 +1,338 @@
+//! The planner against a model of the cluster.
+
+use kube::ResourceExt as _;
+use serde_json::json;
+
+use self::model::{World, spec};
+use super::action::{Command, Write};
+use crate::{
+    api::{
+        BootstrapSpec, image,
+        sharded::{SLOT_MAP, SLOT_OWNER, StepStage},
+    },
+    sharded::observation::{Claim, Snapshot},
+};
+
+mod model;
+
+fn is_at(stage: StepStage) -> impl Fn(&World) -> bool {
+    move |world| world.step().is_some_and(|step| step.stage == stage)
+}
+
+fn is_released(world: &World) -> bool {
+    let mut commands = world.commands.iter();
+    commands.any(|command| matches!(command, Command::Release(_)))
+}
+
+/// Three shards that are to become two, with few slots to move.
+fn shrinking() -> World {
+    let template = json!({ "pipeline": { "replicas": 2 } });
+    let mut world = World::new(&json!({ "shards": 2, "template": template }));
+    let map = json!({ "shards": ["0-8189", "8190-16379", "16380-16383"] }).to_string();
+    world
+        .seen
+        .parent
+        .annotations_mut()
+        .insert(SLOT_MAP.to_owned(), map);
+    world.run_until(|world| world.status().resharding.is_some());
+    world.seen.parent.annotations_mut().clear();
+    world
+}
+
+#[test]
+fn a_ready_cluster_needs_no_write_and_no_server() {
+    let mut world = World::ready(3);
+    world.tick();
+    let plan = world.plan();
+    assert_eq!(&plan.status, world.status());
+    assert_eq!((plan.writes, plan.commands), (vec![], vec![]));
+    assert!(world.seen.servers.is_empty());
+    assert_eq!(plan.status.shards_column.as_deref(), Some("3/3"));
+    assert_eq!(plan.status.served_slots, Some(16_384));
+}
+
+#[test]
+fn shards_share_one_password_and_one_certificate() {
+    let template = json!({ "auth": {}, "tls": { "issuerRef": { "name": "ca" } } });
+    let mut world = World::new(&json!({ "shards": 2, "template": template }));
+    world.reconcile(usize::MAX);
+    assert_eq!(world.seen.shards.len(), 2);
+    for (index, shard) in &world.seen.shards {
+        let spec = json!(shard.spec);
+        assert_eq!(spec["auth"]["secret"]["name"], "pipeline-shop-auth");
+        assert_eq!(spec["tls"], json!({ "secretName": "pipeline-shop-issued" }));
+        assert_eq!(spec["pipeline"]["image"], image::SHARDED);
+        assert_eq!(shard.spec.binding.enabled, *index == 0);
+    }
+}
+
+#[test]
+fn three_shards_grow_to_five_and_shrink_to_two() {
+    let mut world = World::ready(3);
+    for shards in [5, 2] {
+        world.seen.parent.spec.shards = shards;
+        world.settle();
+    }
+    assert_eq!((world.seen.shards.len(), world.seen.claims.len()), (2, 2));
+    let finished = world
+        .events
+        .iter()
+        .filter(|it| **it == "ReshardingFinished");
+    assert_eq!(finished.count(), 2);
+    assert!(!world.events.contains(&"StepRolledBack"));
+}
+
+#[test]
+fn a_resharding_survives_every_fault_at_every_point() {
+    let faults: [fn(&mut World); 6] = [
+        |_| {},
+        |world| world.kill_master(2),
+        |world| [0, 1].into_iter().for_each(|it| world.kill_master(it)),
+        |world| [0, 1, 2].into_iter().for_each(|it| world.kill_master(it)),
+        World::recreate,
+        |world| world.seen.parent.status = None,
+    ];
+    let mut world = shrinking();
+    let mut points = 0;
+    while world.phase() != "Ready" {
+        let plan = world.plan();
+        let requests = plan.writes.len() + plan.commands.len();
+        // The fault comes after each request, and after the servers have acted on the last.
+        for (sent, fault) in (0..=requests + 1).flat_map(|sent| faults.map(|it| (sent, it))) {
+            let mut world = world.clone();
+            world.reconcile(sent);
+            if sent > requests {
+                world.tick();
+            }
+            fault(&mut world);
+            world.settle();
+            points += 1;
+        }
+        world.reconcile(usize::MAX);
+        world.tick();
+    }
+    assert!(points > 200, "{points}");
+}
+
+#[test]
+fn a_lagging_replica_of_the_target_prevents_the_cut_over() {
+    let mut world = shrinking();
+    world.is_replica_frozen = true;
+    for _ in 0..30 {
+        world.tick();
+        world.reconcile(usize::MAX);
+    }
+    assert!(is_at(StepStage::Copying)(&world) && !is_released(&world));
+    let mut shards = world.seen.shards.values();
+    assert!(
+        shards.all(|it| spec(it).step.is_none()),
+        "failover stays possible"
+    );
+    world.is_replica_frozen = false;
+    world.settle();
+}
+
+#[test]
+fn the_loss_of_both_masters_in_a_cut_over_needs_a_decision() {
+    let mut world = shrinking();
+    world.run_until(is_released);
+    world.tick();
+    for index in [0, 2] {
+        world.kill_master(index);
+    }
+    world.run_until(|world| world.resharding_reason() == "NeedsDecision");
+    assert_eq!(world.phase(), "Degraded");
+    assert!(
+        world
+            .status()
+            .phase_reason
+            .as_ref()
+            .unwrap()
+            .contains(SLOT_OWNER)
+    );
+    world.settle();
+    assert!(!world.seen.parent.annotations().contains_key(SLOT_OWNER));
+}
+
+#[test]
+fn a_failing_copy_backs_off_and_is_reported() {
+    let mut world = shrinking();
+    for _ in 0..60 {
+        world.tick();
+        // The operator never gets as far as the command.
+        world.reconcile(0);
+    }
+    assert_eq!(world.step().unwrap().attempts, 6);
+    assert_eq!(world.resharding_reason(), "MigrationFailing");
+    world.settle();
+}
+
+#[test]
+fn a_scale_in_that_does_not_fit_moves_no_slot() {
+    let mut world = World::ready(3);
+    world.maxmemory = 8 << 20;
+    world.seen.parent.spec.shards = 2;
+    for _ in 0..3 {
+        world.reconcile(usize::MAX);
+        world.tick();
+    }
+    assert_eq!(
+        (world.phase(), world.resharding_reason()),
+        ("Degraded", "InsufficientMemory")
+    );
+    assert_eq!(
+        (&world.status().resharding, &world.commands),
+        (&None, &vec![])
+    );
+    assert_eq!(world.events, ["InsufficientMemory"]);
+    world.maxmemory = 10 << 20;
+    world.settle();
+}
+
+#[test]
+fn a_resharding_can_be_reversed_during_a_copy() {
+    let mut world = World::ready(1);
+    world.seen.parent.spec.shards = 2;
+    world.run_until(|world| !world.commands.is_empty());
+    world.seen.parent.spec.shards = 1;
+    world.settle();
+    assert!(!is_released(&world));
+}
+
+#[test]
+fn hibernation_waits_for_the_cut_over() {
+    let mut world = shrinking();
+    world.run_until(is_at(StepStage::CuttingOver));
+    world.seen.parent.spec.template.hibernated = Some(true);
+    let is_asleep = |world: &World| world.seen.shards[&0].spec.hibernated == Some(true);
+    world.run_until(is_asleep);
+    assert!(world.step().is_none() && is_released(&world));
+    assert_eq!(world.status().progress.as_deref(), Some("50%"));
+}
+
+#[test]
+fn volumes_without_an_aof_are_saved_after_each_step() {
+    let mut world = shrinking();
+    world.snapshot = Snapshot::Idle;
+    world.run_until(is_at(StepStage::Saving));
+    assert!(
+        world.commands.contains(&Command::Save(0)) && world.commands.contains(&Command::Save(2))
+    );
+    for snapshot in [Snapshot::Saving, Snapshot::Failed] {
+        world.snapshot = snapshot;
+        assert_eq!(world.plan().commands, []);
+    }
+    world.snapshot = Snapshot::Idle;
+    world.settle();
+}
+
+#[test]
+fn a_recreated_object_starts_with_the_map_of_its_volumes() {
+    let mut world = World::ready(2);
+    world.seen.parent.spec.shards = 3;
+    world.settle();
+    let map = world.status().slot_map.clone().unwrap();
+    world.seen.parent.spec.shards = 2;
+    world.seen.parent.spec.template.bootstrap = Some(BootstrapSpec::default());
+    world.recreate();
+    world.reconcile(usize::MAX);
+    assert_eq!(world.status().restore, None);
+    assert_eq!(world.status().slot_map.as_ref().unwrap().shards, map.shards);
+    world.settle();
+}
+
+#[test]
+fn the_shards_of_a_deleted_predecessor_are_awaited_and_orphans_adopted() {
+    let mut world = World::ready(2);
+    world.seen.parent.status = None;
+    world.seen.parent.metadata.uid = Some("2".to_owned());
+    let plan = world.plan();
+    assert_eq!((plan.status.slot_map, plan.writes), (None, vec![]));
+    for shard in world.seen.shards.values_mut() {
+        shard.owner_references_mut().clear();
+    }
+    world.settle();
+    assert_eq!(world.seen.shards[&1].owner_references()[0].uid, "2");
+}
+
+#[test]
+fn volumes_of_unknown_origin_are_never_used() {
+    let claim = vec![Claim {
+        name: "data-pipeline-shop-s1-0".to_owned(),
+        ..Claim::default()
+    }];
+    let mut new = World::new(&json!({}));
+    new.seen.claims.insert(1, claim.clone());
+    new.reconcile(usize::MAX);
+    assert_eq!((new.phase(), new.seen.shards.len()), ("Invalid", 0));
+
+    let mut growing = World::ready(1);
+    growing.seen.claims.insert(1, claim);
+    growing.seen.parent.spec.shards = 2;
+    growing.reconcile(usize::MAX);
+    assert_eq!(
+        (growing.resharding_reason(), growing.seen.shards.len()),
+        ("ExistingData", 1)
+    );
+}
+
+#[test]
+fn a_pipeline_with_the_name_of_a_shard_is_left_alone() {
+    let mut world = World::new(&json!({ "shards": 2 }));
+    world.seen.taken.push(1);
+    world.reconcile(usize::MAX);
+    assert_eq!((world.phase(), world.seen.shards.len()), ("Degraded", 1));
+}
+
+#[test]
+fn an_invalid_template_reaches_no_shard() {
+    let mut world = World::ready(2);
+    world.seen.parent.spec.template.pipeline.replicas = 1;
+    world.seen.invalid = Some("spec.template.pipeline.replicas: too few".to_owned());
+    let plan = world.plan();
+    assert_eq!(
+        (plan.status.phase.as_deref(), plan.writes),
+        (Some("Invalid"), vec![])
+    );
+}
+
+#[test]
+fn one_shard_at_a_time_may_restart_pods() {
+    let mut world = World::ready(3);
+    let mut turns = |pending: &[u16], down: Option<u16>| {
+        world.tick();
+        if let Some(index) = down {
+            world.kill_master(index);
+        }
+        for (index, shard) in &mut world.seen.shards {
+            let status = shard.status.as_mut().unwrap().shard.as_mut().unwrap();
+            status.update_pending = pending.contains(index);
+        }
+        world.reconcile(usize::MAX);
+        let shards = world.seen.shards.values().map(spec);
+        shards
+            .filter(|it| it.may_update)
+            .map(|it| it.index)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(turns(&[1, 2], None), [1]);
+    assert_eq!(turns(&[0, 1, 2], None), [1]);
+    assert_eq!(turns(&[0, 2], Some(1)), [1], "it has not recovered");
+    assert_eq!(turns(&[0, 2], None), [0]);
+    assert_eq!(turns(&[], None), [0_u16; 0]);
+}
+
+#[test]
+fn masters_leave_a_crowded_node_one_at_a_time() {
+    let mut world = World::ready(3);
+    for shard in world.seen.shards.values_mut() {
+        shard.status.as_mut().unwrap().nodes[0].node = Some("crowded".to_owned());
+    }
+    world.seen.parent.spec.spread_masters = Some(false);
+    assert_eq!(world.plan().writes, []);
+    world.seen.parent.spec.spread_masters = None;
+    let writes = world.plan().writes;
+    assert!(matches!(&writes[..], [Write::Switchover { pod, .. }] if pod == "pod-1"));
+    world.reconcile(usize::MAX);
+    assert_eq!((world.plan().writes, world.phase()), (vec![], "Updating"));
+}

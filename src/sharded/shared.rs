@@ -1,0 +1,238 @@
+//! The objects that all shards share: Services, password, certificate and binding.
+//!
+//! They are rendered as for a Pipeline with the parent's name, and then given the parent's labels,
+//! owner and selectors. No I/O, but new passwords and keys are random.
+
+use duke_core::settings::Encryption;
+use k8s_openapi::{
+    ByteString,
+    api::core::v1::{Secret, Service},
+    apimachinery::pkg::apis::meta::v1::OwnerReference,
+};
+use kube::{Resource, ResourceExt as _};
+use serde::Serialize;
+
+use super::observation::{Observation, SharedChanges};
+use crate::{
+    api::{
+        label::{self, Component},
+        names::Names,
+        resolved::{Auth, Resolved},
+    },
+    controller::desired_state::encryption::{self, Facts, Known},
+    kubernetes::{
+        drift,
+        kind::Object,
+        store::{Caches, named_secret::Reading},
+    },
+    render::{binding, client, hash, service, tls},
+};
+
+/// Key of the binding Secret: the seed address for cluster clients.
+const CLUSTER_NODES: &str = "cluster.nodes";
+
+/// Compares the desired objects with the live ones.
+pub(super) fn changes(
+    seen: &Observation,
+    resolved: &Resolved,
+    caches: &Caches,
+    certificates: &mut Known,
+) -> SharedChanges {
+    let mut live = caches.labelled(&resolved.namespace, &resolved.name);
+    live.retain(|object| {
+        let labels = object.meta().labels.as_ref();
+        labels.is_some_and(|all| !all.contains_key(label::PIPELINE)) || is_owned(seen, object)
+    });
+    let renderer = Renderer {
+        seen,
+        resolved,
+        live: &live,
+    };
+    let mut changes = SharedChanges::default();
+    let mut desired = match renderer.certificate(certificates) {
+        Ok(objects) => objects,
+        Err(why) => {
+            changes.blocked = Some(why);
+            return changes;
+        }
+    };
+    desired.extend(renderer.password());
+    desired.extend(renderer.services());
+    let binding = resolved.binding.then(|| renderer.binding(caches)).flatten();
+    changes.has_binding = binding.is_some();
+    changes.is_behind = resolved.binding && !changes.has_binding;
+    desired.extend(binding);
+    let is_desired = |object: &Object| desired.iter().any(|it| it.id() == object.id());
+    let unused = live
+        .iter()
+        .filter(|it| is_owned(seen, it) && !is_desired(it));
+    changes.delete = unused.cloned().collect();
+    for object in desired {
+        match live.iter().find(|it| it.id() == object.id()) {
+            Some(live) if live.meta().deletion_timestamp.is_some() => changes.is_behind = true,
+            Some(live) => {
+                changes.is_behind |= live.hash() != object.hash();
+                let values = object.to_value().ok().zip(live.to_value().ok());
+                if values.is_none_or(|(wanted, live)| drift::difference(&wanted, &live).is_some()) {
+                    changes.update.push(object.over(live));
+                }
+            }
+            None if seen.has_namesake => {
+                let (id, name) = (object.id(), &resolved.name);
+                changes.blocked = Some(format!(
+                    "Pipeline {name} uses the name of {id}; delete that Pipeline, or choose another name"
+                ));
+            }
+            None => {
+                changes.is_behind = true;
+                changes.create.push(object);
+            }
+        }
+    }
+    changes
+}
+
+fn is_owned(seen: &Observation, object: &Object) -> bool {
+    let mut owners = object.meta().owner_references.iter().flatten();
+    owners.any(|owner| Some(&owner.uid) == seen.parent.metadata.uid.as_ref())
+}
+
+struct Renderer<'a> {
+    seen: &'a Observation,
+    resolved: &'a Resolved,
+    live: &'a [Object],
+}
+
+impl Renderer<'_> {
+    fn secret(&self, name: &str) -> Option<&Secret> {
+        let mut secrets = self.live.iter().filter_map(Object::downcast::<Secret>);
+        secrets.find(|secret| secret.metadata.name.as_deref() == Some(name))
+    }
+
+    /// Moves an object from the Pipeline that it was rendered for to the parent.
+    fn owned<K: Resource + Serialize + Into<Object>>(&self, mut object: K) -> Object {
+        let labels = object.labels_mut();
+        labels.remove(label::PIPELINE);
+        labels.insert(
+            label::SHARDED_PIPELINE.to_owned(),
+            self.resolved.name.clone(),
+        );
+        let mut owners = self.seen.owners();
+        // As for a Pipeline, the password and the CA live as long as the volumes.
+        let names = &self.resolved.names;
+        if [names.auth_secret(), names.ca_secret()].contains(&object.name_any()) {
+            let claims = self.seen.claims_of(0).iter().filter(|it| !it.is_deleted);
+            owners.extend(claims.map(|claim| OwnerReference {
+                api_version: "v1".to_owned(),
+                kind: "PersistentVolumeClaim".to_owned(),
+                name: claim.name.clone(),
+                uid: claim.uid.clone(),
+                ..OwnerReference::default()
+            }));
+        }
+        *object.owner_references_mut() = owners;
+        hash::stamp(object).into()
+    }
+
+    fn password(&self) -> Option<Object> {
+        if self.resolved.auth != Auth::Generated {
+            return None;
+        }
+        let live = self.secret(&self.resolved.names.auth_secret());
+        let password = live.and_then(|secret| tls::text(secret, client::PASSWORD));
+        let password = password
+            .filter(|it| !it.is_empty())
+            .unwrap_or_else(|| hash::hex(&rand::random::<[u8; 32]>()));
+        Some(self.owned(client::secret(self.resolved, &password)))
+    }
+
+    /// The CA and the certificate, or the request to cert-manager.
+    fn certificate(&self, known: &mut Known) -> Result<Vec<Object>, String> {
+        let (resolved, names) = (self.resolved, &self.resolved.names);
+        let spec = self.seen.parent.spec.template.tls.as_ref();
+        let Some(spec) = spec.filter(|spec| spec.secret_name.is_none()) else {
+            return Ok(Vec::new());
+        };
+        if let Some(issuer) = &spec.issuer_ref {
+            return Ok(vec![self.owned(tls::certificate::wanted(resolved, issuer))]);
+        }
+        let facts = Facts {
+            names,
+            namespace: &resolved.namespace,
+            spec: Some(spec),
+            named: &Reading::Unread,
+            mounted: self.secret(&names.tls_secret()),
+            authority: self.secret(&names.ca_secret()),
+            pods: &[],
+            now: self.seen.now,
+        };
+        let decision = encryption::decide(&facts, known);
+        let offer = decision.wish.map(|wish| wish.offer).transpose();
+        let Some((offer, authority)) = offer.map_err(|(_, why)| why)?.zip(decision.authority)
+        else {
+            return Err("the operator failed to issue a certificate and will retry".to_owned());
+        };
+        let ca = tls::authority_secret(resolved, &authority, &offer.authorities);
+        let bundle = tls::Bundle {
+            certificate: offer.certificate,
+            authorities: offer.authorities,
+            client_auth: spec.client_auth,
+            encryption: Encryption::Required,
+        };
+        Ok(vec![self.owned(ca), self.owned(bundle.secret(resolved))])
+    }
+
+    fn services(&self) -> Vec<Object> {
+        let resolved = self.resolved;
+        let mut seed = service::data(resolved);
+        if let Some(ports) = seed.spec.as_mut().and_then(|spec| spec.ports.as_mut()) {
+            let served = [Some(service::REDIS), Some(service::REDIS_TLS)];
+            ports.retain(|port| served.contains(&port.name.as_deref()));
+        }
+        let all = [seed, service::replicas(resolved), service::duke(resolved)];
+        let all = all.into_iter().chain(service::additional(resolved));
+        all.map(|it| self.owned(self.across_shards(it))).collect()
+    }
+
+    /// Selects the data pods of all shards, or the Dukes of the first.
+    fn across_shards(&self, mut service: Service) -> Service {
+        if let Some(selector) = service.spec.as_mut().and_then(|it| it.selector.as_mut()) {
+            selector.remove(label::PIPELINE);
+            let component = selector.get(label::COMPONENT).map(String::as_str);
+            let (key, value) = if component == Some(Component::Duke.as_str()) {
+                (label::PIPELINE, self.seen.shard_name(0))
+            } else {
+                (label::SHARDED_PIPELINE, self.resolved.name.clone())
+            };
+            selector.insert(key.to_owned(), value);
+        }
+        service
+    }
+
+    /// Takes the password and the CAs from the first shard, which knows when its servers accept them.
+    fn binding(&self, caches: &Caches) -> Option<Object> {
+        let resolved = self.resolved;
+        let first = Names::new(&self.seen.shard_name(0));
+        let read = |name: String| caches.secrets.get(&resolved.namespace, &name);
+        let Some(source) = read(first.binding_secret()) else {
+            let live = self.secret(&resolved.names.binding_secret())?;
+            let mut kept = binding::secret(resolved, None, None);
+            kept.data.clone_from(&live.data);
+            return Some(self.owned(kept));
+        };
+        let password = source.data.as_ref()?.get(client::PASSWORD);
+        let bundle = read(first.tls_secret()).and_then(|secret| tls::Bundle::read(&secret));
+        let mut secret = binding::secret(resolved, password.map(|it| &*it.0), bundle.as_ref());
+        let seed = format!(
+            "{}:{}",
+            tls::text(&secret, "host")?,
+            tls::text(&secret, "port")?
+        );
+        let data = secret.data.get_or_insert_default();
+        // Libraries that find Sentinel keys do not use their cluster client.
+        data.retain(|key, _| !key.starts_with("sentinel."));
+        let nodes = data.entry(CLUSTER_NODES.to_owned());
+        nodes.or_insert_with(|| ByteString(seed.into()));
+        Some(self.owned(secret))
+    }
+}
