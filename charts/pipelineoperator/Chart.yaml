@@ -24,6 +24,11 @@ annotations:
       name: pipeline.kubernetes.lol
       displayName: Pipeline
       description: A group of Redis or Valkey servers with a failover sentinel
+    - kind: ShardedPipeline
+      version: v1
+      name: shardedpipeline.kubernetes.lol
+      displayName: ShardedPipeline
+      description: A Valkey or Redis cluster in which each shard is a Pipeline
   artifacthub.io/crdsExamples: |
     - apiVersion: kubernetes.lol/v1
       kind: Pipeline

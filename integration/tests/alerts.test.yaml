@@ -330,3 +330,24 @@ tests:
         exp_samples:
           - { labels: '{alertname="PipelineRestoreIsFailing",pipeline="failing"}', value: 1 }
           - { labels: '{alertname="PipelineRestoreIsFailing",pipeline="slow"}', value: 1 }
+
+  - name: unserved slots fire, and so does a resharding that is blocked or stalls
+    interval: 1m
+    input_series:
+      - series: pipeline_operator_sharded_slots_served{namespace="tea",sharded_pipeline="down"}
+        values: 10923x60
+      - series: pipeline_operator_sharded_slots_served{namespace="tea",sharded_pipeline="moving"}
+        values: 16384x60
+      - series: pipeline_operator_sharded_resharding_blocked{namespace="tea",sharded_pipeline="refused"}
+        values: 1x60
+      - series: pipeline_operator_sharded_slots_remaining{namespace="tea",sharded_pipeline="moving"}
+        values: 8000-100x60
+      - series: pipeline_operator_sharded_slots_remaining{namespace="tea",sharded_pipeline="stalled"}
+        values: 8000 7000x59
+    promql_expr_test:
+      - expr: count by (alertname, sharded_pipeline) (ALERTS{alertstate="firing",namespace="tea"})
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="ShardedPipelineHasUnservedSlots",sharded_pipeline="down"}', value: 1 }
+          - { labels: '{alertname="ShardedPipelineReshardingIsStuck",sharded_pipeline="refused"}', value: 1 }
+          - { labels: '{alertname="ShardedPipelineReshardingIsStuck",sharded_pipeline="stalled"}', value: 1 }

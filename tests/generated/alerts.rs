@@ -37,12 +37,13 @@ fn rules() -> Vec<Rule> {
 }
 
 /// Words of queries that name no metric though they have an underscore.
-const FUNCTIONS: [&str; 5] = [
+const FUNCTIONS: [&str; 6] = [
     "exported_namespace",
     "histogram_quantile",
     "label_replace",
     "label_values",
     "max_over_time",
+    "sharded_pipeline",
 ];
 
 /// Fails if a query asks for a metric that nobody tells.

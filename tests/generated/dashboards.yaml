@@ -213,3 +213,23 @@
       unit: s
       queries:
         p50: histogram_quantile(0.5, sum by (le) (rate(pipeline_operator_announce_duration_seconds_bucket[$__rate_interval])))
+    - title: Shards
+      kind: timeseries
+      width: 8
+      unit: none
+      queries:
+        "{{namespace}}/{{sharded_pipeline}} ready": max by (namespace, sharded_pipeline) (pipeline_operator_sharded_shards_ready)
+        "{{namespace}}/{{sharded_pipeline}} desired": max by (namespace, sharded_pipeline) (pipeline_operator_sharded_shards_desired)
+    - title: Slots served
+      kind: timeseries
+      width: 8
+      unit: none
+      queries:
+        "{{namespace}}/{{sharded_pipeline}}": max by (namespace, sharded_pipeline) (pipeline_operator_sharded_slots_served)
+    - title: Resharding
+      kind: timeseries
+      width: 8
+      unit: none
+      queries:
+        "{{namespace}}/{{sharded_pipeline}} moved": max by (namespace, sharded_pipeline) (pipeline_operator_sharded_slots_moved)
+        "{{namespace}}/{{sharded_pipeline}} remaining": max by (namespace, sharded_pipeline) (pipeline_operator_sharded_slots_remaining)

@@ -44,16 +44,20 @@ fn the_charts_definition_is_current() {
         "charts/pipelineoperator/crds/pipeline.yaml",
         &format!("{HEADER}{}", crd_yaml()),
     );
+    check(
+        "charts/pipelineoperator/crds/shardedpipeline.yaml",
+        &format!("{HEADER}{}", crd::sharded_crd_yaml()),
+    );
 }
 
 #[test]
 fn the_definition_in_the_example_is_current_and_kustomize_has_the_same() {
     let file = "example/operator.yaml";
     let present = fs::read_to_string(path(file)).unwrap();
-    let (_, rest) = present
-        .split_once(SEPARATOR)
-        .expect("the definition comes first");
-    let wanted = format!("{HEADER}{}{SEPARATOR}{rest}", crd_yaml().trim_end());
+    let is_crd = |document: &&str| document.contains("\nkind: CustomResourceDefinition\n");
+    let rest: Vec<&str> = present.split(SEPARATOR).skip_while(is_crd).collect();
+    let (crds, rest) = (crd::crds_yaml(), rest.join(SEPARATOR));
+    let wanted = format!("{HEADER}{}{SEPARATOR}{rest}", crds.trim_end());
     check(file, &wanted);
     // Kustomize reads no file outside of its base's folder.
     check("example/kustomize/base/operator.yaml", &wanted);
@@ -62,6 +66,10 @@ fn the_definition_in_the_example_is_current_and_kustomize_has_the_same() {
 #[test]
 fn the_reference_is_current() {
     check("docs/api.md", &reference::page(&crd::definition()));
+    check(
+        "docs/api-sharded.md",
+        &reference::sharded_page(&crd::sharded_definition()),
+    );
 }
 
 #[test]

@@ -25,7 +25,7 @@ const EXPORTER: [&str; 9] = [
     "redis_memory_used_bytes",
 ];
 /// Labels with few values, or with one for each Pipeline.
-const LABELS: [&str; 13] = [
+const LABELS: [&str; 14] = [
     "code",
     "condition",
     "kind",
@@ -36,6 +36,7 @@ const LABELS: [&str; 13] = [
     "reason",
     "replica",
     "pipeline",
+    "sharded_pipeline",
     "stage",
     "step",
     "version",
@@ -76,6 +77,9 @@ fn of_operator() -> String {
     };
     metrics.show("tea", "oolong", &status, Some(figures));
     metrics.expect_backups("tea", "oolong", Some(90_000));
+    let sharded = json!({ "readyShards": 1, "servedSlots": 1, "slotMap": { "shards": [] } });
+    let sharded = serde_json::from_value(sharded).expect("the status is valid");
+    metrics.show_sharded("tea", "sencha", 1, &sharded);
     metrics.text()
 }
 

@@ -23,6 +23,15 @@ unless marked as required, so `spec: {}` is a complete Pipeline. `kubectl explai
 same descriptions, and `example/` has a manifest for each feature.
 ";
 
+const SHARDED_BEGINNING: &str = "\
+# ShardedPipeline API reference
+
+<!-- Made by `UPDATE=1 cargo test --test generated`; do not edit. -->
+
+The CRD `shardedpipeline.kubernetes.lol` defines the kind `ShardedPipeline` in `kubernetes.lol/v1`.
+`spec.template` has the fields of [a Pipeline's spec](api.md#spec). [Sharding](sharding.md) lists those that it refuses.
+";
+
 const DIRECTIVES: &str = "
 ## Directives that customConfig refuses
 
@@ -54,8 +63,8 @@ struct Type<'a> {
     schema: &'a JSONSchemaProps,
 }
 
-/// The whole page.
-pub(crate) fn page(definition: &CustomResourceDefinition) -> String {
+/// The tables of the spec and the status.
+fn tables(definition: &CustomResourceDefinition) -> String {
     let schema = definition.spec.versions[0].schema.as_ref();
     let roots = schema.and_then(|schema| schema.open_api_v3_schema.as_ref()?.properties.as_ref());
     let roots = roots.expect("there is a schema");
@@ -63,7 +72,24 @@ pub(crate) fn page(definition: &CustomResourceDefinition) -> String {
     for root in ["spec", "status"] {
         collect(root, &roots[root], &mut types);
     }
-    let tables: String = types.iter().map(|one| table(one, &types)).collect();
+    types.iter().map(|one| table(one, &types)).collect()
+}
+
+/// The page of the `ShardedPipeline`, which does not repeat the template's fields.
+pub(crate) fn sharded_page(definition: &CustomResourceDefinition) -> String {
+    let mut definition = serde_json::json!(definition);
+    let template = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/template";
+    let template = definition
+        .pointer_mut(template)
+        .expect("there is a template");
+    template["properties"].take();
+    let definition = serde_json::from_value(definition).expect("it is still a CRD");
+    SHARDED_BEGINNING.to_owned() + &tables(&definition)
+}
+
+/// The whole page.
+pub(crate) fn page(definition: &CustomResourceDefinition) -> String {
+    let tables = tables(definition);
     format!(
         "{BEGINNING}\n`metadata.name`, written `<NAME>` below, has at most {NAME_MAX} lower-case \
          letters, digits and hyphens.\nThese endings are reserved: `{}`.\n{tables}{}",

@@ -4,13 +4,21 @@ rules:
   - apiGroups: [kubernetes.lol]
     resources: [pipeline]
     verbs: [get, list, watch, patch]
+  # Create and delete the shards of ShardedPipelines.
+  - apiGroups: [kubernetes.lol]
+    resources: [pipeline]
+    verbs: [create, delete]
+  # Watch ShardedPipelines, and remove their request annotations (patch).
+  - apiGroups: [kubernetes.lol]
+    resources: [shardedpipeline]
+    verbs: [get, list, watch, patch]
   # Report status.
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline/status]
+    resources: [pipeline/status, shardedpipeline/status]
     verbs: [update]
   # Set owner references on clusters that enforce this permission.
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline/finalizers]
+    resources: [pipeline/finalizers, shardedpipeline/finalizers]
     verbs: [update]
   # Watch pods, label their roles (patch) and replace them in rolling updates (delete).
   - apiGroups: [""]
@@ -63,6 +71,7 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   # Find volumes that may hold newer data before choosing a master, expand them (patch) and move them
   # to another class (delete). PVCs are matched by name, because restored ones can have any labels.
+  # A shard's PVCs also store the slot map (patch), and are deleted once a scale-in has drained it.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [list, watch, patch, delete]

@@ -87,7 +87,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline, pipeline/scale, pipeline/status]
+    resources: [pipeline, pipeline/scale, pipeline/status, shardedpipeline, shardedpipeline/scale, shardedpipeline/status]
     verbs: [get, list, watch]
 ---
 # Lets the built-in edit and admin roles manage Pipelines.
@@ -101,7 +101,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline, pipeline/scale]
+    resources: [pipeline, pipeline/scale, shardedpipeline, shardedpipeline/scale]
     verbs: [create, update, patch, delete, deletecollection]
 ---
 # Lets Service Binding controllers (https://servicebinding.io) find a Pipeline's Secret.
@@ -114,7 +114,7 @@ metadata:
     servicebinding.io/controller: "true"
 rules:
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline]
+    resources: [pipeline, shardedpipeline]
     verbs: [get, list, watch]
 {{- else if .Values.rbac.readNodes }}
 ---

@@ -4500,13 +4500,21 @@ rules:
   - apiGroups: [kubernetes.lol]
     resources: [pipeline]
     verbs: [get, list, watch, patch]
+  # Create and delete the shards of ShardedPipelines.
+  - apiGroups: [kubernetes.lol]
+    resources: [pipeline]
+    verbs: [create, delete]
+  # Watch ShardedPipelines, and remove their request annotations (patch).
+  - apiGroups: [kubernetes.lol]
+    resources: [shardedpipeline]
+    verbs: [get, list, watch, patch]
   # Report status.
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline/status]
+    resources: [pipeline/status, shardedpipeline/status]
     verbs: [update]
   # Set owner references on clusters that enforce this permission.
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline/finalizers]
+    resources: [pipeline/finalizers, shardedpipeline/finalizers]
     verbs: [update]
   # Watch pods, label their roles (patch) and replace them in rolling updates (delete).
   - apiGroups: [""]
@@ -4559,6 +4567,7 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   # Find volumes that may hold newer data before choosing a master, expand them (patch) and move them
   # to another class (delete). PVCs are matched by name, because restored ones can have any labels.
+  # A shard's PVCs also store the slot map (patch), and are deleted once a scale-in has drained it.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [list, watch, patch, delete]
@@ -4603,7 +4612,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline, pipeline/scale, pipeline/status]
+    resources: [pipeline, pipeline/scale, pipeline/status, shardedpipeline, shardedpipeline/scale, shardedpipeline/status]
     verbs: [get, list, watch]
 ---
 # Lets the built-in edit and admin roles manage Pipelines.
@@ -4617,7 +4626,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline, pipeline/scale]
+    resources: [pipeline, pipeline/scale, shardedpipeline, shardedpipeline/scale]
     verbs: [create, update, patch, delete, deletecollection]
 ---
 # Lets Service Binding controllers (https://servicebinding.io) find a Pipeline's Secret.
@@ -4630,7 +4639,7 @@ metadata:
     servicebinding.io/controller: "true"
 rules:
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline]
+    resources: [pipeline, shardedpipeline]
     verbs: [get, list, watch]
 ---
 # Leader election, in the operator's namespace.

@@ -173,12 +173,18 @@ fn write_bundle_image(folder: &Path, repository: &str, output: &Path) -> Result<
 
 /// The definition, the operator's manifest and the chart.
 async fn write_manifests(source: &Source, output: &Path) -> Result<()> {
-    for (from, to) in [
-        ("charts/pipelineoperator/crds/pipeline.yaml", "crd.yaml"),
-        ("example/operator.yaml", "operator.yaml"),
+    let read = |file: &str| {
+        fs::read_to_string(source.folder.join(file)).with_context(|| format!("reading {file}"))
+    };
+    let crds = [
+        read("charts/pipelineoperator/crds/pipeline.yaml")?,
+        read("charts/pipelineoperator/crds/shardedpipeline.yaml")?,
+    ];
+    for (file, text) in [
+        ("crd.yaml", crds.join("---\n")),
+        ("operator.yaml", read("example/operator.yaml")?),
     ] {
-        fs::copy(source.folder.join(from), output.join(to))
-            .with_context(|| format!("copying {from}"))?;
+        fs::write(output.join(file), text).with_context(|| format!("writing {file}"))?;
     }
     let chart = source.folder.join("charts/pipelineoperator");
     for file in files(&chart)? {

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, fs, path::Path, process::Stdio};
 use anyhow::{Context, Result, ensure};
 use pipeline_operator::api::{
     crd, crd_yaml,
-    image::{EXPORTER, REDIS},
+    image::{EXPORTER, REDIS, SHARDED},
 };
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -20,7 +20,11 @@ const NAME: &str = "pipelineoperator";
 /// Where subscribers get this version from.
 const CHANNEL: &str = "alpha";
 /// What is shown as the form's first content when somebody makes a Pipeline in a console.
-const EXAMPLES: &[&str] = &["example/pipeline.yaml", "example/production.yaml"];
+const EXAMPLES: &[&str] = &[
+    "example/pipeline.yaml",
+    "example/production.yaml",
+    "example/sharded/pipeline.yaml",
+];
 const SUMMARY: &str = "Runs highly available Redis and Valkey replication groups on Kubernetes";
 /// What tells the manager how to read the bundle: in a file of it, and as labels of its image.
 pub(super) const ANNOTATIONS: &[(&str, &str)] = &[
@@ -84,6 +88,10 @@ pub fn write(source: &Path, output: &Path) -> Result<()> {
         ),
         (manifests.join("pipeline.crd.yaml"), crd_yaml()),
         (
+            manifests.join("shardedpipeline.crd.yaml"),
+            crd::sharded_crd_yaml(),
+        ),
+        (
             metadata.join("annotations.yaml"),
             serde_saphyr::to_string(&json!({ "annotations": annotations }))?,
         ),
@@ -107,6 +115,29 @@ fn role_rules(objects: &[Value], is_own: impl Fn(&Value) -> bool) -> Vec<Value> 
     lists.flatten().cloned().collect()
 }
 
+/// What catalogues show of the CRDs.
+fn owned_kinds() -> [Value; 2] {
+    let owned = [
+        (
+            crd::definition(),
+            "A group of Redis or Valkey servers: a master, its replicas, and the Dukes that watch them",
+        ),
+        (
+            crd::sharded_definition(),
+            "A Valkey or Redis cluster in which each shard is a Pipeline",
+        ),
+    ];
+    owned.map(|(definition, description)| {
+        json!({
+            "name": definition.metadata.name,
+            "kind": definition.spec.names.kind,
+            "version": definition.spec.versions.first().map(|version| &version.name),
+            "displayName": definition.spec.names.kind,
+            "description": description,
+        })
+    })
+}
+
 /// The `ClusterServiceVersion`: what is installed, and what catalogues show of it.
 fn service_version(objects: &[Value], examples: &[Value]) -> Result<Value> {
     let deployment = named(objects, "Deployment", NAME)?;
@@ -116,12 +147,6 @@ fn service_version(objects: &[Value], examples: &[Value]) -> Result<Value> {
     let mut everywhere = role["rules"].as_array().context("it has rules")?.clone();
     // The manager grants roles in all namespaces together, but not in kube-node-lease alone.
     everywhere.extend(role_rules(objects, |namespace| namespace != home));
-    let definition = crd::definition();
-    let version = definition
-        .spec
-        .versions
-        .first()
-        .context("the definition has a version")?;
     let grant = |rules: Vec<Value>| json!([{ "serviceAccountName": NAME, "rules": rules }]);
     let modes = [
         "OwnNamespace",
@@ -155,13 +180,7 @@ fn service_version(objects: &[Value], examples: &[Value]) -> Result<Value> {
             "keywords": ["redis", "valkey", "sentinel"],
             "provider": { "name": "pipeline-operator" },
             "installModes": modes,
-            "customresourcedefinitions": { "owned": [{
-                "name": definition.metadata.name,
-                "kind": definition.spec.names.kind,
-                "version": version.name,
-                "displayName": definition.spec.names.kind,
-                "description": "A group of Redis or Valkey servers: a master, its replicas, and the Dukes that watch them",
-            }] },
+            "customresourcedefinitions": { "owned": owned_kinds() },
             "install": {
                 "strategy": "deployment",
                 "spec": {
@@ -173,6 +192,7 @@ fn service_version(objects: &[Value], examples: &[Value]) -> Result<Value> {
             "relatedImages": [
                 { "name": NAME, "image": image },
                 { "name": "redis", "image": REDIS },
+                { "name": "valkey", "image": SHARDED },
                 { "name": "exporter", "image": EXPORTER },
             ],
         },
