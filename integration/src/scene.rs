@@ -192,6 +192,14 @@ impl Scene {
         Api::namespaced_with(self.client.clone(), &self.namespace, &kind)
     }
 
+    /// The sharded Pipelines of this namespace.
+    #[must_use]
+    pub fn sharded_pipelines(&self) -> Api<DynamicObject> {
+        let kind = GroupVersionKind::gvk("kubernetes.lol", "v1", "ShardedPipeline");
+        let kind = ApiResource::from_gvk_with_plural(&kind, "shardedpipeline");
+        Api::namespaced_with(self.client.clone(), &self.namespace, &kind)
+    }
+
     /// Makes or changes a Pipeline.
     ///
     /// # Errors

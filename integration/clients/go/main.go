@@ -16,7 +16,7 @@ import (
 )
 
 // Takes the address of a sentinel, what begins the keys' names, and `cluster` for the client that also reads from replicas.
-// With `service`, the address is that of the master's Service.
+// With `service`, the address is that of the master's Service, and with `sharded` that of a cluster's seed Service.
 func main() {
 	sentinel, prefix, kind := os.Args[1], os.Args[2], os.Args[3]
 	options := &redis.FailoverOptions{
@@ -33,6 +33,15 @@ func main() {
 		client = redis.NewFailoverClusterClient(options)
 	case "service":
 		client = redis.NewClient(&redis.Options{Addr: sentinel, Password: options.Password, TLSConfig: options.TLSConfig})
+	case "sharded":
+		client = redis.NewClusterClient(&redis.ClusterOptions{
+			Addrs:                      []string{sentinel},
+			Password:                   options.Password,
+			TLSConfig:                  options.TLSConfig,
+			ClusterStateReloadInterval: time.Second,
+			DialTimeout:                time.Second,
+			DialerRetries:              1,
+		})
 	default:
 		client = redis.NewFailoverClient(options)
 	}

@@ -36,7 +36,7 @@ public final class JedisWriter {
         }
     }
 
-    private static DefaultJedisClientConfig.Builder config() throws Exception {
+    static DefaultJedisClientConfig.Builder config() throws Exception {
         var config = DefaultJedisClientConfig.builder();
         if (Writer.AUTHORITY == null) {
             return config;

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 
-const PAUSE_MILLISECONDS = 5;
+const PAUSE_MILLISECONDS = Number(process.env.PAUSE_MILLISECONDS ?? 5);
 
 const [host, port] = process.argv[2].split(':');
 

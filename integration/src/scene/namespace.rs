@@ -56,10 +56,12 @@ impl Scene {
             Err(kube::Error::Api(refusal)) if refusal.is_not_found() => return Ok(()),
             other => other?,
         };
-        match self.pipelines().delete_collection(&deletion, &all).await {
-            // There is no such kind while no operator is installed.
-            Err(kube::Error::Api(refusal)) if refusal.code == 404 => {}
-            other => drop(other?),
+        for kind in [self.sharded_pipelines(), self.pipelines()] {
+            match kind.delete_collection(&deletion, &all).await {
+                // There is no such kind while no operator is installed.
+                Err(kube::Error::Api(refusal)) if refusal.code == 404 => {}
+                other => drop(other?),
+            }
         }
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
         pods.delete_collection(&deletion.grace_period(1), &all)

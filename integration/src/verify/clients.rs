@@ -16,7 +16,7 @@ use tokio::{process::Command, time::Instant};
 pub use self::program::{Client, Program, Write};
 use self::{
     group::Group,
-    library::{LIBRARIES, Library},
+    library::{CLUSTER_LIBRARIES, LIBRARIES, Library},
     table::Records,
 };
 use crate::{debian::package, image, progress};
@@ -167,8 +167,19 @@ pub async fn run(plan: &Plan) -> Result<bool> {
 /// # Errors
 /// When no library is called so, or its program cannot be made.
 pub async fn program(name: &str) -> Result<Program> {
-    let mut all = LIBRARIES.iter();
-    let library = all.find(|library| library.name == name);
+    program_among(LIBRARIES, name).await
+}
+
+/// The same for a library's cluster client.
+///
+/// # Errors
+/// As [`program`].
+pub async fn cluster_program(name: &str) -> Result<Program> {
+    program_among(CLUSTER_LIBRARIES, name).await
+}
+
+async fn program_among(libraries: &[Library], name: &str) -> Result<Program> {
+    let library = libraries.iter().find(|library| library.name == name);
     let library = library.with_context(|| format!("no library is called {name}"))?;
     package::ensure_for_clients().await?;
     Program::ensure(*library).await

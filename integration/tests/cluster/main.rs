@@ -13,6 +13,7 @@ mod operator;
 mod overload;
 mod plugin;
 mod security;
+mod sharding;
 mod standby;
 mod storage;
 mod support;

@@ -17,6 +17,7 @@ pub(crate) mod group;
 pub(crate) mod libraries;
 pub(crate) mod rotation;
 pub(crate) mod secrecy;
+pub(crate) mod stall;
 pub(crate) mod terminal;
 pub(crate) mod workload;
 pub(crate) mod writers;

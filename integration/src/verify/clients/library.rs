@@ -103,6 +103,30 @@ const REDIS_RS: Library = Library {
     encryption: "`build_with_tls` and `set_danger_accept_invalid_hostnames`, see below",
 };
 
+/// The cluster clients, which take the address of a seed Service.
+pub(super) const CLUSTER_LIBRARIES: &[Library] = &[
+    Library {
+        program: "redis_py_cluster.py",
+        ..REDIS_PY
+    },
+    Library {
+        way: "sharded",
+        ..GO_REDIS
+    },
+    Library {
+        program: "ioredis-cluster.mjs",
+        ..IOREDIS
+    },
+    Library {
+        program: "JedisClusterWriter",
+        ..JEDIS
+    },
+    Library {
+        program: "LettuceClusterWriter",
+        ..LETTUCE
+    },
+];
+
 /// All there are.
 pub(super) const LIBRARIES: &[Library] = &[
     REDIS_PY,

@@ -60,12 +60,12 @@ async fn record(bed: &Bed, scene: &Scene) -> Result<()> {
         let output = bed.kubectl(&words).await;
         output.unwrap_or_else(|error| format!("{error:#}\n"))
     };
-    let mut text = kubectl(&["get", "pipeline", CONDITIONS]).await;
+    let mut text = kubectl(&["get", "shardedpipeline,pipeline", CONDITIONS]).await;
     text += &kubectl(&["get", "pods", "--output=wide", "-L", "kubernetes.lol/role"]).await;
     for line in text.lines().filter(|line| !line.is_empty()) {
         progress::say(&format!("{namespace}: {line:.400}"));
     }
-    let kinds = "pipeline,services,endpointslices,configmaps,networkpolicies";
+    let kinds = "shardedpipeline,pipeline,services,endpointslices,configmaps,networkpolicies";
     text += &kubectl(&["get", kinds, "--output=yaml"]).await;
     text += &kubectl(&["get", "events", "--sort-by=.metadata.creationTimestamp"]).await;
     text += &kubectl(&[

@@ -10,7 +10,7 @@ use integration::{
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use super::{figure, group::CLIENTS};
+use super::{UNREPLICATED, figure, group::CLIENTS};
 use crate::bed::Bed;
 
 /// The pause after each write. A dozen writers at the programs' default rate would saturate a small machine.
@@ -120,6 +120,18 @@ impl Writers {
         ensure!(total > 0, "no write was acknowledged");
         ensure!(losses.is_empty(), "of {total} writes: {losses:#?}");
         figure("acknowledged writes, all kept", total);
+        Ok(())
+    }
+
+    /// Removes from the record what a crash may lose with asynchronous replication: a few writes of each writer.
+    pub(crate) fn excuse_crash(&mut self, stored: &BTreeSet<String>) -> Result<()> {
+        for writer in &mut self.all {
+            let lost = writer.acknowledged.difference(stored).count();
+            if lost > 0 && u64::try_from(lost)? <= UNREPLICATED {
+                figure(&format!("{}: lost in the crash", writer.name), lost);
+                writer.acknowledged.retain(|key| stored.contains(key));
+            }
+        }
         Ok(())
     }
 

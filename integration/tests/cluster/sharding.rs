@@ -1,0 +1,10 @@
+//! The kind `ShardedPipeline`: its shards form one cluster, and keep what a Pipeline promises.
+
+mod backup;
+mod basics;
+mod data;
+mod failures;
+mod libraries;
+mod operations;
+mod resharding;
+mod sharded;
