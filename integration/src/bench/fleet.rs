@@ -6,11 +6,12 @@
 mod failover;
 mod operator;
 mod servers;
+mod shards;
 mod workloads;
 
 use std::{
     fmt::Display,
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -50,6 +51,9 @@ pub struct Plan {
     /// The operator binary to measure. Defaults to a release build of the working tree.
     #[arg(long)]
     operator: Option<PathBuf>,
+    /// Compare one cluster of this many shards with as many Pipelines, instead of measuring fleet sizes.
+    #[arg(long, conflicts_with = "pipelines", value_parser = clap::value_parser!(u16).range(1..=32))]
+    shards: Option<u16>,
 }
 
 /// The arguments of the part that runs inside the network namespace.
@@ -58,6 +62,8 @@ pub struct Case {
     folder: PathBuf,
     operator: PathBuf,
     sizes: Vec<u16>,
+    #[arg(long)]
+    sharded: bool,
 }
 
 /// Starts a control plane, measures each size, and removes the control plane.
@@ -69,7 +75,9 @@ pub async fn run(plan: &Plan) -> Result<()> {
         rustix::process::geteuid().is_root(),
         "the benchmark creates a network namespace: run it as root"
     );
-    let mut sizes = plan.pipelines.clone();
+    let mut sizes = plan
+        .shards
+        .map_or_else(|| plan.pipelines.clone(), |shards| vec![shards]);
     sizes.sort_unstable();
     raise_file_limit(sizes.last().copied().unwrap_or_default())?;
     let operator = match &plan.operator {
@@ -79,6 +87,14 @@ pub async fn run(plan: &Plan) -> Result<()> {
         None => build_operator().await?,
     };
     package::ensure().await?;
+    Box::pin(on_new_control_plane(&operator, &sizes, false)).await?;
+    if plan.shards.is_some() {
+        Box::pin(on_new_control_plane(&operator, &sizes, true)).await?;
+    }
+    Ok(())
+}
+
+async fn on_new_control_plane(operator: &Path, sizes: &[u16], is_sharded: bool) -> Result<()> {
     let sweeper = Sweeper::start()?;
     let name = ClusterName::new("fleet")?;
     let folder = place::clusters()?.join(name.as_str());
@@ -87,7 +103,8 @@ pub async fn run(plan: &Plan) -> Result<()> {
         let api = ApiOnly { folder: &folder };
         progress::step("starting the API server", Box::pin(api.start(&network))).await?;
         let mut inner = network.command(place::program()?);
-        inner.arg("fleet-run").args([&folder, &operator]);
+        inner.arg("fleet-run").arg(&folder).arg(operator);
+        inner.args(is_sharded.then_some("--sharded"));
         let status = inner
             .args(sizes.iter().map(u16::to_string))
             .status()
@@ -133,10 +150,19 @@ pub async fn measure(case: &Case) -> Result<()> {
     };
     let client = Client::try_from(Kubeconfig::read_from(api.admin_kubeconfig())?)?;
     let servers = Servers::listen()?;
-    progress::print("\n| Pipelines | measurement | result |\n|---|---|---|");
+    let unit = if case.sharded { "Shards" } else { "Pipelines" };
+    progress::print(&format!(
+        "\n| {unit} | measurement | result |\n|---|---|---|"
+    ));
     for &size in &case.sizes {
         let what = format!("creating {size} Pipelines and their pods");
-        progress::step(&what, workloads::grow(&client, &servers, size)).await?;
+        if case.sharded {
+            let operator = Operator::start(&case.operator, &api)?;
+            let create = Box::pin(shards::create(&client, &servers, operator, size));
+            progress::step(&what, create).await?;
+        } else {
+            progress::step(&what, workloads::grow(&client, &servers, size)).await?;
+        }
         let mut first = Operator::start(&case.operator, &api)?;
         let ready = Box::pin(workloads::until_ready(&client, size));
         let ready = progress::step("waiting until all are Ready", ready).await;

@@ -10,7 +10,9 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use duke_resp::{Bytes, BytesMut, Frame, Protocol, RequestDecoder, RequestLimit, encode};
-use pipeline_operator::api::{AGENT_PORT, DUKE_PORT, MASTER_NAME, REDIS_PORT, names::Names};
+use pipeline_operator::api::{
+    AGENT_PORT, CLUSTER_BUS_PORT, DUKE_PORT, MASTER_NAME, REDIS_PORT, ShardSpec, names::Names,
+};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpSocket, TcpStream},
@@ -37,6 +39,8 @@ pub(super) struct Group {
     pub(super) names: Names,
     index: u16,
     acl: Frame,
+    /// Present if the groups are the shards of one cluster.
+    shard: Option<Box<ShardSpec>>,
     state: Mutex<State>,
 }
 
@@ -78,7 +82,14 @@ impl Servers {
     }
 
     /// Adds a group whose servers started with this `redis.conf` and ACL file.
-    pub(super) fn add(&self, index: u16, names: Names, config: &str, acl: &str) -> Arc<Group> {
+    pub(super) fn add(
+        &self,
+        index: u16,
+        names: Names,
+        shard: Option<Box<ShardSpec>>,
+        config: &str,
+        acl: &str,
+    ) -> Arc<Group> {
         let directives = config.lines().filter_map(|line| line.split_once(' '));
         let config =
             directives.map(|(key, value)| (key.to_owned().into(), value.to_owned().into()));
@@ -90,6 +101,7 @@ impl Servers {
             names,
             index,
             acl: Frame::command(acl.lines().map(str::to_owned)),
+            shard,
             state: Mutex::new(state),
         });
         group.elect_next();
@@ -115,6 +127,15 @@ impl Servers {
     /// How often the operator has polled a group, summed over all groups.
     pub(super) fn polls(&self) -> u32 {
         self.groups().iter().map(|it| lock(&it.state).polls).sum()
+    }
+
+    /// The view of the server at `own`, in which gossip has already spread every change.
+    fn cluster_nodes(&self, own: Ipv4Addr) -> Frame {
+        let groups = self.groups();
+        let lines = groups
+            .iter()
+            .flat_map(|group| DATA.map(|pod| group.cluster_node(pod, own)));
+        Frame::bulk(lines.collect::<String>())
     }
 
     async fn accept(self, listener: TcpListener) {
@@ -153,7 +174,12 @@ impl Servers {
             }
             ensure!(local.port() != AGENT_PORT, "agents are not modelled");
             while let Some(words) = decoder.decode(&mut input)? {
-                group.answer(pod, &words, &subscriber, &mut output);
+                if words == ["CLUSTER", "NODES"] {
+                    let nodes = self.cluster_nodes(ip);
+                    encode(&nodes, Protocol::Resp2, &mut output);
+                } else {
+                    group.answer(pod, &words, &subscriber, &mut output);
+                }
             }
             stream.write_all_buf(&mut output).await?;
         }
@@ -212,6 +238,7 @@ impl Group {
                 state.polls += u32::from(pod == 0);
                 reply(&state.reports[pod]);
             }
+            (b"CLUSTER", b"INFO", _) => reply(&Frame::bulk("cluster_state:ok\r\n")),
             (b"ACL", b"LIST", _) => reply(&self.acl),
             (b"CONFIG", b"GET", [_, _, keys @ ..]) => {
                 let pair = |key: &Bytes| Some([key.clone(), state.config[pod].get(key)?.clone()]);
@@ -243,10 +270,28 @@ impl Group {
         format!("{:040x}", self.address(pod).to_bits())
     }
 
+    /// A server's line in `CLUSTER NODES`.
+    fn cluster_node(&self, pod: u16, own: Ipv4Addr) -> String {
+        let (id, ip, master) = (self.run_id(pod), self.address(pod), self.master());
+        let myself = if ip == own { "myself," } else { "" };
+        let (role, slots) = match &self.shard {
+            Some(shard) if pod == master => ("master -".to_owned(), format!(" {}", shard.slots)),
+            _ => (format!("slave {}", self.run_id(master)), String::new()),
+        };
+        let epoch = self.index + 1;
+        format!(
+            "{id} {ip}:{REDIS_PORT}@{CLUSTER_BUS_PORT} {myself}{role} 0 0 {epoch} connected{slots}\n"
+        )
+    }
+
     fn info(&self, pod: u16, epoch: u16) -> Frame {
         let master = master_in(epoch);
+        let version = match self.shard {
+            Some(_) => "8.8.0 cluster_enabled:1",
+            None => "7.0.15",
+        };
         let mut fields = vec![format!(
-            "redis_version:7.0.15 run_id:{} loading:0 connected_clients:5 maxclients:10000 used_memory:1048576 \
+            "redis_version:{version} run_id:{} loading:0 connected_clients:5 maxclients:10000 used_memory:1048576 \
              master_replid:{epoch:040x} master_replid2:{:040x} master_repl_offset:{OFFSET} second_repl_offset:{} \
              db0:keys=10,expires=0,avg_ttl=0",
             self.run_id(pod),
@@ -286,11 +331,17 @@ impl Group {
             };
             row(&format!("{ip},{REDIS_PORT},up,{role},{OFFSET},{id},,yes"))
         });
-        let scalars = format!(
+        let mut scalars = format!(
             "myid {} memory yes generation 1 current-epoch {epoch} config-epoch {epoch} master-ip {master} \
              master-port {REDIS_PORT} flags master failover-state none roster 1.1.0 roster-in-force yes nodes-version 1 quorum 2",
             self.run_id(pod)
         );
+        if let Some(shard) = &self.shard {
+            scalars = format!(
+                "{scalars} slots-version {} slots {}",
+                shard.version, shard.slots
+            );
+        }
         let scalars = scalars.split(' ').map(|it| Frame::bulk(it.to_owned()));
         let tables = [("members", members), ("nodes", nodes)].into_iter();
         let tables = tables.flat_map(|(key, rows)| [Frame::bulk(key), Frame::Array(rows.into())]);

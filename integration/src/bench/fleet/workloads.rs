@@ -34,19 +34,19 @@ use super::{
     servers::{DATA, DUKES, Group, Servers},
 };
 
-const NAMESPACE: &str = "default";
+pub(super) const NAMESPACE: &str = "default";
 const REVISION: &str = "1";
 /// How many requests are in flight at once.
 const CONCURRENCY: usize = 16;
 
 /// The HTTP method and content type of a write.
 type Verb = (&'static str, &'static str);
-const CREATE: Verb = ("POST", "application/json");
+pub(super) const CREATE: Verb = ("POST", "application/json");
 const MERGE: Verb = ("PATCH", "application/merge-patch+json");
 const APPLY: Verb = ("PATCH", "application/apply-patch+yaml");
 
 /// Sends a write and returns the reply unparsed, because parsing is slow in an unoptimised testbed.
-async fn write(
+pub(super) async fn write(
     client: &Client,
     (method, content): Verb,
     path: &str,
@@ -91,16 +91,30 @@ pub(super) async fn grow(client: &Client, servers: &Servers, size: u16) -> Resul
 async fn create(client: &Client, servers: &Servers, index: u16) -> Result<()> {
     let pipeline = json!(Pipeline::new(&format!("g{index}"), PipelineSpec::default()));
     let stored = write(client, CREATE, &path::<Pipeline>(), &pipeline).await?;
-    let resolved = resolve(&serde_json::from_str(&stored)?, &Defaults::default());
+    let pipeline = serde_json::from_str(&stored)?;
+    Box::pin(start_group(client, servers, index, &pipeline, None)).await
+}
+
+/// Starts the pods and modelled servers of a stored Pipeline. It creates the users Secret unless that is passed.
+pub(super) async fn start_group(
+    client: &Client,
+    servers: &Servers,
+    index: u16,
+    pipeline: &Pipeline,
+    users: Option<&Secret>,
+) -> Result<()> {
+    let resolved = resolve(pipeline, &Defaults::default());
     let resolved = resolved.ok().context("the default spec is invalid")?;
     let passwords = Passwords::complete(Known::default(), &[1; RANDOM_BYTES]);
     let objects = render::objects(&resolved, &passwords, &ClientAccess::Open, &BTreeMap::new());
-    write(client, CREATE, &path::<Secret>(), &json!(objects.users)).await?;
-    let file = |key| {
-        tls::text(&objects.users, key).with_context(|| format!("the users Secret lacks {key}"))
-    };
+    if users.is_none() {
+        write(client, CREATE, &path::<Secret>(), &json!(objects.users)).await?;
+    }
+    let users = users.unwrap_or(&objects.users);
+    let file = |key| tls::text(users, key).with_context(|| format!("the users Secret lacks {key}"));
     let config = server_config::text(&resolved.data) + &file(user::REPLICATION_CONF)?;
-    let group = servers.add(index, resolved.names, &config, &file(user::USERS_ACL)?);
+    let (acl, shard) = (file(user::USERS_ACL)?, pipeline.spec.shard.clone());
+    let group = servers.add(index, resolved.names, shard, &config, &acl);
     for pod in DATA {
         run_pod(client, &group, pod, &objects.stateful_set.spec.template).await?;
     }
