@@ -23,6 +23,7 @@ pub mod process;
 pub mod program;
 pub mod responder;
 pub mod server;
+pub mod sharded;
 pub mod standalone;
 pub mod wire;
 

@@ -28,3 +28,9 @@ pub fn duke() -> PathBuf {
     let next_to_deps = || env::current_exe().unwrap().with_file_name("../duke");
     env::var_os("CARGO_BIN_EXE_duke").map_or_else(next_to_deps, PathBuf::from)
 }
+
+/// The same for `duke-agent`.
+pub fn agent() -> PathBuf {
+    let next_to_deps = || env::current_exe().unwrap().with_file_name("../duke-agent");
+    env::var_os("CARGO_BIN_EXE_duke-agent").map_or_else(next_to_deps, PathBuf::from)
+}

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -24,6 +25,8 @@ use crate::{Folder, Server, program};
 const SLOT_COUNT: usize = 16_384;
 const DUKE_PORT: u16 = 26379;
 const TLS_PORT: u16 = 6380;
+/// How long a switchover may take before it is requested again.
+const RETRY: Duration = Duration::from_secs(6);
 
 /// The programs and settings of a cluster.
 #[derive(Clone, Debug)]
@@ -259,6 +262,22 @@ impl Shard {
     pub fn next_master(&self, old: usize) -> usize {
         until_ok("another master is elected", || {
             let master = self.master()?;
+            ensure!(master != old, "shard {} keeps its master", self.index);
+            Ok(master)
+        })
+    }
+
+    /// Requests a switchover from one Duke until the master changes, since a switchover can be aborted. Returns the new master.
+    #[track_caller]
+    pub fn switch_over(&self, duke: usize) -> usize {
+        let old = until_ok("the shard has a master", || self.master());
+        let mut requested: Option<Instant> = None;
+        until_ok("the master changes", || {
+            let master = self.master()?;
+            if master == old && requested.is_none_or(|at| at.elapsed() >= RETRY) {
+                self.dukes[duke].ask(&["DUKE", "SWITCHOVER"])?;
+                requested = Some(Instant::now());
+            }
             ensure!(master != old, "shard {} keeps its master", self.index);
             Ok(master)
         })

@@ -1,7 +1,9 @@
 //! Masters that crash, stall or hand over, while the Dukes can elect.
 
+use std::thread;
+
 use duke_testkit::poll::{until, until_ok};
-use duke_testkit::sharded::{Cluster, Options};
+use duke_testkit::sharded::{Cluster, Options, Shard};
 use duke_testkit::wire::texts;
 
 use crate::{assert_kept, finish, start, start_with, write};
@@ -42,32 +44,29 @@ fn a_master_that_returns_empty_before_the_failover_erases_nothing() {
 fn concurrent_switchovers_and_shutdowns_lose_no_write() {
     let mut cluster = start("switchover", 3, 3);
     let clients = write(&cluster, 0);
-    let mut masters = vec![0; 3];
-    for round in 0..4 {
-        let is_shutdown = round == 3;
-        for (shard, master) in cluster.shards.iter().zip(&masters) {
-            let pod = &shard.pods[*master];
-            if is_shutdown {
-                pod.process.signal("TERM");
-            } else {
-                let request = ["DUKE", "SWITCHOVER"];
-                until_ok("a switchover starts", || shard.dukes[round].ask(&request));
+    for duke in 0..3 {
+        thread::scope(|scope| {
+            for shard in &cluster.shards {
+                scope.spawn(move || shard.switch_over(duke));
             }
-        }
-        for (shard, master) in cluster.shards.iter_mut().zip(&mut masters) {
-            let next = shard.next_master(*master);
-            if is_shutdown {
-                assert!(shard.pods[*master].process.wait().success());
-                shard.pods[*master].restart();
-            }
-            *master = next;
-        }
+        });
         cluster.settled();
+    }
+    let stop = |shard: &Shard| {
+        let master = until_ok("the shard has a master", || shard.master());
+        shard.pods[master].process.signal("TERM");
+        master
+    };
+    let masters: Vec<usize> = cluster.shards.iter().map(stop).collect();
+    for (shard, master) in cluster.shards.iter_mut().zip(masters) {
+        shard.next_master(master);
+        assert!(shard.pods[master].process.wait().success());
+        shard.pods[master].restart();
     }
     assert_kept(&cluster, &finish(clients));
     for pod in cluster.pods() {
         assert_eq!(pod.logged("relaying clients"), 0, "clients get MOVED");
-        assert_eq!(pod.logged("restarting the server"), 0);
+        assert_eq!(pod.logged("SyncFailed"), 0);
     }
 }
 

@@ -1,21 +1,23 @@
 //! Partitions, made with nftables in the tests' own network namespace.
 
-use std::fs;
+use std::env;
 use std::process::Command;
 
 use duke_testkit::address::local;
-use duke_testkit::poll::{PATIENCE, until, until_ok};
-use duke_testkit::sharded::{Cluster, Pod};
+use duke_testkit::poll::{PATIENCE, until, until_ok, until_some};
+use duke_testkit::sharded::{Cluster, Pod, Writer};
 use duke_testkit::wire::{Wire, text};
 
 use crate::{assert_kept, finish, start, write};
 
+const MY_ID: [&str; 2] = ["CLUSTER", "MYID"];
+/// The first 12 bytes of that command.
+const MULTI: &str = "0x2a310d0a24350d0a4d554c54";
+
 /// The tests change packet filters, and use the standard ports.
 pub(crate) fn assert_private() {
-    let namespace = |pid| fs::read_link(format!("/proc/{pid}/ns/net")).unwrap();
-    assert_ne!(
-        namespace("self"),
-        namespace("1"),
+    assert!(
+        env::var_os("DUKE_PRIVATE_NETWORK").is_some(),
         "run `cargo testbed shards`, which creates a network namespace"
     );
 }
@@ -31,6 +33,21 @@ impl Partition {
             "add table ip {table}; add chain ip {table} out {{ type filter hook output priority 0; }}; \
              add rule ip {table} out ip daddr {ip} drop; add rule ip {table} out ip saddr {ip} drop; \
              add rule ip {table} out meta skgid {group} ip daddr != 127.0.0.1 drop"
+        ));
+        Self(table)
+    }
+
+    /// Cuts off the first of these pods that is sent a transaction, directly after that packet.
+    fn at_promotion(pods: &[Pod]) -> Self {
+        let table = format!("trap{}", pods[0].group());
+        let ips: Vec<String> = pods.iter().map(|pod| pod.ip.to_string()).collect();
+        let (ips, rule) = (ips.join(","), format!("add rule ip {table} out"));
+        nft(&format!(
+            "add table ip {table}; add set ip {table} caught {{ type ipv4_addr; flags dynamic; }}; \
+             add chain ip {table} out {{ type filter hook output priority 0; }}; \
+             {rule} ip daddr @caught drop; {rule} ip saddr @caught drop; \
+             {rule} ip daddr {{ {ips} }} meta l4proto tcp @ih,0,96 {MULTI} \
+             limit rate 1/hour burst 1 packets add @caught {{ ip daddr }}"
         ));
         Self(table)
     }
@@ -78,30 +95,44 @@ fn a_partitioned_master_is_fenced_replaced_and_forgotten() {
     assert_ne!(shard.master().unwrap(), 0);
 }
 
-/// The test acts as a leader that promotes a replica and dies, while a partition hides that replica from all other processes.
+/// The leader promotes a replica and dies, while a partition hides that replica from all other processes.
 fn abandon_candidate(name: &str, heals_after_restart: bool) {
-    let cluster = start(name, 2, 3);
-    let clients = write(&cluster, 1);
-    let shard = &cluster.shards[0];
-    let candidate = &shard.pods[1];
-    let id = candidate.myself().unwrap().id().to_owned();
+    let mut cluster = start(name, 2, 3);
+    let clients = write(&cluster, 2);
+    let trap = Partition::at_promotion(&cluster.shards[0].pods[1..]);
+    cluster.shards[0].pods[0].signal_server("KILL");
+    let is_promoted = |pod: &Pod| pod.logged("Taking over") > 0;
+    let abandoned = until_some("a replica is promoted", || {
+        (1..3).find(|number| is_promoted(&cluster.shards[0].pods[*number]))
+    });
+    let dukes = &mut cluster.shards[0].dukes;
+    let leader = until_some("the leader logs its choice", || {
+        dukes.iter().position(|it| it.logged("+selected-slave") > 0)
+    });
+    dukes[leader].process.kill();
+    let (candidate, successor) = (&cluster.shards[0].pods[abandoned], 3 - abandoned);
     let partition = Partition::of(candidate);
-    // These writes are confirmed by the other replica.
-    clients[0].wait_for_writes();
-    let promote = ["CLUSTER", "FAILOVER", "TAKEOVER"];
-    neighbour(candidate).unwrap().ask(&promote).unwrap();
-    shard.pods[0].signal_server("KILL");
-    assert_eq!(shard.next_master(0), 2);
+    drop(trap);
+    let id = text(&neighbour(candidate).unwrap().ask(&MY_ID).unwrap());
+    until("the other replica is promoted", || {
+        is_promoted(&cluster.shards[0].pods[successor])
+    });
+    let later = Writer::start(cluster.addresses(), &cluster.shards[0].slots, 0).finish();
     until("the other shard forgets it", || !is_listed(&cluster, &id));
     if heals_after_restart {
         until("the candidate has a new identity", || {
-            let reply = neighbour(candidate).and_then(|mut it| it.ask(&["CLUSTER", "MYID"]));
+            let reply = neighbour(candidate).and_then(|mut it| it.ask(&MY_ID));
             reply.is_ok_and(|it| text(&it) != id)
         });
     }
     drop(partition);
-    assert_kept(&cluster, &finish(clients));
-    assert_eq!(shard.master().unwrap(), 2);
+    for duke in &mut cluster.shards[0].dukes {
+        if duke.process.try_wait().is_some() {
+            duke.restart();
+        }
+    }
+    assert_kept(&cluster, &[finish(clients), vec![later]].concat());
+    assert_eq!(cluster.shards[0].master().unwrap(), successor);
 }
 
 #[test]

@@ -33,11 +33,7 @@ fn all_pods_restart_at_new_addresses() {
 #[ignore = "run `cargo testbed shards`"]
 fn a_restarted_shard_outranks_its_dead_master() {
     let mut cluster = start("one", 3, 2);
-    let shard = &cluster.shards[0];
-    until_ok("a switchover starts", || {
-        shard.dukes[0].ask(&["DUKE", "SWITCHOVER"])
-    });
-    shard.next_master(0);
+    cluster.shards[0].switch_over(0);
     cluster.settled();
     let writes = finish(write(&cluster, 1));
     cluster.shards[0].pods.reverse();
