@@ -7,6 +7,7 @@ mod failover;
 mod program;
 mod queries;
 mod scale;
+mod shards;
 mod switchover;
 mod synchronous;
 mod table;
@@ -69,6 +70,8 @@ enum Verb {
     },
     /// What many masters cost at rest, and how long it takes until many dead ones are replaced.
     Scale(Scale),
+    /// Write gap after a kill, and throughput, of three shards and of a plain cluster. Needs Valkey 9 or Redis 8.4 as `--stock`.
+    Shards(shards::Plan),
     /// What clients notice of planned moves of the master, and whether a write is lost.
     Switchover(Switchover),
     /// What `durability: Synchronous` costs, and how soon redis-py writes again after a crash.
@@ -182,6 +185,7 @@ fn main() -> Result<()> {
                 only,
             } => queries::run(&programs, seconds(each), rounds, only).await,
             Verb::Scale(wanted) => scale::run(&programs, &wanted).await,
+            Verb::Shards(plan) => shards::run(&programs, &plan),
             Verb::Switchover(wanted) => switchover::run(&programs, &wanted).await,
             Verb::Synchronous(wanted) => synchronous::run(&programs, &wanted).await,
         }
