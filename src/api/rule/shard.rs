@@ -2,6 +2,7 @@
 
 use kube::core::{Message, Rule};
 
+pub(crate) const NO_GATE: &str = "shards do not support Synchronous, because their redirects bypass the gate; use Acked with WAIT";
 pub(crate) const NO_STANDBY: &str =
     "a shard cannot be a standby; remove it, and copy data with a backup and bootstrap";
 pub(crate) const NO_EXTERNAL: &str = "external access is not supported, because servers redirect clients to pod addresses; remove it";
@@ -27,6 +28,11 @@ pub fn of_template(path: &str) -> Vec<Rule> {
             "networking.external",
             format!("!{path}.?networking.?external.hasValue()"),
             NO_EXTERNAL,
+        ),
+        (
+            "durability",
+            format!("!{path}.?durability.hasValue() || {path}.durability != 'Synchronous'"),
+            NO_GATE,
         ),
         (
             "pipeline.replicas",
