@@ -252,6 +252,14 @@ impl<'a> Backups<'a> {
         if self.is_too_old() {
             return Some("the last backup is older than the schedule allows");
         }
+        if let Some(shard) = &self.now.wanted.shard {
+            if shard.backups.needed_after.iter().any(|it| last < it.0) {
+                return Some("a resharding needs a backup of every shard");
+            }
+            if shard.backups.expects_gaps {
+                return None;
+            }
+        }
         let since = archive?.needs_backup_since?;
         // The archiver takes a moment to find a new backup. If it keeps asking, the pauses double.
         let pause = last.duration_since(since).max(PAUSE);

@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 
+pub(crate) use self::restore::slot_map as restore_slot_map;
 use self::source::{Finding, Progress, Source};
 use super::{
     data_loss::{self, Order},

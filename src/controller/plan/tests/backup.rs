@@ -2,11 +2,12 @@
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::CronJob;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::{Value, json};
 
 use super::scene::{Scene, data_pod, node};
 use crate::{
-    api::{Phase, label, mover::Task},
+    api::{Phase, ShardSpec, label, mover::Task, shard::Shard},
     controller::{
         observe::{
             Answer, Hindrance, MainContainer,
@@ -132,6 +133,22 @@ fn record(scene: &mut Scene) -> Vec<String> {
     let events = event::of_change(&scene.seen.status, &status);
     scene.seen.status = serde_json::from_value(json!(status)).unwrap();
     events.into_iter().map(|it| it.reason).collect()
+}
+
+#[test]
+fn a_shard_is_backed_up_around_a_resharding_but_not_for_each_gap_within_it() {
+    for (needed_after, expects_gaps, expected) in
+        [(950, true, true), (800, true, false), (800, false, true)]
+    {
+        let scene = &mut scene(true);
+        let mut spec = ShardSpec::default();
+        spec.backups.needed_after = Some(Time(at(needed_after)));
+        spec.backups.expects_gaps = expects_gaps;
+        scene.wanted.shard = Some(Shard { spec });
+        succeed(scene, 900);
+        archiver(scene, &json!({ "needsBackupSince": at(990) }));
+        assert_eq!(starts(scene), expected, "{needed_after} {expects_gaps}");
+    }
 }
 
 #[test]

@@ -27,6 +27,7 @@ use crate::{
 };
 
 mod own_store;
+mod shard;
 
 const MOVER: u16 = 99;
 const HISTORY: &str = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";

@@ -7,7 +7,7 @@ use pipeline_mover_api::{
 
 use super::source::{Finding, Progress, Source, excess_data, replay_error, silent_mover};
 use crate::{
-    api::{FollowStatus, StoreSpec, condition::Reason, mover::Task},
+    api::{FollowStatus, Slots, StoreSpec, condition::Reason, follow::Origin, mover::Task},
     controller::plan::{
         config::sizing::mebibytes, master::seeding::promotion::has_reached, situation::Situation,
     },
@@ -15,6 +15,12 @@ use crate::{
 };
 
 pub(super) fn read(now: &Situation<'_>, store: &StoreSpec, progress: &mut FollowStatus) -> Source {
+    let is_held = now
+        .wanted
+        .shard
+        .as_ref()
+        .is_some_and(|it| it.backups.hold_promotion);
+    progress.position.take_if(|_| is_held);
     let Some(Extended {
         base: status,
         extra: coverage,
@@ -53,10 +59,24 @@ pub(super) fn read(now: &Situation<'_>, store: &StoreSpec, progress: &mut Follow
         format!("reading {}", store.location())
     };
     let mut source = Source::new(is_usable, (Reason::Restoring, message));
-    if end.is_some() {
+    if is_held && end.is_some() {
+        // The parent releases the shards once each has recorded its position.
+        progress.position = end.map(String::from);
+        source.progress = Progress::Waiting("waiting for the other shards".to_owned());
+    } else if end.is_some() {
         source.progress = Progress::Complete(end);
     }
     source
+}
+
+/// The slots of each shard at the target, once the restore pod of shard 0 has read them.
+pub(crate) fn slot_map(now: &Situation<'_>) -> Vec<Slots> {
+    let Some(Origin::Restore(store, _)) = now.wanted.follow.origin.as_deref() else {
+        return Vec::new();
+    };
+    let found = report(now, &store.location()).map(|it| it.extra.slot_map);
+    let parsed = found.iter().flatten().map(|it| it.parse().ok());
+    parsed.collect::<Option<_>>().unwrap_or_default()
 }
 
 /// The status of the restore pod, if that reads the store at `location` as the spec asks.
