@@ -113,6 +113,18 @@ pub(crate) fn verdicts(parent: &ShardedPipeline, shards: &[&Pipeline]) -> Vec<Ve
             "waiting for the shards".to_owned(),
         ));
     }
+    let has_begun = parent
+        .status
+        .as_ref()
+        .is_some_and(|it| it.slot_map.is_some());
+    if has_begun && restore.is_none() && parent.spec.template.bootstrap.is_some() {
+        let message = "the shards or PVCs of a former cluster exist, so their data is kept and spec.template.bootstrap is ignored";
+        restored = Some(verdict(
+            ConditionType::Restored,
+            Reason::AsWanted,
+            message.to_owned(),
+        ));
+    }
     let others =
         [ConditionType::BackedUp, ConditionType::Archiving].map(|kind| combined(kind, &shards));
     restored

@@ -338,3 +338,15 @@ fn a_condition_names_the_shard_that_needs_attention() {
         assert_eq!(found.iter().map(line).collect::<Vec<_>>(), [expected]);
     }
 }
+
+#[test]
+fn a_bootstrap_that_existing_data_overrules_is_reported() {
+    let found = verdicts(
+        &parent(&bootstrap(), &json!({"slotMap": {"shards": MAP}})),
+        &[],
+    );
+    assert!(
+        matches!(&found[..], [it] if it.message.contains("bootstrap is ignored")),
+        "{found:?}"
+    );
+}
