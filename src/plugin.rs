@@ -51,6 +51,7 @@ mod remedy;
 mod report;
 mod screen;
 mod session;
+mod sharded;
 mod table;
 mod terminal;
 mod time;
@@ -76,6 +77,7 @@ pub async fn run_matches(matches: &clap::ArgMatches) -> anyhow::Result<ExitCode>
     };
     let global = |name: &str| matches.get_one::<String>(name).cloned();
     let cluster = Cluster::open(global("namespace"), global("context")).await?;
+    sharded::check(&cluster, &added).await?;
     match added {
         Added::Drill(arguments) => Box::pin(drill::run(&cluster, &arguments)).await,
         Added::Writes(arguments) => Box::pin(writes::run(&cluster, arguments)).await,
@@ -99,7 +101,22 @@ async fn run_with(arguments: Arguments, options: Options) -> anyhow::Result<Exit
         context,
     } = arguments;
     // Nothing is looked for before somebody waits for it: some verbs need no cluster.
-    let cluster = Cluster::open(namespace.clone(), context.clone());
+    let open = || Box::pin(Cluster::open(namespace.clone(), context.clone()));
+    let opened = match sharded::name(&command) {
+        Some(_) => Some(open().await?),
+        None => None,
+    };
+    if let Some(cluster) = &opened
+        && Box::pin(sharded::run(cluster, &command)).await?
+    {
+        return Ok(ExitCode::SUCCESS);
+    }
+    let cluster = async {
+        match opened {
+            Some(cluster) => Ok(cluster),
+            None => open().await,
+        }
+    };
     match command {
         Command::Status { name, output } => status(&cluster.await?, name, output).await,
         Command::Watch { name } => watch(&cluster.await?, name).await,
@@ -123,7 +140,13 @@ async fn run_with(arguments: Arguments, options: Options) -> anyhow::Result<Exit
             accept_data_loss(&cluster.await?, &name, &pod, yes).await
         }
         Command::Backup(command) => {
-            Box::pin(backup::run(command, &options, namespace, context)).await
+            Box::pin(backup::run(
+                command,
+                &options,
+                namespace.clone(),
+                context.clone(),
+            ))
+            .await
         }
         Command::Report { name, file } => write_report(&cluster.await?, name, file).await,
         Command::Import { file, name, follow } => {
@@ -274,7 +297,11 @@ async fn write_report(
         Report::collect(cluster, &name),
     )
     .await?;
-    let file = file.unwrap_or_else(|| report::default_file(&name, Timestamp::now()));
+    save_report(&report, &name, file)
+}
+
+fn save_report(report: &Report, name: &str, file: Option<PathBuf>) -> anyhow::Result<()> {
+    let file = file.unwrap_or_else(|| report::default_file(name, Timestamp::now()));
     let files = report.write(&file)?;
     let missing = report.missing().iter().map(|why| format!("  {why}\n"));
     let missing: String = missing.collect();

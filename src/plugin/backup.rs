@@ -15,9 +15,10 @@ use super::{
     arguments::backup::BackupCommand,
     cluster::Cluster,
     command_line::Options,
-    manifest,
+    manifest::{self, Manifest},
     progress::{POLL, Progress, START_MAX, note},
     say,
+    sharded::{Sharded, Subject, not_in_place},
 };
 use crate::{
     api::{BackupSpec, Pipeline, mover::Task},
@@ -34,6 +35,7 @@ mod in_place;
 mod list;
 mod preflight;
 mod restore;
+mod sharded;
 
 pub(super) async fn run(
     command: BackupCommand,
@@ -42,15 +44,44 @@ pub(super) async fn run(
     context: Option<String>,
 ) -> anyhow::Result<()> {
     let (file, name) = match &command {
-        BackupCommand::Backup { .. } => (None, None),
+        BackupCommand::Backup { name, .. } => (None, Some(name.as_str())),
         BackupCommand::Backups { name, .. } => (options.list.file.as_deref(), name.as_deref()),
         BackupCommand::Restore(it) => (it.file.as_deref(), it.name.as_deref()),
     };
-    let read = |file| manifest::read_pipeline(file, name, namespace.as_deref());
+    let read = |file| manifest::read(file, name, namespace.as_deref());
     let manifest = file.map(read).transpose()?;
     let namespace = namespace.or_else(|| manifest.as_ref()?.namespace());
     // A dry run from a file needs no cluster.
     let cluster = Box::pin(Cluster::open(namespace, context)).await;
+    let (manifest, subject) = match (manifest, &cluster) {
+        (Some(Manifest::Pipeline(it)), _) => (Some(*it), Subject::Other),
+        (Some(Manifest::Sharded(mut parent)), _) => {
+            parent
+                .status
+                .take_if(|_| matches!(command, BackupCommand::Backups { .. }));
+            (
+                None,
+                Subject::Sharded(Box::new(Sharded {
+                    parent: *parent,
+                    shards: Vec::new(),
+                })),
+            )
+        }
+        (None, Ok(cluster)) => (None, Box::pin(Subject::find(cluster, name)).await?),
+        (None, Err(_)) => (None, Subject::Other),
+    };
+    if let Some(parent) = subject.parent().filter(|_| options.restore.in_place) {
+        bail!(not_in_place(&parent));
+    }
+    match subject {
+        Subject::Sharded(it) => return Box::pin(run_sharded(command, options, cluster, &it)).await,
+        Subject::Shard(parent) if matches!(command, BackupCommand::Restore(_)) => {
+            bail!(
+                "a shard has only part of the keys; restore all shards: kubectl pipeline restore {parent}"
+            )
+        }
+        Subject::Shard(_) | Subject::Other => {}
+    }
     match command {
         BackupCommand::Backup { name, no_wait } => {
             let cluster = cluster?;
@@ -68,6 +99,35 @@ pub(super) async fn run(
             Box::pin(restore::run(
                 cluster,
                 manifest,
+                &arguments,
+                &options.restore,
+            ))
+            .await
+        }
+    }
+}
+
+async fn run_sharded(
+    command: BackupCommand,
+    options: &Options,
+    cluster: anyhow::Result<Cluster>,
+    source: &Sharded,
+) -> anyhow::Result<()> {
+    match command {
+        BackupCommand::Backup { no_wait, .. } => {
+            sharded::back_up_all(&cluster?, source, no_wait).await
+        }
+        BackupCommand::Backups { all, output, .. } => {
+            let (all, image) = (
+                all || options.list.file.is_some(),
+                options.list.image.as_deref(),
+            );
+            Box::pin(sharded::list(&cluster?, source, all, image, output)).await
+        }
+        BackupCommand::Restore(arguments) => {
+            Box::pin(restore::sharded::run(
+                cluster,
+                source,
                 &arguments,
                 &options.restore,
             ))
@@ -104,7 +164,11 @@ pub(super) async fn back_up(
         note(&format!("Expired backups were not deleted: {failure}"));
     }
     let (id, keys, size) = (&backup.id, backup.keys, list::size(backup.bytes));
-    say(&format!("Backup {id} is verified: {keys} keys, {size}\n"))
+    let of_shard = pipeline.spec.shard.as_ref().map(|_| format!(" of {name}"));
+    let of_shard = of_shard.unwrap_or_default();
+    say(&format!(
+        "Backup {id}{of_shard} is verified: {keys} keys, {size}\n"
+    ))
 }
 
 async fn wait(cluster: &Cluster, jobs: &Api<Job>, name: &str) -> anyhow::Result<Box<Completed>> {

@@ -170,15 +170,19 @@ impl Cluster {
         })?;
         let pod = self.pods.get(master).await;
         let place = Place::read(&pod.with_context(|| format!("reading pod/{master}"))?)?;
-        if pipeline.spec.auth.is_none() && pipeline.spec.tls.is_none() {
-            return Ok((place, Login::default()));
-        }
-        Ok((place, self.login(&pipeline, master).await?))
+        let mut login = if pipeline.spec.auth.is_none() && pipeline.spec.tls.is_none() {
+            Login::default()
+        } else {
+            self.login(&pipeline, master).await?
+        };
+        login.is_sharded = pipeline.spec.shard.is_some();
+        Ok((place, login))
     }
 
     async fn login(&self, pipeline: &Pipeline, master: &str) -> anyhow::Result<Login> {
         let secrets: Api<Secret> = Api::namespaced(self.client.clone(), &self.namespace);
-        let name = pipeline.name_any();
+        let parent = pipeline.spec.shard.as_ref().map(|it| it.parent.clone());
+        let name = parent.unwrap_or_else(|| pipeline.name_any());
         let secret = Names::new(&name).binding_secret();
         let socket = pipeline.spec.tls.as_ref().map(|_| format!(" -s {SOCKET}"));
         let by_hand = format!(

@@ -10,8 +10,9 @@ use clap_complete::{
     CompletionCandidate,
     engine::{ArgValueCompleter, complete},
 };
+use kube::{ResourceExt, api::ListParams};
 
-use super::{cluster::Cluster, command_line};
+use super::{cluster::Cluster, command_line, sharded};
 
 /// The program that kubectl looks for.
 pub(super) const PROGRAM: &str = "#!/bin/sh\nexec kubectl-pipeline complete -- \"$@\"\n";
@@ -52,7 +53,15 @@ async fn names(words: &[String]) -> anyhow::Result<Vec<String>> {
     };
     let namespace = value(&["-n", "--namespace"]);
     let cluster = Cluster::open(namespace, value(&["--context"])).await?;
-    cluster.names().await
+    let mut names = cluster.names().await?;
+    if let Ok(parents) = sharded::api(&cluster)
+        .list_metadata(&ListParams::default())
+        .await
+    {
+        names.extend(parents.iter().map(ResourceExt::name_any));
+        names.sort();
+    }
+    Ok(names)
 }
 
 fn offer(words: Vec<String>, pipelines: &[String]) -> String {

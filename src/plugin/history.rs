@@ -93,7 +93,7 @@ impl History {
         columns(&rows)
     }
 
-    fn notes(&self, now: Timestamp) -> String {
+    pub(super) fn notes(&self, now: Timestamp) -> String {
         let Some(events) = &self.events else {
             let why = self.unread.as_deref().unwrap_or_default();
             return format!("Events cannot be read: {why}\n");

@@ -8,16 +8,16 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::ResourceExt as _;
+use kube::{Resource, ResourceExt as _};
 use serde::{
     Deserialize, Deserializer,
-    de::{MapAccess, SeqAccess, Visitor},
+    de::{DeserializeOwned, MapAccess, SeqAccess, Visitor},
 };
 use serde_json::{Value, json};
 use serde_saphyr::Spanned;
 
 use super::import;
-use crate::api::{GROUP, Pipeline, VERSION, crd};
+use crate::api::{GROUP, Pipeline, VERSION, crd, sharded::ShardedPipeline};
 
 /// The text of a file, or of standard input for `-` or none.
 pub(super) fn read_text(file: Option<&Path>) -> anyhow::Result<String> {
@@ -34,14 +34,60 @@ pub(super) fn read_text(file: Option<&Path>) -> anyhow::Result<String> {
     import::decode(&bytes)
 }
 
+pub(super) enum Manifest {
+    Pipeline(Box<Pipeline>),
+    Sharded(Box<ShardedPipeline>),
+}
+
+impl Manifest {
+    pub(super) fn namespace(&self) -> Option<String> {
+        match self {
+            Self::Pipeline(it) => it.namespace(),
+            Self::Sharded(it) => it.namespace(),
+        }
+    }
+}
+
 /// The Pipeline `name` in a file, or its only one. `namespace` is the value of `-n`.
-pub(super) fn read_pipeline(
+pub(super) fn read(
     file: &Path,
     name: Option<&str>,
     namespace: Option<&str>,
-) -> anyhow::Result<Pipeline> {
+) -> anyhow::Result<Manifest> {
     let text = read_text(Some(file))?;
-    parse(&text, name, namespace).with_context(|| format!("reading {}", file.display()))
+    parse_either(&text, name, namespace).with_context(|| format!("reading {}", file.display()))
+}
+
+fn parse_either(
+    text: &str,
+    name: Option<&str>,
+    namespace: Option<&str>,
+) -> anyhow::Result<Manifest> {
+    let documents = Value::Array(import::documents(text)?);
+    let has = |kind: &str| !named(&documents, kind, name).is_empty();
+    if !has("ShardedPipeline") {
+        return Ok(Manifest::Pipeline(Box::new(parse(text, name, namespace)?)));
+    }
+    ensure!(
+        !has("Pipeline"),
+        "the file has several Pipelines; select one by name"
+    );
+    Ok(Manifest::Sharded(Box::new(parse_kind(
+        text, name, namespace,
+    )?)))
+}
+
+fn named<'a>(
+    documents: &'a Value,
+    kind: &str,
+    name: Option<&str>,
+) -> Vec<(Vec<String>, &'a Value)> {
+    let mut found = Vec::new();
+    collect(documents, &[], &mut found);
+    found.retain(|(_, it)| {
+        it["kind"] == kind && name.is_none_or(|name| it["metadata"]["name"] == name)
+    });
+    found
 }
 
 pub(super) fn parse(
@@ -49,10 +95,16 @@ pub(super) fn parse(
     name: Option<&str>,
     namespace: Option<&str>,
 ) -> anyhow::Result<Pipeline> {
+    parse_kind(text, name, namespace)
+}
+
+fn parse_kind<K: DeserializeOwned + Resource<DynamicType = ()>>(
+    text: &str,
+    name: Option<&str>,
+    namespace: Option<&str>,
+) -> anyhow::Result<K> {
     let documents = Value::Array(import::documents(text)?);
-    let mut found = Vec::new();
-    collect(&documents, &[], &mut found);
-    found.retain(|(_, it)| name.is_none_or(|name| it["metadata"]["name"] == name));
+    let mut found = named(&documents, &K::kind(&()), name);
     if found.len() > 1
         && let Some(namespace) = namespace
     {
@@ -86,9 +138,9 @@ pub(super) fn parse(
         };
         bail!(mistakes.iter().map(describe).collect::<Vec<_>>().join("; "));
     }
-    let pipeline = Pipeline::deserialize(object).context("the Pipeline is invalid")?;
+    let pipeline = K::deserialize(object).context("the Pipeline is invalid")?;
     ensure!(
-        pipeline.metadata.name.is_some(),
+        pipeline.meta().name.is_some(),
         "the Pipeline has no metadata.name"
     );
     if let Some((written, given)) = pipeline.namespace().zip(namespace) {
@@ -113,7 +165,7 @@ fn collect<'a>(objects: &'a Value, path: &[String], found: &mut Vec<(Vec<String>
             .as_str()
             .is_none_or(|it| it.starts_with(GROUP));
         match object["kind"].as_str() {
-            Some("Pipeline") if is_ours => found.push((path, object)),
+            Some("Pipeline" | "ShardedPipeline") if is_ours => found.push((path, object)),
             Some(kind) if kind.ends_with("List") => {
                 collect(&object["items"], &extended(&path, &"items"), found);
             }
@@ -127,7 +179,12 @@ type Mistake = (&'static str, Vec<String>);
 
 /// The fields that the API server would refuse.
 fn mistakes(object: &Value) -> Vec<Mistake> {
-    let mut definition = json!(crd::definition().spec.versions.first());
+    let definition = if object["kind"] == "Pipeline" {
+        crd::definition()
+    } else {
+        crd::sharded_definition()
+    };
+    let mut definition = json!(definition.spec.versions.first());
     let spec = definition["schema"]["openAPIV3Schema"]["properties"]["spec"].take();
     // The CRD has no schema for metadata, but its type drops what it does not know.
     let metadata = ObjectMeta::deserialize(&object["metadata"]).ok();
@@ -263,6 +320,29 @@ items:
             let pipeline = parse(LIST, None, namespace).unwrap();
             assert_eq!(pipeline.namespace().as_deref(), Some("basket"));
             assert_eq!(pipeline.labels()["team"], "a");
+        }
+    }
+
+    #[test]
+    fn a_sharded_manifest_is_checked_against_its_own_schema() {
+        let sharded = "kind: ShardedPipeline\nmetadata: { name: cart }\nspec: { shards: 2, template: { paused: true } }\n";
+        let both = format!("{LIST}---\n{sharded}");
+        assert!(
+            matches!(parse_either(&both, Some("cart"), None), Ok(Manifest::Sharded(it)) if it.spec.shards == 2)
+        );
+        assert!(matches!(
+            parse_either(&both, Some("shop"), None),
+            Ok(Manifest::Pipeline(_))
+        ));
+        for (text, expected) in [
+            (both, "several"),
+            (
+                sharded.replace("paused", "pause"),
+                "spec.template.pause at line 3",
+            ),
+        ] {
+            let error = parse_either(&text, None, None).err().unwrap().to_string();
+            assert!(error.contains(expected), "{error}");
         }
     }
 

@@ -31,7 +31,7 @@ use super::{
     screen::Overview,
 };
 use crate::{
-    api::names::Names,
+    api::{Pipeline, names::Names, sharded::ShardedPipeline},
     kubernetes::{error::is_unknown_kind, kind::Kind},
 };
 
@@ -77,6 +77,31 @@ impl Report {
         if !report.missing.is_empty() {
             let missing = report.missing.join("\n") + "\n";
             report.add("missing.txt", missing);
+        }
+        Ok(report)
+    }
+
+    /// Reads a sharded Pipeline, and each shard into a folder of its own.
+    pub(super) async fn collect_shards(
+        cluster: &Cluster,
+        parent: &ShardedPipeline,
+        status: &str,
+        shards: &[Pipeline],
+    ) -> anyhow::Result<Self> {
+        let (mut report, name) = (Self::default(), parent.name_any());
+        report.add("status.txt", redaction::sentence(status));
+        report.add_object("shardedpipeline.yaml", parent)?;
+        report.add_events(cluster, &name).await?;
+        report.add_operator(cluster, &name).await;
+        for shard in shards {
+            let shard = shard.name_any();
+            let Self { files, missing } = Box::pin(Self::collect(cluster, &shard)).await?;
+            for (file, text) in files {
+                report.add(format!("{shard}/{file}"), text);
+            }
+            report
+                .missing
+                .extend(missing.iter().map(|why| format!("{shard}: {why}")));
         }
         Ok(report)
     }

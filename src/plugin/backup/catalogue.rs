@@ -9,8 +9,9 @@ use kube::{
     api::{ListParams, LogParams, PostParams},
 };
 use pipeline_mover_api::{
-    PROGRAM,
-    catalogue::{Catalogue, Report},
+    CONFIG_ENV, PROGRAM,
+    catalogue::{Catalogue, Config, Report},
+    shard,
 };
 
 use super::{cron_job, require_backups};
@@ -28,6 +29,7 @@ use crate::{
         cluster::Cluster,
         progress::{POLL, Progress, note},
         session::{pod, with_pod},
+        sharded::{Sharded, as_pipeline},
     },
     render::{self, follow::LinkState, network_policy::OPERATOR, tls},
 };
@@ -46,7 +48,41 @@ pub(super) async fn read(
     } else {
         render::backup::listing_pod(&cron_job(cluster, pipeline).await?)
     };
-    let log = with_pod(cluster, &pod, async |name| {
+    list_with(cluster, &pod, start_max).await
+}
+
+/// What all shards can restore together. A manifest has no shards.
+pub(super) async fn read_shards(
+    cluster: &Cluster,
+    sharded: &Sharded,
+    image: Option<&str>,
+    start_max: Duration,
+) -> anyhow::Result<Catalogue> {
+    let Some(first) = sharded.shards.first() else {
+        return Box::pin(read(
+            cluster,
+            &as_pipeline(&sharded.parent),
+            true,
+            image,
+            start_max,
+        ))
+        .await;
+    };
+    let mut pod = render::backup::listing_pod(&cron_job(cluster, first).await?);
+    let mut variables = pod::mover(&mut pod)?.env.iter_mut().flatten();
+    let text = variables
+        .find(|it| it.name == CONFIG_ENV)
+        .and_then(|it| it.value.as_mut());
+    let text = text.context("the backup Job has no configuration")?;
+    let mut config: Config = serde_json::from_str(text)?;
+    config.store.url = shard::root(&config.store.url, 0).to_owned();
+    // The kubelet would expand `$(NAME)`.
+    *text = serde_json::to_string(&config)?.replace('$', "\\u0024");
+    Box::pin(list_with(cluster, &pod, start_max)).await
+}
+
+async fn list_with(cluster: &Cluster, pod: &Pod, start_max: Duration) -> anyhow::Result<Catalogue> {
+    let log = with_pod(cluster, pod, async |name| {
         final_log(&cluster.pods, name, start_max).await
     });
     let log = log.await?;

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use pipeline_mover_api::catalogue::Catalogue;
 use serde::Serialize;
 
 use super::{catalogue, require_backups};
@@ -44,16 +45,32 @@ pub(super) async fn run(
         },
         None => cluster.get(&cluster.name(name).await?).await?,
     };
-    let mut listing = Listing::of(&pipeline)?;
-    if all || is_from_file {
-        let found = Box::pin(catalogue::read(
-            cluster,
-            &pipeline,
-            is_from_file,
-            image,
-            START_MAX,
-        ))
-        .await?;
+    require_backups(&pipeline)?;
+    let found = if all || is_from_file {
+        Some(
+            Box::pin(catalogue::read(
+                cluster,
+                &pipeline,
+                is_from_file,
+                image,
+                START_MAX,
+            ))
+            .await?,
+        )
+    } else {
+        None
+    };
+    show(&pipeline, found, output)
+}
+
+/// Prints what was `found` in the store, or else what the status has.
+pub(super) fn show(
+    pipeline: &Pipeline,
+    found: Option<Catalogue>,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
+    let mut listing = Listing::of(pipeline)?;
+    if let Some(found) = found {
         let stored = &mut listing.stored;
         let backups = found.backups.iter().rev();
         stored.backups = backups

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use jiff::{Timestamp, Zoned};
 use kube::{ResourceExt as _, api::PostParams};
-use pipeline_mover_api::{Failure, restore::Target};
+use pipeline_mover_api::{Failure, catalogue::Catalogue, restore::Target};
 use tokio::time::sleep;
 
 use super::{catalogue, preflight, require_backups};
@@ -28,6 +28,7 @@ use crate::{
     },
 };
 
+pub(super) mod sharded;
 mod wait;
 
 /// How long a restore is held up by a check whose pod does not start.
@@ -186,14 +187,23 @@ async fn check(
     is_from_file: bool,
     image: Option<&str>,
 ) -> anyhow::Result<()> {
-    let checked = match catalogue::read(cluster, source, is_from_file, image, CHECK_START_MAX).await
-    {
-        Ok(found) => preflight::check(
-            &found,
+    let found = catalogue::read(cluster, source, is_from_file, image, CHECK_START_MAX).await;
+    judge(found, |found| {
+        preflight::check(
+            found,
             &derived.target,
             &derived.new.spec.pipeline,
             Timestamp::now(),
-        ),
+        )
+    })
+}
+
+fn judge(
+    found: anyhow::Result<Catalogue>,
+    check: impl FnOnce(&Catalogue) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let checked = match found {
+        Ok(found) => check(&found),
         Err(error) if error.is::<Failure>() || error.is::<Interrupted>() => Err(error),
         Err(error) => {
             note(&format!(

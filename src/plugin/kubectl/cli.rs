@@ -12,7 +12,7 @@ use k8s_openapi::{
 };
 
 use crate::{
-    api::{image, label::Component},
+    api::{REDIS_TLS_PORT, image, label::Component},
     render::tls,
 };
 
@@ -30,6 +30,8 @@ pub(in crate::plugin) struct Login {
     user: Option<String>,
     password: Option<Vec<u8>>,
     is_encrypted: bool,
+    /// Whether the client has to follow redirections to other shards.
+    pub(in crate::plugin) is_sharded: bool,
 }
 
 impl Login {
@@ -53,6 +55,7 @@ impl Login {
             user: text("username"),
             password,
             is_encrypted: text("ssl").as_deref() == Some("true"),
+            is_sharded: false,
         })
     }
 
@@ -132,7 +135,22 @@ impl Place {
             words.extend(["sh", "-c", WITH_PASSWORD, "sh", file].map(str::to_owned));
         }
         words.push(self.program.to_owned());
-        if login.is_encrypted {
+        words.extend(login.is_sharded.then(|| "-c".to_owned()));
+        if login.is_encrypted && login.is_sharded {
+            // A redirection leads to another pod, which the socket cannot reach.
+            words.extend([
+                "--tls".to_owned(),
+                "-p".to_owned(),
+                REDIS_TLS_PORT.to_string(),
+            ]);
+            for (option, file) in [
+                ("--cacert", tls::AUTHORITY),
+                ("--cert", tls::CERTIFICATE),
+                ("--key", tls::KEY),
+            ] {
+                words.extend([option.to_owned(), format!("{}/{file}", tls::FOLDER)]);
+            }
+        } else if login.is_encrypted {
             // The way within the pod, which needs no certificate and outlives one.
             words.extend(["-s", tls::SOCKET].map(str::to_owned));
         }
@@ -187,6 +205,22 @@ mod tests {
         let all = [lines(&place.deposit(file)), lines(&opened)].join("\n\n");
         assert!(!all.contains("canary"), "{all}");
         insta::assert_snapshot!(all);
+    }
+
+    #[test]
+    fn a_shards_client_follows_redirections_also_with_tls() {
+        for (ssl, expected) in [
+            ("false", "valkey-cli -c GET"),
+            (
+                "true",
+                "valkey-cli -c --tls -p 6380 --cacert /etc/pipeline-tls/ca.crt",
+            ),
+        ] {
+            let mut login = Login::read(&secret(&[("ssl", ssl)])).unwrap();
+            login.is_sharded = true;
+            let words = place("valkey:9.1").open(&login, None, false, &["GET".to_owned()]);
+            assert!(words.join(" ").contains(expected), "{words:?}");
+        }
     }
 
     #[test]

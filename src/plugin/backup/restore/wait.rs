@@ -35,13 +35,22 @@ enum State {
 
 /// Returns what was restored.
 pub(super) async fn until_ready(cluster: &Cluster, name: &str) -> anyhow::Result<String> {
+    follow("pipeline", name, async || cluster.get(name).await).await
+}
+
+/// The same for any `kind` of object that `read` presents as a Pipeline.
+pub(super) async fn follow(
+    kind: &str,
+    name: &str,
+    read: impl AsyncFn() -> anyhow::Result<Pipeline>,
+) -> anyhow::Result<String> {
     let mut progress = Progress::new();
     loop {
-        match state(&cluster.get(name).await?, Timestamp::now()) {
+        match state(&read().await?, Timestamp::now()) {
             State::Done(message) => return Ok(message),
             State::Failed(cause) => bail!(
-                "{cause}\npipeline/{name} serves no data and keeps retrying. Fix the cause or repeat the command with another \
-                 target, or run: kubectl delete pipeline {name}"
+                "{cause}\n{kind}/{name} serves no data and keeps retrying. Fix the cause or repeat the command with another \
+                 target, or run: kubectl delete {kind} {name}"
             ),
             State::Overruled => bail!(
                 "the manifest was applied meanwhile, so restoreWhenEmpty restores the newest data instead of the target. \

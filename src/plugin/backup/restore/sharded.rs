@@ -1,0 +1,229 @@
+//! `restore` for a sharded Pipeline: creates another with `spec.template.bootstrap`, and follows its progress.
+
+use anyhow::{Context as _, anyhow, ensure};
+use jiff::{Timestamp, Zoned};
+use kube::{
+    ResourceExt as _,
+    api::{ListParams, Patch, PatchParams, PostParams},
+};
+use pipeline_mover_api::restore::Target;
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::{CHECK_START_MAX, Derived, derive, judge, wait};
+use crate::{
+    api::{
+        image, label,
+        names::Names,
+        shard_backup::RestoreStage,
+        sharded::{NAME_MAX, ShardedPipeline},
+    },
+    plugin::{
+        arguments::{Format, backup::RestoreArguments},
+        backup::{catalogue, preflight, sharded::require_backups},
+        cluster::Cluster,
+        command_line::RestoreOptions,
+        progress::{POLL, Progress, START_MAX, note},
+        say,
+        sharded::{Sharded, api, as_pipeline},
+        written,
+    },
+};
+
+const SUFFIX: &str = "-restored";
+
+pub(in crate::plugin::backup) async fn run(
+    cluster: anyhow::Result<Cluster>,
+    source: &Sharded,
+    arguments: &RestoreArguments,
+    options: &RestoreOptions,
+) -> anyhow::Result<()> {
+    let target = preflight::target(arguments, &Zoned::now())?;
+    let (new, derived) = derive_sharded(&source.parent, arguments, target)?;
+    let notes = || derived.notes.iter().for_each(|it| note(&in_template(it)));
+    if arguments.dry_run {
+        notes();
+        return say(&written(&new, Format::Yaml)?);
+    }
+    let (cluster, name) = (&cluster?, new.name_any());
+    Box::pin(outlast_predecessor(cluster, &name)).await?;
+    let existing = api(cluster).get_opt(&name).await?;
+    ensure!(
+        existing.as_ref().is_none_or(|it| is_correctable(it, &new))
+            && cluster.pipelines.get_opt(&name).await?.is_none(),
+        "{name} already exists or is being deleted; choose another name with --into"
+    );
+    if !options.yes {
+        Box::pin(check(cluster, source, &derived, options)).await?;
+    }
+    if existing.is_some() {
+        let bootstrap = new.spec.template.bootstrap.clone().unwrap_or_default();
+        let target = json!({"backup": bootstrap.backup, "time": bootstrap.time, "before": bootstrap.before, "rdb": null});
+        let patch = Patch::Merge(json!({"spec": {"template": {"bootstrap": target}}}));
+        let patched = api(cluster)
+            .patch(&name, &PatchParams::default(), &patch)
+            .await;
+        patched.with_context(|| format!("updating shardedpipeline/{name}"))?;
+        say(&format!(
+            "Updated the unfinished restore of shardedpipeline/{name}\n"
+        ))?;
+    } else {
+        let created = api(cluster).create(&PostParams::default(), &new).await;
+        created.with_context(|| format!("creating shardedpipeline/{name}"))?;
+        say(&format!("Created shardedpipeline/{name}\n"))?;
+    }
+    notes();
+    if arguments.no_wait {
+        return Ok(());
+    }
+    let message = Box::pin(until_ready(cluster, &name)).await?;
+    let service = Names::new(&name).data();
+    say(&format!(
+        "shardedpipeline/{name} is ready at service/{service}: {message}\n"
+    ))
+}
+
+/// The new cluster would take over the slot map of shards that are still being deleted, and restore nothing.
+async fn outlast_predecessor(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
+    let own = ListParams::default().labels(&format!("{}={name}", label::SHARDED_PIPELINE));
+    let mut progress = Progress::new();
+    while api(cluster).get_opt(name).await?.is_none() {
+        let shards = cluster.pipelines.list_metadata(&own).await?;
+        if shards.items.is_empty() && cluster.pods.list_metadata(&own).await?.items.is_empty() {
+            break;
+        }
+        ensure!(
+            progress.elapsed() < START_MAX,
+            "shards of a former {name} are still there; delete them, or choose another name with --into"
+        );
+        progress.show(format!(
+            "waiting until the shards of the former {name} are deleted"
+        ));
+        sleep(POLL).await;
+    }
+    Ok(())
+}
+
+/// Adapts a message about a Pipeline's spec.
+fn in_template(message: &str) -> String {
+    let message = message.replace("spec.", "spec.template.");
+    message.replace("pipeline/", "shardedpipeline/")
+}
+
+fn derive_sharded(
+    source: &ShardedPipeline,
+    arguments: &RestoreArguments,
+    target: Option<Target>,
+) -> anyhow::Result<(ShardedPipeline, Derived)> {
+    require_backups(source)?;
+    let mut arguments = arguments.clone();
+    if arguments.file.is_none() {
+        let (name, length) = (source.name_any(), NAME_MAX - SUFFIX.len());
+        arguments
+            .into
+            .get_or_insert_with(|| format!("{name:.length$}{SUFFIX}"));
+    }
+    let derived = derive(&as_pipeline(source), &arguments, target)?;
+    let mut new = ShardedPipeline::new("", source.spec.clone());
+    new.metadata.clone_from(&derived.new.metadata);
+    new.spec.template.clone_from(&derived.new.spec);
+    Ok((new, derived))
+}
+
+/// Whether `existing` is a restore from the same store in which no shard has been promoted.
+fn is_correctable(existing: &ShardedPipeline, new: &ShardedPipeline) -> bool {
+    let [ours, theirs] =
+        [new, existing].map(|it| it.spec.template.bootstrap.as_ref().map(|it| &it.store));
+    let restore = existing.status.as_ref().and_then(|it| it.restore.as_ref());
+    let is_held = restore
+        .is_none_or(|it| matches!(it.stage, RestoreStage::Surveying | RestoreStage::Copying));
+    ours == theirs && is_held && existing.metadata.deletion_timestamp.is_none()
+}
+
+async fn check(
+    cluster: &Cluster,
+    source: &Sharded,
+    derived: &Derived,
+    options: &RestoreOptions,
+) -> anyhow::Result<()> {
+    let found = Box::pin(catalogue::read_shards(
+        cluster,
+        source,
+        options.image.as_deref(),
+        CHECK_START_MAX,
+    ))
+    .await;
+    let mut spec = derived.new.spec.pipeline.clone();
+    spec.image.get_or_insert_with(|| image::SHARDED.to_owned());
+    judge(found, |found| match &derived.target {
+        // The catalogue has only the IDs of shard 0.
+        Target::Backup(id) if found.backups.iter().all(|it| it.id != *id) => Ok(()),
+        target @ (Target::Backup(_)
+        | Target::LatestBackup
+        | Target::LatestTime
+        | Target::Time(_)
+        | Target::Before(_)
+        | Target::BeforeLastFlush
+        | Target::Rdb(_)) => preflight::check(found, target, &spec, Timestamp::now())
+            .map_err(|error| anyhow!(in_template(&error.to_string()))),
+    })
+}
+
+async fn until_ready(cluster: &Cluster, name: &str) -> anyhow::Result<String> {
+    let read = async || {
+        let found = api(cluster).get(name).await;
+        let found = found.with_context(|| format!("reading shardedpipeline/{name}"))?;
+        ensure!(
+            found
+                .status
+                .as_ref()
+                .is_none_or(|it| it.restore.is_some() || it.slot_map.is_none()),
+            "shardedpipeline/{name} found the PVCs of a former cluster and kept their data, so nothing was restored. \
+             Choose another name with --into, or delete it and those PVCs"
+        );
+        let mut pipeline = as_pipeline(&found);
+        // The archive of an idle shard may not have reached the time of another shard's flush yet.
+        if let Some(bootstrap) = pipeline
+            .spec
+            .bootstrap
+            .as_mut()
+            .filter(|it| it.before.is_some())
+        {
+            bootstrap.time = found.creation_timestamp().map(|it| it.0.to_string());
+        }
+        Ok(pipeline)
+    };
+    wait::follow("shardedpipeline", name, read).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_has_the_shards_and_the_image_of_its_source_and_reads_the_common_prefix() {
+        let name = "a".repeat(NAME_MAX);
+        let template =
+            json!({"backup": {"store": {"claimName": "c", "path": "shop"}, "continuous": {}}});
+        let source = json!({"metadata": {"name": name}, "spec": {"shards": 5, "template": template}, "status": {"image": "valkey:9.1"}});
+        let source: ShardedPipeline = serde_json::from_value(source).unwrap();
+        let (mut new, _) = derive_sharded(&source, &RestoreArguments::default(), None).unwrap();
+        assert!(new.name_any().len() == NAME_MAX && new.name_any().ends_with(SUFFIX));
+        let spec = json!(new.spec);
+        assert_eq!(
+            (&spec["shards"], &spec["template"]["pipeline"]["image"]),
+            (&json!(5), &json!("valkey:9.1"))
+        );
+        assert_eq!(
+            spec["template"]["bootstrap"],
+            json!({"store": template["backup"]["store"], "time": "latest"})
+        );
+        assert!(spec["template"]["backup"].is_null());
+
+        assert!(!is_correctable(&source, &new));
+        for (stage, expected) in [("Copying", true), ("Promoting", false), ("Done", false)] {
+            new.status = serde_json::from_value(json!({"restore": {"stage": stage}})).unwrap();
+            assert_eq!(is_correctable(&new, &new), expected, "{stage}");
+        }
+    }
+}

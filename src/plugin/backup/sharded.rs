@@ -1,0 +1,108 @@
+//! `backup` and `backups` for all shards of a sharded Pipeline.
+
+use anyhow::{Context as _, ensure};
+use futures::future::join_all;
+use kube::ResourceExt as _;
+
+use super::{back_up, catalogue, list};
+use crate::{
+    api::{BackupSpec, BackupStatus, Pipeline, sharded::ShardedPipeline},
+    plugin::{
+        arguments::Format,
+        cluster::Cluster,
+        progress::{START_MAX, note},
+        sharded::{Sharded, as_pipeline},
+    },
+};
+
+pub(super) fn require_backups(parent: &ShardedPipeline) -> anyhow::Result<&BackupSpec> {
+    let (name, spec) = (parent.name_any(), parent.spec.template.backup.as_deref());
+    spec.with_context(|| {
+        format!("shardedpipeline/{name} has no backups; set spec.template.backup.store")
+    })
+}
+
+/// Backs up all shards at once. One that fails does not stop the others.
+pub(super) async fn back_up_all(
+    cluster: &Cluster,
+    sharded: &Sharded,
+    no_wait: bool,
+) -> anyhow::Result<()> {
+    require_backups(&sharded.parent)?;
+    let name = sharded.name();
+    ensure!(
+        !sharded.shards.is_empty(),
+        "{name} has no shards yet; run: kubectl pipeline explain {name}"
+    );
+    if sharded
+        .parent
+        .status
+        .as_ref()
+        .is_some_and(|it| it.resharding.is_some())
+    {
+        note(
+            "Slots are moving, so these backups may not fit together. The operator takes new ones afterwards.",
+        );
+    }
+    let backups = sharded
+        .shards
+        .iter()
+        .map(|it| Box::pin(back_up(cluster, it, no_wait)));
+    let results = join_all(backups).await.into_iter().zip(&sharded.shards);
+    let failures: Vec<String> = results
+        .filter_map(|(result, shard)| Some(format!("{}: {:#}", shard.name_any(), result.err()?)))
+        .collect();
+    ensure!(
+        failures.is_empty(),
+        "not every shard was backed up:\n{}",
+        failures.join("\n")
+    );
+    Ok(())
+}
+
+/// Lists the store if `all` is set, as it must be for a manifest, and otherwise what the status has.
+pub(super) async fn list(
+    cluster: &Cluster,
+    sharded: &Sharded,
+    all: bool,
+    image: Option<&str>,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
+    let store = require_backups(&sharded.parent)?.store.location();
+    let found = if all {
+        Some(Box::pin(catalogue::read_shards(cluster, sharded, image, START_MAX)).await?)
+    } else {
+        note(
+            "These are the newest backups of the shards. Any of their IDs restores all shards, and --all lists older ones.",
+        );
+        None
+    };
+    list::show(&with_backups(sharded, store), found, output)
+}
+
+fn with_backups(sharded: &Sharded, store: String) -> Pipeline {
+    let common = sharded
+        .parent
+        .status
+        .as_ref()
+        .and_then(|it| it.backup.as_ref());
+    let own = sharded
+        .shards
+        .iter()
+        .filter_map(|it| it.status.as_ref()?.backup.as_ref());
+    let mut stored = BackupStatus {
+        store,
+        backups: own
+            .clone()
+            .filter_map(|it| it.backups.first().cloned())
+            .collect(),
+        recoverable: common.map(|it| it.recoverable.clone()).unwrap_or_default(),
+        flushes: own.flat_map(|it| it.flushes.clone()).collect(),
+    };
+    stored
+        .flushes
+        .sort_by_key(|it| std::cmp::Reverse(it.time.0));
+    let mut pipeline = as_pipeline(&sharded.parent);
+    pipeline.status.get_or_insert_default().backup = Some(stored);
+    pipeline
+}

@@ -1,0 +1,309 @@
+//! `status`, `watch`, `explain` and `history` of a sharded Pipeline.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::ResourceExt as _;
+use serde::Serialize;
+use serde_json::json;
+use tokio::time::{sleep, timeout};
+
+use super::{Sharded, as_pipeline};
+use crate::{
+    api::{Phase, Pipeline, Slots, sharded::Resharding},
+    plugin::{
+        arguments::Format,
+        cluster::Cluster,
+        explain::{self, Explanation},
+        history::History,
+        say, screen,
+        table::table,
+        terminal, written,
+    },
+};
+
+const POLL: Duration = Duration::from_secs(1);
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+/// A shard that has been through many reshardings has many ranges.
+const RANGES_SHOWN: usize = 3;
+
+/// A sharded Pipeline at one moment.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Overview {
+    kind: &'static str,
+    namespace: String,
+    name: String,
+    phase: Option<String>,
+    reason: Option<String>,
+    /// Whether the status describes the present spec.
+    is_current: bool,
+    served_slots: i32,
+    resharding: Option<Resharding>,
+    shards: Vec<ShardLine>,
+    /// Those that report a problem.
+    conditions: Vec<Condition>,
+}
+
+#[derive(Debug, Serialize)]
+struct ShardLine {
+    name: String,
+    phase: Option<Phase>,
+    reason: Option<String>,
+    master: Option<String>,
+    slots: Slots,
+}
+
+impl ShardLine {
+    fn of(shard: &Pipeline) -> Self {
+        let status = shard.status.clone().unwrap_or_default();
+        Self {
+            name: shard.name_any(),
+            phase: status.phase,
+            reason: status.phase_reason.filter(|it| !it.is_empty()),
+            master: status.master,
+            slots: shard
+                .spec
+                .shard
+                .as_ref()
+                .map(|it| it.slots.clone())
+                .unwrap_or_default(),
+        }
+    }
+
+    fn row(&self) -> [String; 5] {
+        let slots = self.slots.to_string();
+        let mut ranges: Vec<&str> = slots.split(',').collect();
+        if ranges.len() > RANGES_SHOWN {
+            ranges.truncate(RANGES_SHOWN);
+            ranges.push("…");
+        }
+        [
+            self.name.clone(),
+            self.phase.map_or("Pending", Phase::as_str).to_owned(),
+            self.master.clone().unwrap_or_else(|| "none".to_owned()),
+            self.slots.len().to_string(),
+            ranges.join(","),
+        ]
+    }
+}
+
+impl Overview {
+    fn of(Sharded { parent, shards }: &Sharded) -> Self {
+        let mut status = parent.status.clone().unwrap_or_default();
+        let is_fine =
+            |it: &Condition| it.status == "True" || it.type_ == "Ready" || it.reason == "Balanced";
+        status.conditions.retain(|it| !is_fine(it));
+        Self {
+            kind: "ShardedPipeline",
+            namespace: parent.namespace().unwrap_or_default(),
+            name: parent.name_any(),
+            phase: status.phase,
+            reason: status.phase_reason.filter(|it| !it.is_empty()),
+            is_current: status.observed_generation == parent.metadata.generation,
+            served_slots: status.served_slots.unwrap_or_default(),
+            resharding: status.resharding,
+            shards: shards.iter().map(ShardLine::of).collect(),
+            conditions: status.conditions,
+        }
+    }
+
+    fn text(&self) -> String {
+        let Self {
+            namespace,
+            name,
+            served_slots,
+            ..
+        } = self;
+        let phase = self.phase.as_deref().unwrap_or("not reconciled yet");
+        let reason = self
+            .reason
+            .as_ref()
+            .map(|it| format!(": {it}"))
+            .unwrap_or_default();
+        let mut head = vec![format!("{namespace}/{name} is {phase}{reason}\n")];
+        if !self.is_current {
+            head.push("The operator has not processed the latest spec yet.\n".to_owned());
+        }
+        head.push(format!(
+            "{served_slots} of {} slots have a master.\n",
+            Slots::COUNT
+        ));
+        head.extend(self.resharding.as_ref().map(|it| {
+            let Resharding { from, to, moved_slots, total_slots, .. } = it;
+            format!("Resharding from {from} to {to} shards: {moved_slots} of {total_slots} slots have moved.\n")
+        }));
+        let rows = self.shards.iter().map(ShardLine::row);
+        let troubled = self
+            .shards
+            .iter()
+            .filter(|it| it.phase != Some(Phase::Ready));
+        let problems: Vec<String> = (self.conditions.iter())
+            .map(|it| format!("{} ({}): {}\n", it.type_, it.reason, it.message))
+            .chain(
+                troubled.filter_map(|it| Some(format!("{}: {}\n", it.name, it.reason.as_ref()?))),
+            )
+            .collect();
+        let parts = [
+            Some(head.concat()),
+            table(["SHARD", "STATUS", "MASTER", "SLOTS", "RANGES"], rows),
+            (!problems.is_empty()).then(|| problems.concat()),
+        ];
+        parts.into_iter().flatten().collect::<Vec<_>>().join("\n")
+    }
+
+    /// The phase of a Pipeline that has the same colour.
+    fn colour(&self) -> Option<Phase> {
+        serde_json::from_value(json!(self.phase)).ok()
+    }
+}
+
+pub(super) fn text(sharded: &Sharded) -> String {
+    Overview::of(sharded).text()
+}
+
+pub(super) fn status(sharded: &Sharded, output: Option<Format>) -> anyhow::Result<()> {
+    let overview = Overview::of(sharded);
+    match output {
+        Some(format) => say(&written(&overview, format)?),
+        None => say(&terminal::coloured(overview.text(), overview.colour())),
+    }
+}
+
+pub(super) async fn watch(cluster: &Cluster, first: &Sharded) -> anyhow::Result<()> {
+    let (mut overview, name) = (Overview::of(first), first.name());
+    let (mut shown, mut doubt) = (String::new(), None);
+    loop {
+        let screen = match &doubt {
+            Some(doubt) => terminal::fitted(format!(
+                "This may be out of date: {doubt}\n\n{}",
+                overview.text()
+            )),
+            None => terminal::coloured(terminal::fitted(overview.text()), overview.colour()),
+        };
+        if screen != shown && terminal::is_there() {
+            say(&terminal::in_place(&screen))?;
+        } else if screen != shown {
+            say(&format!("{screen}\n"))?;
+        }
+        shown = screen;
+        sleep(POLL).await;
+        doubt = match timeout(ANSWER_MAX, Box::pin(Sharded::read(cluster, &name))).await {
+            Ok(Ok(sharded)) => {
+                overview = Overview::of(&sharded);
+                None
+            }
+            Ok(Err(error)) => Some(format!("{error:#}")),
+            Err(_) => Some("the API server is not responding".to_owned()),
+        };
+    }
+}
+
+/// The parent's problems, followed by the explanation of each shard that has one.
+pub(super) async fn explain(
+    cluster: &Cluster,
+    sharded: &Sharded,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
+    let (overview, now) = (Overview::of(sharded), Timestamp::now());
+    let (mut parts, mut explanations) = (vec![overview.text()], BTreeMap::new());
+    for shard in &sharded.shards {
+        let own = screen::Overview::of(shard, &cluster.pods(&shard.name_any()).await?);
+        if own.phase == Some(Phase::Ready)
+            && own.conditions.is_empty()
+            && own.waiting_for.is_empty()
+        {
+            continue;
+        }
+        let events = cluster.events(shard).await.unwrap_or_default();
+        parts.push(explain::text(&own, &events, now));
+        explanations.insert(shard.name_any(), json!(Explanation::of(&own, &events, now)));
+    }
+    if parts.len() == 1 && overview.conditions.is_empty() && overview.colour() == Some(Phase::Ready)
+    {
+        parts.push("No problems or pending steps.\n".to_owned());
+    }
+    let Some(format) = output else {
+        return say(&parts.join("\n"));
+    };
+    let mut all = json!(overview);
+    all["explanations"] = json!(explanations);
+    say(&written(&all, format)?)
+}
+
+/// The parent's events, and each shard's history.
+pub(super) async fn history(
+    cluster: &Cluster,
+    sharded: &Sharded,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
+    let (parent, now) = (as_pipeline(&sharded.parent), Timestamp::now());
+    let own = History::of(&parent, cluster.events(&parent).await);
+    let (mut parts, mut shards) = (vec![own.notes(now)], BTreeMap::new());
+    for shard in &sharded.shards {
+        let history = History::of(shard, cluster.events(shard).await);
+        parts.push(format!("{}\n{}", shard.name_any(), history.text(now)));
+        shards.insert(shard.name_any(), history);
+    }
+    let Some(format) = output else {
+        return say(&parts.join("\n"));
+    };
+    let mut all = json!(own);
+    all["shards"] = json!(shards);
+    say(&written(&all, format)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_status_has_a_row_for_each_shard_and_only_the_problems() {
+        let parent = "
+metadata: { name: shop, namespace: basket, generation: 2 }
+spec: {}
+status:
+  observedGeneration: 2
+  phase: Resharding
+  servedSlots: 16380
+  resharding: { from: 1, to: 2, movedSlots: 4, totalSlots: 8192, startedAt: '2027-01-01T03:00:00Z' }
+  conditions:
+  - { type: Ready, status: 'False', reason: R, message: m, lastTransitionTime: '2027-01-01T03:00:00Z' }
+  - { type: BackedUp, status: 'False', reason: StoreFull, message: full, lastTransitionTime: '2027-01-01T03:00:00Z' }
+";
+        let shard = |index: u16, slots: &str, status: serde_json::Value| {
+            let spec = json!({"shard": {"parent": "shop", "index": index, "slots": slots}});
+            let metadata = json!({"name": format!("shop-s{index}")});
+            serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status}))
+                .unwrap()
+        };
+        let sharded = Sharded {
+            parent: serde_saphyr::from_str(parent).unwrap(),
+            shards: vec![
+                shard(
+                    0,
+                    "0-16379",
+                    json!({"phase": "Ready", "master": "pipeline-shop-s0-1"}),
+                ),
+                shard(
+                    1,
+                    "1,3,5,7",
+                    json!({"phase": "FailingOver", "phaseReason": "no master"}),
+                ),
+            ],
+        };
+        let expected = "basket/shop is Resharding
+16380 of 16384 slots have a master.
+Resharding from 1 to 2 shards: 4 of 8192 slots have moved.
+
+SHARD     STATUS        MASTER               SLOTS   RANGES
+shop-s0   Ready         pipeline-shop-s0-1   16380   0-16379
+shop-s1   FailingOver   none                 4       1,3,5,…
+
+BackedUp (StoreFull): full
+shop-s1: no master
+";
+        assert_eq!(text(&sharded), expected);
+    }
+}
