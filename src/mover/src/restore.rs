@@ -30,6 +30,7 @@ const CONCURRENT_FEEDS: usize = 3;
 
 struct Restore {
     config: Config,
+    is_shard: bool,
     /// New for each process, so that a server with part of an earlier attempt starts again.
     history: String,
     /// Chosen once, so that all servers receive the same bytes.
@@ -66,6 +67,7 @@ pub(crate) async fn run(config: Extended<Config, Options>) -> anyhow::Result<()>
     let listen = config.listen;
     let restore = Arc::new(Restore {
         config,
+        is_shard: options.shard.is_some(),
         history: format!(
             "{:032x}{:08x}",
             rand::random::<u128>(),

@@ -113,7 +113,10 @@ impl Feed<'_> {
             if must_reconnect && restore.progress().is_done(self.peer) {
                 return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
             }
-            self.write(PING).await?;
+            // A shard's servers stay connected while one is promoted. A ping would put the others ahead of it, and so
+            // cost them a full sync. A newline keeps the connection alive without advancing the offset.
+            let keepalive: &[u8] = if restore.is_shard { b"\n" } else { PING };
+            self.write(keepalive).await?;
         }
     }
 
