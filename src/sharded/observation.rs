@@ -205,5 +205,7 @@ pub(super) fn is_in_sync(shard: &Pipeline) -> bool {
         let in_sync = status.nodes.iter().filter(|node| node.in_sync).count();
         status.master.is_some() && i32::try_from(in_sync) == Ok(shard.spec.pipeline.replicas)
     });
-    has_all && current(shard).is_some_and(|status| status.joined)
+    // A new master answers CLUSTERDOWN for its first seconds.
+    let is_up = |status: &ShardStatus| status.cluster_state.as_deref() == Some("ok");
+    has_all && current(shard).is_some_and(|status| status.joined && is_up(status))
 }

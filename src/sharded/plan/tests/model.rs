@@ -304,7 +304,7 @@ impl World {
             "conditions": [condition("Ready"), condition("MasterAvailable")],
             "shard": {
                 "slots": is_up.then(|| &self.data[&index]), "joined": is_up,
-                "dukeVersion": spec(shard).version,
+                "clusterState": "ok", "dukeVersion": spec(shard).version,
             },
         });
         shard.status = serde_json::from_value(status).unwrap();
