@@ -127,6 +127,8 @@ enum Verb {
         #[arg(long)]
         bench: bool,
     },
+    /// Tests several shards with real Dukes, agents and servers, without Kubernetes.
+    Shards(verify::shards::Plan),
     /// Moves masters on loopback, with three servers and in both kinds of groups, and checks that no write is lost.
     Switchovers,
     /// Takes client libraries through failovers, ordered moves and replaced Dukes.
@@ -282,6 +284,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         }
         Verb::Mixed { names } => return Ok(verdict(mixed::run(&names).await?)),
         Verb::Mover { bench } => return Ok(verdict(verify::mover::run(bench).await?)),
+        Verb::Shards(plan) => return Ok(verdict(Box::pin(verify::shards::run(&plan)).await?)),
         Verb::Switchovers => return Ok(verdict(switchovers::run().await?)),
         Verb::Clients(plan) => return Ok(verdict(Box::pin(clients::run(&plan)).await?)),
         Verb::Nemesis(plan) => return Ok(verdict(Box::pin(nemesis::run(&plan)).await?)),

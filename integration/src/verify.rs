@@ -27,6 +27,7 @@ pub mod nemesis;
 mod operator;
 pub mod policy;
 mod record;
+pub mod shards;
 pub mod simulator;
 mod suite;
 pub mod switchovers;

@@ -328,7 +328,7 @@ impl Ledger {
 fn run_name() -> String {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     let milliseconds = since.map_or(0, |since| since.as_millis());
-    format!("probe:{}:{milliseconds}", std::process::id())
+    format!("{{probe}}:{}:{milliseconds}", std::process::id())
 }
 
 /// Writes one key, over the connection there is or a new one; says where.

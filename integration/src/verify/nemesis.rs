@@ -36,7 +36,7 @@ mod verdict;
 
 use self::{
     configuration::Programs,
-    schedule::{Choice, SERVERS, Schedule, Sentinel},
+    schedule::{Choice, SERVERS, SHARD_REDIS, Schedule, Sentinel},
     verdict::Outcome,
 };
 use crate::{
@@ -47,6 +47,7 @@ use crate::{
     },
     debian::{package, stock::Stock},
     image, place, process, progress,
+    servers::REDIS_8_8,
 };
 
 /// Which runs there are.
@@ -140,7 +141,8 @@ fn checks(runs: &[Run]) -> impl Iterator<Item = bool> {
     };
     let is_counted = |run: &Run| run.outcome.as_ref().is_ok_and(Outcome::is_counted);
     let stock = of(Sentinel::Stock).map(is_counted).max();
-    of(Sentinel::Duke).map(Run::is_well).chain(stock)
+    let ours = of(Sentinel::Duke).chain(of(Sentinel::Shard));
+    ours.map(Run::is_well).chain(stock)
 }
 
 /// Prints the closing line, and says whether all checks held.
@@ -194,6 +196,8 @@ async fn programs(schedules: &[Schedule], ours: &Path) -> Result<BTreeMap<&'stat
         }
         let server_program = if *server == SERVERS[0] {
             place::on_path("redis-server", "redis-server")?
+        } else if *server == SHARD_REDIS {
+            REDIS_8_8.program("server").await?
         } else {
             let stock = Stock::named(server)?;
             let unpacked = stock.ensure().await?;
@@ -247,7 +251,7 @@ async fn one(
     let printed = process::run(&mut command).await;
     wire.remove().await?;
     let outcome: Outcome = serde_json::from_str(&printed?).context("reading what came of a run")?;
-    let is_judged = schedule.sentinel == Sentinel::Duke || !outcome.is_counted();
+    let is_judged = schedule.sentinel != Sentinel::Stock || !outcome.is_counted();
     let is_of_interest = is_judged && !outcome.broken.is_empty();
     if !is_of_interest && !plan.keep {
         fs::remove_dir_all(history::folder(schedule)?).context("removing a history")?;

@@ -24,6 +24,8 @@ use redis::{FromRedisValue, Value, cmd};
 
 use crate::{audit::acl_log, scene::eventually};
 
+mod shard;
+
 /// How many Dukes must agree that the master is down, of the three that every group here has.
 const QUORUM: u32 = 2;
 /// How long a group may take to come to rest.
@@ -130,8 +132,7 @@ impl Operator {
 
     async fn begin(&self, group: &Addresses, seed: Seed) -> Result<()> {
         eventually("the chosen server answers", PATIENCE, async || {
-            let words = ["REPLICAOF", "NO", "ONE"];
-            self.ask::<Value>(seed.master, &words).await
+            self.promote(seed.master).await
         })
         .await?;
         self.tell_servers(group).await?;
@@ -174,6 +175,7 @@ impl Operator {
         let next = newest.unwrap_or(0) + 1;
         let tell = async |duke: &SocketAddr| {
             eventually("a Duke takes the list of servers", PATIENCE, async || {
+                self.tell_slots(*duke).await?;
                 let told = duke::tell_nodes(*duke, &self.0, next, &group.servers, ANSWER);
                 Ok(told.await?)
             })

@@ -3,6 +3,7 @@
 //! What a pod has in its own root lies below another folder here, in a machine that has the rest of its files in common
 //! with this one.
 
+mod shard;
 mod stock;
 
 use std::{
@@ -13,9 +14,7 @@ use std::{
 
 use anyhow::{Context, Result};
 use pipeline_operator::{
-    api::{
-        Durability, Pipeline, REDIS_PORT, access::ClientAccess, names::Names, resolved::Resolved,
-    },
+    api::{Durability, Pipeline, REDIS_PORT, access::ClientAccess, resolved::Resolved},
     controller::resolve::{DUKE_CONFIG, Defaults, SERVER_CONFIG, resolve},
     redis_client::Credentials,
     render::{
@@ -70,7 +69,7 @@ pub(super) type Files = BTreeMap<String, String>;
 impl Configuration {
     /// Those of the Pipeline that a schedule is for.
     pub(super) fn new(schedule: &Schedule, programs: Programs) -> Result<Self> {
-        let spec = json!({
+        let mut spec = json!({
             "durability": schedule.durability,
             "pipeline": {
                 "replicas": schedule.pods,
@@ -80,8 +79,11 @@ impl Configuration {
             },
             "duke": { "replicas": DUKES },
         });
+        let is_shard = schedule.sentinel == Sentinel::Shard;
+        let name = is_shard.then(|| shard::adapt_spec(&mut spec));
+        let name = name.as_deref().unwrap_or(NAME);
         let spec = serde_json::from_value(spec).context("it is a spec")?;
-        let resolved = resolve(&Pipeline::new(NAME, spec), &Defaults::default())?;
+        let resolved = resolve(&Pipeline::new(name, spec), &Defaults::default())?;
         Ok(Self {
             programs,
             resolved,
@@ -110,10 +112,11 @@ impl Configuration {
         if self.sentinel == Sentinel::Stock {
             return self.stock_data_files();
         }
-        let text = server_config::text(&self.resolved.data);
+        let text = server_config::Files::of(&self.resolved).proven;
         let mut files = self.secret(server_config::USERS_FOLDER, &[USERS_ACL, REPLICATION_CONF]);
         files.extend(self.secret(AGENT_FOLDER, &[Identity::Agent.key()]));
         files.insert(inside(SERVER_CONFIG), moved(&text));
+        files.extend((self.sentinel == Sentinel::Shard).then(shard::slots_file));
         let (open, users) = (ClientAccess::Open, BTreeMap::new());
         let rendered = render::objects(&self.resolved, &self.passwords, &open, &users).data_config;
         let keys = rendered.data.unwrap_or_default().into_iter();
@@ -162,7 +165,11 @@ impl Configuration {
             WITH_PARENT.map(str::to_owned).to_vec(),
             self.resolved.data.container.command.clone(),
         ];
-        self.command(&words.concat(), ip)
+        let command = self.command(&words.concat(), ip);
+        if self.sentinel == Sentinel::Shard {
+            return shard::adapt_command(command, ip);
+        }
+        command
     }
 
     /// How a Duke is started.
@@ -199,7 +206,7 @@ impl Configuration {
     fn command(&self, words: &[String], ip: Ipv4Addr) -> Vec<String> {
         let ours = |name: &str| self.programs.ours.join(name).display().to_string();
         let server = self.resolved.data.container.command.first();
-        let dukes = Names::new(NAME).duke();
+        let dukes = self.resolved.names.duke();
         let translate = |word: &String| match word.as_str() {
             "/duke" => ours("duke"),
             "/launch/duke-agent" => ours("duke-agent"),

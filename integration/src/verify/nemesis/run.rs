@@ -158,7 +158,14 @@ async fn settle(group: &Group, durability: Durability) -> Result<()> {
         let go_on = async || group.operator.go_on_with_log(&addresses, heir).await;
         eventually("the group goes on with its log", PATIENCE, go_on).await?;
     }
-    let master = group.operator.settled(&group.addresses()?).await?;
+    let addresses = group.addresses()?;
+    let master = eventually("the group is at rest", PATIENCE, async || {
+        if !group.is_stock() {
+            group.operator.bootstrap_if_awaited(&addresses).await?;
+        }
+        group.operator.at_rest(&addresses).await
+    });
+    let master = master.await?;
     let address = SocketAddr::from((master, group.client_port())).to_string();
     eventually("the master takes writes", PATIENCE, async || {
         let mut wire = Wire::open(&address).await?;
@@ -265,6 +272,8 @@ async fn is_same(replica: SocketAddr, keys: &[&str], lost: &BTreeSet<&str>) -> R
         let mut wire = Wire::open(&replica.to_string()).await?;
         let role = wire.ask(&["ROLE"]).await?;
         ensure!(role.first().is_some_and(|role| role == "slave"), "{role:?}");
+        // A replica in Cluster mode redirects reads otherwise. Any other refuses this.
+        wire.ask(&["READONLY"]).await.ok();
         let lacks = missing(&mut wire, keys).await?;
         let differ = lacks.symmetric_difference(lost).count();
         ensure!(differ == 0, "{differ} of {} writes", keys.len());

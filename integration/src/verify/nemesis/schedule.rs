@@ -20,6 +20,10 @@ pub(super) use self::{
 
 /// The servers that a run may have; the first is the machine's own.
 pub(super) const SERVERS: [&str; 4] = ["redis-7.0", "redis-8.0", "valkey-8.1", "valkey-9.1"];
+/// The Redis of runs in Cluster mode, which older releases do not support.
+pub(super) const SHARD_REDIS: &str = "redis-8.8";
+/// The servers that can be chosen.
+const CHOICES: [&str; 5] = [SERVERS[0], SERVERS[1], SHARD_REDIS, SERVERS[2], SERVERS[3]];
 /// The only one that cannot confirm that a write is on disks.
 const WITHOUT_WAITAOF: &str = "redis-7.0";
 /// What a group may promise.
@@ -39,8 +43,8 @@ const CHAOS_MS: u32 = 8_000;
 /// What of a run is not left to its seed.
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct Choice {
-    /// With this server: redis-7.0, redis-8.0, valkey-8.1 or valkey-9.1.
-    #[arg(long, value_parser = SERVERS)]
+    /// With this server: redis-7.0, redis-8.0, redis-8.8, valkey-8.1 or valkey-9.1.
+    #[arg(long, value_parser = CHOICES)]
     pub(super) server: Option<String>,
     /// With this `spec.durability`: Async, Bounded, Acked, `AckedDurable` or Synchronous.
     #[arg(long, value_parser = read_class)]
@@ -176,11 +180,15 @@ impl Schedule {
             ],
         );
         let chosen = choice.server.as_ref();
-        let chosen = chosen.and_then(|name| SERVERS.into_iter().find(|server| server == name));
+        let chosen = chosen.and_then(|name| CHOICES.into_iter().find(|server| server == name));
         let durability = choice.durability.unwrap_or(durability);
         let mut server = chosen.unwrap_or(server);
         if durability == Durability::AckedDurable && server == WITHOUT_WAITAOF {
             server = SERVERS[1];
+        }
+        if choice.sentinel == Sentinel::Shard {
+            let is_redis = server.starts_with("redis");
+            server = if is_redis { SHARD_REDIS } else { SERVERS[3] };
         }
         let scope = choice.scope.unwrap_or(scope);
         // With two replicas and with one, in turns.

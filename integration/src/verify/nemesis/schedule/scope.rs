@@ -66,6 +66,8 @@ pub(crate) enum Sentinel {
     /// Dukes, and an agent beside each server.
     #[default]
     Duke,
+    /// The same for the only shard of a cluster, on Valkey 9.1 or Redis 8.8.
+    Shard,
     /// The Sentinels of the servers' own release. They are measured, and held to no promise.
     Stock,
 }
