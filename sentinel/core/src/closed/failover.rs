@@ -63,6 +63,7 @@ impl Closed {
                 insists: false,
                 holds: needed_witnesses > 0,
                 proves: false,
+                redirects: self.shard.is_some(),
             },
             order: Order::History(self.reign),
             broken: self.broken,

@@ -87,9 +87,21 @@ impl Closed {
     pub(super) fn request_cluster_state(&mut self, address: SocketAddr) {
         if self.shard.is_some() {
             self.ask_node(address, Purpose::ClusterView, &["CLUSTER", "NODES"]);
-            let words = ["CONFIG", "GET", "masteruser"];
+            let words = ["CONFIG", "GET", login::USER, login::PING_PERIOD];
             self.ask_node(address, Purpose::ReplicationUser, &words);
         }
+    }
+
+    /// Postpones a quick poll while the last one is unanswered, and returns whether it did. The replies are large in Cluster mode,
+    /// and a leader that falls behind them would see the outcome of its promotion too late.
+    pub(super) fn postpone_poll(&mut self, address: SocketAddr) -> bool {
+        let is_busy = |node: &&mut Node| node.link.pending().any(|(_, it)| it.is_info());
+        let node = self.nodes.get_mut(&address).filter(is_busy);
+        let Some(node) = node.filter(|_| self.shard.is_some()) else {
+            return false;
+        };
+        node.refresh_at(self.now.after(POLL));
+        true
     }
 
     pub(super) fn cluster_view_answered(&mut self, address: SocketAddr, reply: &Frame) {
@@ -101,10 +113,17 @@ impl Closed {
     }
 
     pub(super) fn replication_user_answered(&mut self, address: SocketAddr, reply: &Frame) {
-        let value = reply.as_array().and_then(|pair| pair.get(1)?.as_text());
-        let login = value.and_then(|text| str::from_utf8(text).ok());
+        let (pairs, _) = reply.as_array().unwrap_or_default().as_chunks();
+        let value = |name: &str| {
+            let is_named = |key: &Frame| key.as_text().is_some_and(|key| *key == name);
+            let [_, value] = pairs.iter().find(|[key, _]| is_named(key))?;
+            str::from_utf8(value.as_text()?).ok()
+        };
+        let period = value(login::PING_PERIOD).and_then(|it| it.parse().ok());
+        let both = value(login::USER).zip(period);
+        let login = both.map(|(user, period)| Login::read(user, period));
         if let Some(shard) = &mut self.shard {
-            shard.servers.record_login(address, login.map(Login::read));
+            shard.servers.record_login(address, login);
         }
     }
 

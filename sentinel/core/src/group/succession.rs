@@ -143,12 +143,18 @@ struct Promotion<N> {
     target: N,
     process: String,
     answer: Answer,
+    /// The target answered that it has done nothing.
+    is_refused: bool,
     until: Time,
     /// The old master that made way, and gets its role back if this comes to nothing.
     old: Option<Old<N>>,
 }
 
 impl<N> Promotion<N> {
+    fn refused(&mut self) {
+        self.is_refused = true;
+    }
+
     /// The target answered that it has become master.
     fn obeyed(&mut self) {
         self.answer = Answer::Obeyed;

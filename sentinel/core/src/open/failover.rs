@@ -124,6 +124,7 @@ impl Open {
                 insists: !own.has_just_stepped_down(self.now),
                 holds: false,
                 proves: true,
+                redirects: false,
             },
             order: Order::Stock(leader),
             broken: self.broken,

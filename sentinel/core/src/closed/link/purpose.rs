@@ -24,7 +24,7 @@ pub(crate) enum Purpose {
     Info(Time),
     /// `CLUSTER NODES`, which precedes INFO in Cluster mode.
     ClusterView,
-    /// `CONFIG GET masteruser`, likewise.
+    /// `CONFIG GET` of the replication settings, likewise.
     ReplicationUser,
     /// Part of an order that need not wait for the disk; its answer tells nothing.
     Part,

@@ -39,6 +39,9 @@ impl Closed {
                 .get(&address)
                 .is_some_and(|node| self.is_settled(node));
             let next = if self.succession.hurries(address) {
+                if self.postpone_poll(address) {
+                    continue;
+                }
                 self.now.after(POLL)
             } else if is_settled {
                 self.next_turn(address)

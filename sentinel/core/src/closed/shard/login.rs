@@ -1,11 +1,13 @@
 //! The value of a server's `masteruser`, which is how a Duke detaches a server in Cluster mode.
 //!
 //! `REPLICAOF` is refused there. A user that does not exist keeps a replica from its master just as well, whichever master gossip
-//! gives it, and every Duke can read it. The value holds the address that the server would follow outside Cluster mode, and the real
-//! user: `detached,127.0.0.1:1,paused,replica`.
+//! gives it, and every Duke can read it. The value holds the address that the server would follow outside Cluster mode, and the
+//! settings to restore: `detached,127.0.0.1:1,paused,10,replica`.
 
 use std::{fmt, net::SocketAddr};
 
+pub(super) const USER: &str = "masteruser";
+pub(super) const PING_PERIOD: &str = "repl-ping-replica-period";
 const PREFIX: &str = "detached,";
 
 /// How a Duke has detached a server.
@@ -21,23 +23,27 @@ pub(super) struct Detachment {
 pub(super) struct Login {
     /// The user with which it replicates when it is not detached.
     pub(super) user: String,
+    /// Its [`PING_PERIOD`] when it is not detached, in seconds.
+    pub(super) ping_period: u32,
     pub(super) detachment: Option<Detachment>,
 }
 
 impl Login {
-    pub(super) fn read(value: &str) -> Self {
+    pub(super) fn read(value: &str, ping_period: u32) -> Self {
         let detached = || {
             let (address, rest) = value.strip_prefix(PREFIX)?.split_once(',')?;
-            let (writes, user) = rest.split_once(',')?;
+            let (writes, rest) = rest.split_once(',')?;
+            let (period, user) = rest.split_once(',')?;
             let detachment = Detachment {
                 address: address.parse().ok()?,
                 is_paused: writes == "paused",
             };
-            Some((user, Some(detachment)))
+            Some((user, period.parse().ok()?, Some(detachment)))
         };
-        let (user, detachment) = detached().unwrap_or((value, None));
+        let (user, ping_period, detachment) = detached().unwrap_or((value, ping_period, None));
         Self {
             user: user.to_owned(),
+            ping_period,
             detachment,
         }
     }
@@ -51,7 +57,7 @@ impl fmt::Display for Login {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(Detachment { address, is_paused }) = self.detachment {
             let writes = if is_paused { "paused" } else { "open" };
-            write!(f, "{PREFIX}{address},{writes},")?;
+            write!(f, "{PREFIX}{address},{writes},{},", self.ping_period)?;
         }
         f.write_str(&self.user)
     }
@@ -66,10 +72,10 @@ mod tests {
         for (value, user, is_paused) in [
             ("replica", "replica", false),
             ("detached,by,hand", "detached,by,hand", false),
-            ("detached,127.0.0.1:1,paused,a,b", "a,b", true),
-            ("detached,127.0.0.7:2,open,", "", false),
+            ("detached,127.0.0.1:1,paused,10,a,b", "a,b", true),
+            ("detached,127.0.0.7:2,open,10,", "", false),
         ] {
-            let login = Login::read(value);
+            let login = Login::read(value, 99);
             assert_eq!((login.user.as_str(), login.is_paused()), (user, is_paused));
             assert_eq!(login.to_string(), value);
         }

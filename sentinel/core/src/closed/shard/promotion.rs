@@ -101,6 +101,11 @@ impl Closed {
         if shard.last_promotion == Some((epoch, address)) || self.promotion_bar(node).is_some() {
             return None;
         }
+        // An old master that gossip has demoted meanwhile does not get its role back: its successor has accepted writes.
+        let is_undo = shard.last_promotion.is_some_and(|(last, _)| last == epoch);
+        if is_undo && !report.view.is_master {
+            return None;
+        }
         let mut forgotten = self.rivals(report, epoch);
         if shard.broken.is(ShardMutant::ForgetNothing) {
             forgotten.clear();

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use super::{
     cluster_view::ClusterView,
-    login::{Detachment, Login},
+    login::{Detachment, Login, PING_PERIOD, USER},
 };
 use crate::group::slots::Slots;
 
@@ -16,13 +16,15 @@ pub(super) type Command = Vec<String>;
 pub(super) const DISCONNECT_DUKES: [&str; 4] = ["CLIENT", "KILL", "USER", "duke"];
 /// A master cannot be demoted by command, so it pauses writes until a Duke releases it, or for a day.
 const PAUSE: [&str; 4] = ["CLIENT", "PAUSE", "86400000", "WRITE"];
+/// A paused master still pings its replicas, which advances its offset. It would then seem to have more than its successor.
+const NO_PINGS: &str = "1000000000";
 
 fn command(words: &[&str]) -> Command {
     words.iter().copied().map(str::to_owned).collect()
 }
 
-fn set_login(value: &str) -> Command {
-    command(&["CONFIG", "SET", "masteruser", value])
+fn set(name: &str, value: &str) -> Command {
+    command(&["CONFIG", "SET", name, value])
 }
 
 /// `CLUSTER <verb> first last …`, unless there are no slots.
@@ -36,12 +38,14 @@ fn for_slots(verb: &str, slots: &Slots) -> Option<Command> {
 pub(super) fn detach(view: &ClusterView, login: &Login, address: SocketAddr) -> Vec<Command> {
     let is_paused = view.is_master || login.is_paused();
     let detached = Login {
-        user: login.user.clone(),
         detachment: Some(Detachment { address, is_paused }),
+        ..login.clone()
     };
     let mut all = vec![command(&["INFO"])];
-    all.extend(is_paused.then(|| command(&PAUSE)));
-    all.push(set_login(&detached.to_string()));
+    if is_paused {
+        all.extend([command(&PAUSE), set(PING_PERIOD, NO_PINGS)]);
+    }
+    all.push(set(USER, &detached.to_string()));
     all.push(command(&["CLIENT", "KILL", "TYPE", "master"]));
     all.push(command(&DISCONNECT_DUKES));
     all
@@ -49,9 +53,12 @@ pub(super) fn detach(view: &ClusterView, login: &Login, address: SocketAddr) -> 
 
 /// Undoes [`detach`].
 pub(super) fn release(login: &Login) -> Vec<Command> {
-    let restore = login.detachment.map(|_| set_login(&login.user));
-    let resume = login.is_paused().then(|| command(&["CLIENT", "UNPAUSE"]));
-    restore.into_iter().chain(resume).collect()
+    let mut all = Vec::from_iter(login.detachment.map(|_| set(USER, &login.user)));
+    if login.is_paused() {
+        all.push(set(PING_PERIOD, &login.ping_period.to_string()));
+        all.push(command(&["CLIENT", "UNPAUSE"]));
+    }
+    all
 }
 
 /// Releases a replica of `master_id`. Naming its master again has Redis reconnect at once. Valkey ignores that, and reconnects
@@ -86,6 +93,8 @@ pub(super) fn promote(
     let forget = |id: &&str| command(&["CLUSTER", "FORGET", id]);
     all.extend(forgotten.iter().map(forget));
     all.extend(release(login));
+    // The agent reads the new role when it reconnects.
+    all.push(command(&["CLIENT", "KILL", "USER", "agent"]));
     all
 }
 
@@ -97,7 +106,7 @@ mod tests {
     fn lacking_slots_are_added_before_the_takeover() {
         let text = "a :1@2 master - 0 0 1 connected 0-9\nb :1@2 myself,slave a 0 0 1 connected\nc :1@2 master - 0 0 2 connected 10-29\n";
         let view = ClusterView::read(text).unwrap();
-        let login = Login::read("detached,127.0.0.7:2,open,replica");
+        let login = Login::read("detached,127.0.0.7:2,open,10,replica", 10);
         let slots = "0-19,40".parse().unwrap();
         let commands = promote(&view, &login, Some(&slots), &["a"]);
         let commands: Vec<String> = commands.iter().map(|words| words.join(" ")).collect();
@@ -108,6 +117,7 @@ mod tests {
             "CLUSTER FAILOVER TAKEOVER",
             "CLUSTER FORGET a",
             "CONFIG SET masteruser replica",
+            "CLIENT KILL USER agent",
         ];
         assert_eq!(commands, expected);
     }

@@ -13,6 +13,7 @@ use crate::{
 };
 
 /// What a group allows whoever leads a succession.
+#[expect(clippy::struct_excessive_bools, reason = "independent rules")]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Terms {
     /// How long clients' writes may be held at a time.
@@ -29,6 +30,8 @@ pub(crate) struct Terms {
     /// A coordinated order is done when the old master follows the new one: a replica may refuse its former master, and
     /// would leave it out of sync for good.
     pub(crate) proves: bool,
+    /// Clients reach a promoted node before any Duke names it, as in a cluster. A promotion that may have happened is not undone.
+    pub(crate) redirects: bool,
 }
 
 /// A data node as this Duke sees it now.

@@ -251,6 +251,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             target,
             process: said.map_or_else(String::new, |said| said.info.run_id.clone()),
             answer: Answer::Awaited,
+            is_refused: false,
             until: now.after(patience),
             old,
         }));
@@ -368,7 +369,13 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             let same = said.is_some_and(|said| said.run_id == old.process);
             same && !group.is_taken(&old.at, epoch)
         };
-        let keeps = group.broken.is(Mutant::KeepRole);
+        // A target that may be accepting writes keeps them: a new election finds it, or waits until it is down.
+        let was_ordered = matches!(&self.state, State::Promoting(it) if !it.is_refused);
+        let may_lead = group
+            .fresh(&target)
+            .is_none_or(|it| it.role == Role::Master);
+        let is_public = group.terms.redirects && was_ordered && may_lead;
+        let keeps = is_public || group.broken.is(Mutant::KeepRole);
         let Some(old) = old.filter(|old| same(old) && !keeps && !is_late) else {
             return self.retry(true);
         };
@@ -431,6 +438,7 @@ impl<N: Copy + Debug + Ord> Succession<N> {
             self.publish("+failover-state-wait-promotion", Some(node));
         } else {
             tracing::warn!(?node, ?reply, "a server rejected its promotion");
+            it.refused();
             self.abort_promotion(now, group);
         }
     }

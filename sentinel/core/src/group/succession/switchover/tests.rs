@@ -13,6 +13,7 @@ const TERMS: Terms = Terms {
     insists: false,
     holds: false,
     proves: false,
+    redirects: false,
 };
 
 fn at(millis: u64) -> Time {
