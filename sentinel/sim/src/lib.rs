@@ -9,6 +9,7 @@
 //!
 //! Opens no socket, reads no clock, starts no thread; those are the program's.
 
+mod cluster;
 mod confirmed;
 mod disk;
 pub mod enumerate;
@@ -24,6 +25,7 @@ mod server;
 pub mod story;
 mod world;
 
+pub use cluster::Flavor;
 pub use fault::{Fault, Kind};
 pub use mutant::Mutation;
 pub use options::{Group, Options};

@@ -102,6 +102,9 @@ struct Kind {
     /// An open group, as stock Sentinels form it, instead of a closed one.
     #[arg(long)]
     open: bool,
+    /// A closed group in Cluster mode, as one shard of two.
+    #[arg(long, conflicts_with = "open")]
+    shard: bool,
 }
 
 impl Kind {
@@ -114,9 +117,19 @@ impl Kind {
     }
 
     fn options(self, seed: u64, mutation: Option<Mutation>) -> Options {
-        Options {
-            mutation,
-            ..Options::of(self.group(), seed)
+        let base = if self.shard {
+            Options::shard(seed)
+        } else {
+            Options::of(self.group(), seed)
+        };
+        Options { mutation, ..base }
+    }
+
+    fn mutations(self) -> &'static [Mutation] {
+        if self.shard {
+            &Mutation::SHARD
+        } else {
+            Mutation::of(self.group())
         }
     }
 }
@@ -154,7 +167,7 @@ fn main() -> Result<ExitCode> {
             mutant,
             kind,
         } => mutants(seeds, mutant, kind),
-        Verb::Bench { seconds, kind } => bench(seconds, kind.group()),
+        Verb::Bench { seconds, kind } => bench(seconds, kind),
     }
 }
 
@@ -293,7 +306,7 @@ fn work(
 fn mutants(seeds: u64, only: Option<Mutation>, kind: Kind) -> Result<ExitCode> {
     let mut all = true;
     let mut out = io::stdout().lock();
-    for &mutation in Mutation::of(kind.group()) {
+    for &mutation in kind.mutations() {
         if only.is_some_and(|only| only != mutation) {
             continue;
         }
@@ -310,7 +323,8 @@ fn mutants(seeds: u64, only: Option<Mutation>, kind: Kind) -> Result<ExitCode> {
     Ok(code(all))
 }
 
-fn bench(seconds: u64, group: Group) -> Result<ExitCode> {
+fn bench(seconds: u64, kind: Kind) -> Result<ExitCode> {
+    let (group, shard) = (kind.group(), kind.options(0, None).shard);
     // Dukes of an open group look for replicas each ten seconds.
     let first = match group {
         Group::Closed => 5 * SECOND,
@@ -318,7 +332,13 @@ fn bench(seconds: u64, group: Group) -> Result<ExitCode> {
     };
     let mut out = io::stdout().lock();
     for writes in [0, 10] {
-        let mut world = World::new(Options::at_rest(group, writes), false);
+        let mut world = World::new(
+            Options {
+                shard,
+                ..Options::at_rest(group, writes)
+            },
+            false,
+        );
         world.run_until(first);
         if let Some(why) = world.unsettled() {
             return Err(anyhow!("the healthy group has not settled: {why}"));

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
-use duke_core::{DriverMutant, Mutant};
+use duke_core::{DriverMutant, Mutant, ShardMutant};
 
 use crate::options::group::Group;
 
@@ -13,6 +13,8 @@ pub enum Mutation {
     Engine(Mutant),
     /// One of its driver's.
     Driver(DriverMutant),
+    /// One of Cluster mode.
+    Shard(ShardMutant),
 }
 
 impl Mutation {
@@ -60,6 +62,13 @@ impl Mutation {
         Self::Engine(Mutant::TrustUnseenProcesses),
     ];
 
+    /// Those of Cluster mode.
+    pub const SHARD: [Self; 3] = [
+        Self::Shard(ShardMutant::ForgetNothing),
+        Self::Shard(ShardMutant::IgnoreSteps),
+        Self::Shard(ShardMutant::IgnoreViews),
+    ];
+
     /// Those of an open group.
     pub const OPEN: [Self; 14] = [
         Self::Driver(DriverMutant::AcknowledgeEarly),
@@ -93,6 +102,7 @@ impl fmt::Display for Mutation {
         match self {
             Self::Engine(mutant) => write!(f, "{mutant:?}"),
             Self::Driver(mutant) => write!(f, "{mutant:?}"),
+            Self::Shard(mutant) => write!(f, "{mutant:?}"),
         }
     }
 }
@@ -107,6 +117,7 @@ impl FromStr for Mutation {
                 .chain(Self::OPEN)
                 .chain(Self::TIMED)
                 .chain(Self::TOLD)
+                .chain(Self::SHARD)
         };
         all()
             .find(|mutation| mutation.to_string() == name)

@@ -12,6 +12,7 @@ use rand::{Rng, RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
 pub use self::group::Group;
 use crate::{
+    cluster::Flavor,
     fault::Kind,
     mutant::Mutation,
     queue::{MILLI, Micros, SECOND},
@@ -25,6 +26,8 @@ pub struct Options {
     pub seed: u64,
     /// What kind of group it is.
     pub group: Group,
+    /// Set if a closed group is one shard of a cluster of such servers.
+    pub shard: Option<Flavor>,
     /// Dukes of the group.
     pub dukes: usize,
     /// Of their places, so many are free at first: there Dukes may come that take others' place.
@@ -155,6 +158,17 @@ impl Options {
         }
     }
 
+    /// What `seed` stands for with a closed group in Cluster mode. It has a replica, may pause writes, and refuses `REPLICAOF`.
+    #[must_use]
+    pub fn shard(seed: u64) -> Self {
+        let mut options = Self::swarm(seed);
+        let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0x54a2);
+        options.shard = Some(pick(&mut rng, &[Flavor::Redis, Flavor::Valkey]));
+        (options.nodes, options.hands_over) = (options.nodes.max(2), true);
+        options.faults.retain(|kind| *kind != Kind::Misdirect);
+        options
+    }
+
     /// The same with a group whose Dukes change.
     fn with_changes(self) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed ^ 0x2057);
@@ -192,9 +206,8 @@ impl Options {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let dukes = pick(&mut rng, &[1, 2, 3, 3, 3, 3, 4, 5, 5]);
         let nodes = pick(&mut rng, &[1, 2, 2, 3, 3, 3, 4, 5]);
-        let majority = dukes / 2 + 1;
         let quorum = if rng.random_bool(0.7) {
-            majority
+            dukes / 2 + 1
         } else {
             rng.random_range(1..=dukes)
         };
@@ -223,6 +236,7 @@ impl Options {
         Self {
             seed,
             group: Group::Closed,
+            shard: None,
             dukes,
             spares: 0,
             nodes,
@@ -433,6 +447,9 @@ impl fmt::Display for Options {
             self.chaos / SECOND,
             self.core,
         )?;
+        if let Some(flavor) = self.shard {
+            write!(f, " shard={flavor:?}")?;
+        }
         if let Some(mutation) = self.mutation {
             write!(f, " mutation={mutation}")?;
         }

@@ -18,6 +18,7 @@
 //! - [`trust`]: nobody is ordered about who never accepted the group's password; whose disk fails promises nothing.
 //! - [`order`]: orders in a master's name are given only while a majority is known to believe in it;
 //!   nothing is said of which the disk does not know; strangers change nothing.
+//! - [`shard`]: in Cluster mode, an abandoned candidate never deposes its successor.
 //!
 //! Of open ones the same about votes and what is believed, but only what stock's protocol can promise:
 //!
@@ -33,6 +34,7 @@ mod needless;
 mod open;
 mod order;
 mod promotion;
+mod shard;
 mod trust;
 mod vote;
 

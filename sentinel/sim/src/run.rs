@@ -137,6 +137,7 @@ impl fmt::Display for Verdict {
                 .map(|mutation| format!(" --mutant {mutation}"))
                 .unwrap_or_default();
             let open = match options.group {
+                Group::Closed if options.shard.is_some() => " --shard",
                 Group::Closed => "",
                 Group::Open => " --open",
             };

@@ -12,6 +12,7 @@ mod hold;
 mod info;
 mod lineage;
 mod open;
+mod shard;
 
 use std::net::SocketAddr;
 
@@ -29,6 +30,7 @@ pub(crate) use self::{
     hold::{Hold, Postponed},
     lineage::{Answer, Backlog},
     open::Open,
+    shard::{Member, detachment},
 };
 
 /// Whom a server follows.
@@ -222,6 +224,8 @@ pub(crate) struct Server {
     pub(crate) unconfirmed: Vec<(ConnectionId, Place)>,
     /// What is different in an open group.
     pub(crate) open: Open,
+    /// Set in Cluster mode.
+    pub(crate) member: Option<Member>,
     queued: Vec<(ConnectionId, Vec<Vec<Bytes>>)>,
     /// The last INFO, as long as it holds.
     info: Option<Bytes>,
@@ -290,6 +294,7 @@ impl Server {
             hold: Hold::default(),
             unconfirmed: Vec::new(),
             open: Open::default(),
+            member: None,
             queued: Vec::new(),
             info: None,
         }

@@ -7,6 +7,7 @@
 //! ```text
 //! group dukes=3 nodes=3     a group that has settled, with n1 as its master; fresh …: one that was only started
 //! open dukes=3 nodes=3      the same of an open group, whose Dukes have found each other and the replicas
+//! redis dukes=3 nodes=3     the same of one shard of a Redis cluster; valkey …: of a Valkey cluster
 //! seed n1 | feed            the operator gives the group a beginning with n1; or only tells the Dukes of each other
 //! run 2s | until WORDS      time passes; so long, or until something is told that has these words in it
 //! serve 2s                  the same, while a client writes four times a second at the master, if its agent would let it
@@ -43,6 +44,11 @@
 //! babble n1 BYTES           a host says this on all of the Dukes' connections, whatever they asked
 //! probe                     every Duke's directory has to name the master that its engine names
 //! name HOSTNAME n1          a name leads to this host from now on
+//! open-step | close-step    the operator tells a shard's Dukes of a resharding step, or of its outcome
+//! migrate                   the slots of the open step move out of the shard, or back into it
+//! bootstrap                 the operator bootstraps the server that a shard's Dukes wait for
+//! deafen n1 | hear n1       a node drops all packets of the cluster bus
+//! stop-agent n1             a node's agent does nothing until the node restarts
 //! show                      who is what
 //! ```
 //!
@@ -66,6 +72,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use self::transcript::{Transcript, printed};
 use crate::{
+    cluster::Flavor,
     fault::Kind,
     mutant::Mutation,
     network::Host,
@@ -110,14 +117,19 @@ impl Story {
         };
         let (group, prelude): (Group, &[&str]) = match verb {
             "fresh" => (Group::Closed, &[]),
-            "group" => (Group::Closed, &["seed n1", "run 3s"]),
+            "group" | "redis" | "valkey" => (Group::Closed, &["seed n1", "run 3s"]),
             // Replicas are found by the master's second INFO.
             "open" => (Group::Open, &["run 15s"]),
             _ => bail!("a story begins with its group, not with '{verb}'"),
         };
+        let shard = match verb {
+            "redis" => Some(Flavor::Redis),
+            "valkey" => Some(Flavor::Valkey),
+            _ => None,
+        };
         let (dukes, nodes) = (count(dukes, "dukes=")?, count(nodes, "nodes=")?);
         let mut story = Self {
-            world: World::scripted(group, dukes, nodes, mutation),
+            world: World::scripted((group, shard), dukes, nodes, mutation),
             transcript: Transcript::default(),
             horizon: 3600 * SECOND,
         };
@@ -201,6 +213,12 @@ impl Story {
             ("name", [name, host]) => self.world.register(name, self.host(host)?),
             ("probe", []) => self.world.probe_directories(),
             ("show", []) => self.world.show(),
+            ("open-step" | "close-step", []) => {
+                self.world.record_step(verb == "open-step");
+                self.world.tend_shard();
+            }
+            ("migrate", []) => ensure!(self.world.migrate(), "the slots cannot move"),
+            ("bootstrap", []) => self.world.tend_shard(),
             (
                 "cut" | "reset" | "reject" | "lag" | "slow" | "leap" | "bgsave",
                 [first, others @ ..],
@@ -217,9 +235,13 @@ impl Story {
 
     /// What a verb says of its first word and of one of the hosts behind that.
     fn relate(&mut self, verb: &str, first: &str, name: &str) -> Result<()> {
+        if verb == "cut" {
+            let ends = [self.end_of_cut(first)?, self.end_of_cut(name)?];
+            self.world.spoil(Kind::Cut, ends);
+            return Ok(());
+        }
         let host = self.host(name)?;
         match verb {
-            "cut" => self.world.spoil(Kind::Cut, [self.host(first)?, host]),
             "reset" => self.world.reset_between(self.host(first)?, host),
             "reject" => self.world.shut_out(host, self.node(first)?),
             "lag" => self.world.delay_packets(host, time_of(first)?),
@@ -253,6 +275,8 @@ impl Story {
             "saturate" => world.saturate(node?, Some(Rejection::Error)),
             "saturate-tls" => world.saturate(node?, Some(Rejection::Close)),
             "relieve" => world.saturate(node?, None),
+            "deafen" | "hear" => world.deafen(node?, verb == "deafen"),
+            "stop-agent" => world.stop_agent(node?),
             "trim" => world.trim_backlog(node?),
             "rename" => world.rename(node?),
             "promote" => world.point(node?, None),
@@ -295,6 +319,14 @@ impl Story {
         host.with_context(|| format!("who is {name}?"))
     }
 
+    /// A host, or `shard2`: the master of the other shard, with the operator.
+    fn end_of_cut(&self, name: &str) -> Result<Host> {
+        match name {
+            "shard2" => Ok(self.world.operator_host()),
+            _ => self.host(name),
+        }
+    }
+
     fn duke(&self, name: &str) -> Result<Host> {
         let host = self.host(name)?;
         ensure!(host < self.world.options.dukes, "{name} is no Duke");
@@ -318,14 +350,18 @@ impl Story {
     }
 }
 
-/// Every story that is committed, by its name, with what happened in it. Those of open groups are in a folder of their own.
+/// Every committed story outside Cluster mode, by its name, with what happened in it. Those of open groups are in a folder of their own.
 ///
 /// # Errors
 ///
 /// When the source tree cannot be read.
 pub fn stories() -> io::Result<Vec<(String, String)>> {
+    stories_in(&["", "open/"])
+}
+
+fn stories_in(folders: &[&str]) -> io::Result<Vec<(String, String)>> {
     let mut stories = Vec::new();
-    for folder in ["", "open/"] {
+    for folder in folders {
         for file in fs::read_dir(Path::new(STORIES).join(folder))? {
             let file = file?.path();
             if let Some(name) = file.file_stem().filter(|_| file.is_file()) {

@@ -18,6 +18,7 @@ mod operator;
 mod peace;
 mod roster;
 mod script;
+mod shard;
 mod stranger;
 mod trouble;
 
@@ -32,7 +33,12 @@ use duke_resp::{Bytes, Frame};
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
 use self::{
-    client::Client, duke::Duke, health::Health, operator::Operator, script::nonsense::Distortion,
+    client::Client,
+    duke::Duke,
+    health::Health,
+    operator::Operator,
+    script::nonsense::Distortion,
+    shard::{Shard, ShardEvent},
 };
 use crate::{
     confirmed::Confirmed,
@@ -139,6 +145,8 @@ pub(crate) enum Event {
     },
     /// The operator looks after the group.
     Operate,
+    /// Something happens in the cluster of which the group is a shard.
+    Shard(ShardEvent),
     /// A fault begins, drawn when it does.
     Trouble,
     /// A fault ends.
@@ -183,6 +191,7 @@ pub struct World {
     nodes: Vec<Server>,
     clients: Vec<Client>,
     operator: Operator,
+    shard: Option<Shard>,
     frozen: Vec<bool>,
     health: Health,
     inboxes: Vec<Inbox>,
@@ -225,6 +234,7 @@ impl World {
             nodes: servers,
             clients: (0..clients).map(|_| Client::default()).collect(),
             operator: Operator::new(dukes, dukes - options.spares),
+            shard: None,
             frozen: vec![false; hosts],
             health: Health::new(dukes + nodes, nodes),
             inboxes: (0..hosts).map(|_| Inbox::new()).collect(),
@@ -251,6 +261,7 @@ impl World {
         if self.is_open() {
             self.open_servers();
         }
+        self.begin_shard();
         for duke in 0..self.options.dukes {
             self.set_clock(duke);
             if self.belongs(duke) {
@@ -348,6 +359,7 @@ impl World {
             } => self.discovered(client, turn, master),
             Event::Exited { duke, node, run_id } => self.exit_reported(duke, node, &run_id),
             Event::Operate => self.operate(),
+            Event::Shard(event) => self.shard_event(event),
             Event::Trouble => self.trouble(),
             Event::Undo(undo) => self.undo(undo),
         }

@@ -74,6 +74,14 @@ fn fresh_seeds_pass() {
 }
 
 #[test]
+fn fresh_seeds_of_a_shard_pass() {
+    for seed in 1_000_000..1_000_000 + SEEDS {
+        let verdict = run(&Options::shard(seed), false);
+        assert_eq!(verdict.broken, None, "{verdict}");
+    }
+}
+
+#[test]
 fn every_broken_rule_of_closed_groups_is_noticed() {
     every_broken_rule_is_noticed(Group::Closed);
 }

@@ -30,6 +30,9 @@ impl Server {
             self.queued[queue].1.push(words.to_vec());
             return Effect::plain(Frame::simple("QUEUED"));
         }
+        if let Some(effect) = self.take_in_cluster(now, words) {
+            return effect;
+        }
         match first {
             b"PING" if self.loading => {
                 Effect::plain(Frame::error("LOADING the dataset is in memory soon"))

@@ -61,7 +61,7 @@ impl Server {
         } else {
             self.offset()
         };
-        let Role::Replica { master, link } = self.role else {
+        let Role::Replica { master, link } = self.reported_role() else {
             let _ok = write!(text, "role:master\r\n");
             self.print_replicas(&mut text);
             self.print_history(&mut text);

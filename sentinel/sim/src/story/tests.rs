@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, fs, panic::catch_unwind};
 
-use super::{RULE, STORIES, Story, stories};
+use super::{RULE, STORIES, Story, stories, stories_in};
 use crate::mutant::Mutation;
 
 /// Plays a script and tells it anew, with the first promise that is broken, if one is.
@@ -39,7 +39,7 @@ fn every_story_goes_as_it_is_told() {
     let mut wrong = String::new();
     let only = std::env::var_os("STORY").unwrap_or_default();
     let only = only.to_str().unwrap();
-    let mut stories = stories().unwrap();
+    let mut stories = stories_in(&["", "open/", "shard/"]).unwrap();
     stories.retain(|(name, _)| name.contains(only));
     assert!(!stories.is_empty(), "no story has '{only}' in its name");
     for (name, told) in stories {
@@ -121,6 +121,27 @@ fn the_oracle_notices_a_loss_beyond_the_bound() {
     let careless = "PromoteLeftBehind".parse().ok();
     let told = play(&stories["left_behind_by_a_replicas_word"], careless);
     assert!(told.contains("which lacks 3000 ms of writes"), "{told}");
+}
+
+#[test]
+fn each_rule_of_cluster_mode_prevents_a_loss() {
+    let stories: BTreeMap<String, String> = stories_in(&["shard/"]).unwrap().into_iter().collect();
+    let about = [
+        ("ForgetNothing", "shard/abandoned_candidate", "deposes"),
+        (
+            "IgnoreSteps",
+            "shard/source_dies_during_a_step",
+            "erases their keys",
+        ),
+        ("IgnoreViews", "shard/stale_view", "erases their keys"),
+    ];
+    assert_eq!(about.len(), Mutation::SHARD.len(), "each rule has a story");
+    for (rule, name, loss) in about {
+        assert!(!stories[name].contains("broken: "), "{name}");
+        let told = play(&stories[name], Some(rule.parse().unwrap()));
+        let broken = told.lines().find(|line| line.starts_with("broken: "));
+        assert!(broken.is_some_and(|it| it.contains(loss)), "{rule}: {told}");
+    }
 }
 
 #[test]

@@ -256,6 +256,7 @@ impl World {
             | Event::Discovery { .. }
             | Event::Discovered { .. }
             | Event::Operate
+            | Event::Shard(_)
             | Event::Trouble
             | Event::Exited { .. }
             | Event::Done { .. }

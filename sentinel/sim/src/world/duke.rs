@@ -167,6 +167,9 @@ impl World {
         if let Some(Mutation::Engine(mutant)) = self.options.mutation {
             engine.mutate(mutant);
         }
+        if let Some(Mutation::Shard(mutant)) = self.options.mutation {
+            engine.mutate_shard(mutant);
+        }
         let mut driver = Driver::new(engine, LIMITS);
         if let Some(Mutation::Driver(mutant)) = self.options.mutation {
             driver.mutate(mutant);
@@ -196,7 +199,12 @@ impl World {
             agent,
             clients: None,
         };
-        Engine::new(one.settings.clone(), secrets, kept, seed, now)
+        let start = if self.shard.is_some() {
+            Engine::for_shard
+        } else {
+            Engine::new
+        };
+        start(one.settings.clone(), secrets, kept, seed, now)
     }
 
     /// A Duke's process dies; without power nobody is told. `lucky` if what its disk was writing had got

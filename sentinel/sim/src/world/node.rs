@@ -186,6 +186,7 @@ impl World {
             }
             self.role_changed(node, change);
         }
+        self.apply_cluster_role(node);
         if effect.kills {
             self.drop_clients(node, Some(id));
         }
@@ -299,7 +300,9 @@ impl World {
             let connection = self.network.get(id);
             let is_client = connection
                 .is_some_and(|connection| connection.open && connection.kind != Kind::Replication);
-            if side == 1 && is_client && spared != Some(id) {
+            // In Cluster mode Dukes disconnect only each other.
+            let is_duke = connection.is_some_and(|it| matches!(it.kind, Kind::Duke(_)));
+            if side == 1 && is_client && spared != Some(id) && (is_duke || self.shard.is_none()) {
                 self.nodes[node].forget(id);
                 self.close(id, 1, LinkError::Closed);
             }
@@ -366,6 +369,7 @@ impl World {
         let time = self.rng.random_range(time / 4..=time);
         self.queue.push(now + time, Event::Loaded { node, life });
         self.queue.push(now + SECOND, Event::Cron { node, life });
+        self.create_identity(node);
     }
 
     pub(super) fn loaded(&mut self, node: usize, life: u32) {
@@ -373,6 +377,7 @@ impl World {
         if server.life == life && server.alive {
             server.loading = false;
             server.changed();
+            self.apply_cluster_role(node);
             self.examine(false, None);
         }
     }

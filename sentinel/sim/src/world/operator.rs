@@ -102,7 +102,7 @@ impl World {
         &self.operator.names[duke]
     }
 
-    pub(super) fn operator_host(&self) -> usize {
+    pub(crate) fn operator_host(&self) -> usize {
         self.options.dukes + self.options.nodes + self.options.clients
     }
 
@@ -120,6 +120,7 @@ impl World {
             return;
         }
         self.feed(&wanted, u64::MAX);
+        self.operate_shard(&wanted, &reached);
         let unreached = wanted.len() - reached.len();
         let majority = wanted.len() / 2 + 1;
         let brainless = self.is_brainless(unreached);
@@ -230,7 +231,9 @@ impl World {
         self.operator.seed = Some(seed);
         self.operator.epoch = self.operator.epoch.max(seed.epoch);
         self.oracle.seeded(seed.generation, seed.epoch);
-        if self.nodes[node].lead(&mut self.history) {
+        if self.shard.is_some() {
+            self.bootstrap_in_cluster(node);
+        } else if self.nodes[node].lead(&mut self.history) {
             self.role_changed(node, Change::Leads);
         }
         self.confirmed

@@ -52,7 +52,10 @@ impl World {
         if epochs.len() > 1 {
             return Some(format!("Dukes believe in {epochs:?}"));
         }
-        if let Some(why) = self.unlisted() {
+        if let Some(why) = self
+            .unlisted()
+            .or_else(|| self.unsettled_in_cluster(master))
+        {
             return Some(why);
         }
         self.unserved(master)

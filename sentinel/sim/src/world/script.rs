@@ -18,6 +18,7 @@ use super::{
     operator::OPERATOR,
 };
 use crate::{
+    cluster::Flavor,
     disk::MASTER,
     fault::{Fault, Kind, Undo},
     mutant::Mutation,
@@ -37,13 +38,14 @@ const PROBER: usize = 256;
 impl World {
     /// A group in which nothing happens by chance.
     pub(crate) fn scripted(
-        group: Group,
+        (group, shard): (Group, Option<Flavor>),
         dukes: usize,
         nodes: usize,
         mutation: Option<Mutation>,
     ) -> Self {
         let options = Options {
             group,
+            shard,
             clients: 0,
             down_after: 1_000,
             hands_over: true,
@@ -252,6 +254,7 @@ impl World {
         let wanted = self.operator.wanted();
         let reached = self.meet(&wanted);
         self.feed(&wanted, u64::MAX);
+        self.send_slots(&reached);
         if let Some(master) = master {
             self.begin_anew(self.node(master), &wanted, &reached);
         }

@@ -62,30 +62,37 @@ impl World {
             b"DUKE" if words.get(1).is_some_and(|sub| &sub[..] == b"RECOVER") => {
                 self.dukes[duke].recoveries.push((request, to));
             }
-            b"REPLICAOF" | b"SLAVEOF" => {
-                if !self.is_open() && !self.dukes[duke].admitted.contains(&link) {
-                    self.oracle.gave_orders_to_stranger(duke, to);
-                }
-                let order = order_in(&words);
-                let address = self.address_of(to);
-                match self.dukes[duke].disk.kept() {
-                    Some(kept) if self.is_open() => {
-                        let world = (kept, &self.nodes[..]);
-                        self.oracle.ordered_open(duke, order, address, world);
-                    }
-                    kept => {
-                        let world = (kept, &self.nodes[..]);
-                        self.oracle.ordered(duke, self.now, order, address, world);
-                    }
-                }
-                if self.is_logging() {
-                    let (from, to) = (self.name(duke), self.name(to));
-                    self.tell(format_args!("{from} orders {to}: {order:?}"));
+            b"REPLICAOF" | b"SLAVEOF" => self.order_leaves(duke, link, to, order_in(&words)),
+            b"CLUSTER" | b"CONFIG" if self.shard.is_some() => {
+                if let Some(order) = self.cluster_order(duke, to, &words) {
+                    self.order_leaves(duke, link, to, order);
                 }
             }
             _ => {}
         }
         self.send(id, 1, Message::Command(request, words));
+    }
+
+    /// Shows the oracle and the log that a Duke gives a server another role.
+    fn order_leaves(&mut self, duke: usize, link: LinkId, to: Host, order: Order) {
+        if !self.is_open() && !self.dukes[duke].admitted.contains(&link) {
+            self.oracle.gave_orders_to_stranger(duke, to);
+        }
+        let address = self.address_of(to);
+        match self.dukes[duke].disk.kept() {
+            Some(kept) if self.is_open() => {
+                let world = (kept, &self.nodes[..]);
+                self.oracle.ordered_open(duke, order, address, world);
+            }
+            kept => {
+                let world = (kept, &self.nodes[..]);
+                self.oracle.ordered(duke, self.now, order, address, world);
+            }
+        }
+        if self.is_logging() {
+            let (from, to) = (self.name(duke), self.name(to));
+            self.tell(format_args!("{from} orders {to}: {order:?}"));
+        }
     }
 
     pub(in crate::world) fn at_duke(
