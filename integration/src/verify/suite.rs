@@ -288,6 +288,13 @@ pub(super) const SUITES: &[Suite] = &[
     simulate("simulate-full", 45, "swarm --from 2001500 --seeds 8500")
         .full()
         .aside(),
+    simulate(
+        "simulate-shard",
+        45,
+        "swarm --shard --from 2000000 --seeds 3000",
+    )
+    .full()
+    .aside(),
     // Not last, since it uses one core only: what is left when the others are done is to use all.
     simulate("endure", 30, "endure --hours 24").full().aside(),
     simulate(
@@ -366,6 +373,9 @@ pub(super) const SUITES: &[Suite] = &[
     .long(),
     tests("mover", 45, "testbed mover").full(),
     check("bench-mover", 90, "testbed mover --bench").long(),
+    tests("shards", 30, "testbed shards").full(),
+    check("bench-shards", 30, "testbed shards --bench").long(),
+    tests("nemesis-shard", 30, "testbed nemesis --sentinel shard").full(),
     tests("mixed", 30, "testbed mixed").full(),
     tests("nemesis", 30, "testbed nemesis").full(),
     tests(
