@@ -170,6 +170,25 @@ groups:
         annotations:
           summary: Clients outside the cluster may be unable to reach Pipeline {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.pipeline }}.
           runbook_url: docs/runbooks/PipelineIsNotExposed.md
+      - alert: ShardedPipelineHasUnservedSlots
+        expr: max by (namespace, exported_namespace, sharded_pipeline) (pipeline_operator_sharded_slots_served) < 16384
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Some hash slots of ShardedPipeline {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.sharded_pipeline }} have no master.
+          runbook_url: docs/runbooks/ShardedPipelineHasUnservedSlots.md
+      - alert: ShardedPipelineReshardingIsStuck
+        expr: |
+          max by (namespace, exported_namespace, sharded_pipeline) (pipeline_operator_sharded_resharding_blocked) == 1
+          or max by (namespace, exported_namespace, sharded_pipeline) (pipeline_operator_sharded_slots_remaining) > 0
+          and max by (namespace, exported_namespace, sharded_pipeline) (changes(pipeline_operator_sharded_slots_remaining[30m])) == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The resharding of ShardedPipeline {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.sharded_pipeline }} is blocked, or has moved no slots for 30 minutes.
+          runbook_url: docs/runbooks/ShardedPipelineReshardingIsStuck.md
       - alert: PipelineOperatorIsAbsent
         expr: absent(pipeline_operator_leading == 1)
         for: 5m

@@ -1619,13 +1619,15 @@ spec:
                   writes, which a failover discards. `Bounded` fences it, typically within a second. `Acked` also
                   keeps every write that half of the data pods, rounded down, acknowledged as replicas (`WAIT`);
                   it needs two data pods. `AckedDurable` keeps writes acknowledged on disk (`WAITAOF`) even if all
-                  pods fail; it also needs volumes and Redis 7.2. Defaults to `Bounded` with three or more data
-                  pods, otherwise `Async`.
+                  pods fail; it also needs volumes and Redis 7.2. `Synchronous` holds every reply until those
+                  replicas have the write, so clients need no `WAIT`; it needs three data pods. Defaults to
+                  `Bounded` with three or more data pods, otherwise `Async`.
                 enum:
                 - Async
                 - Bounded
                 - Acked
                 - AckedDurable
+                - Synchronous
                 nullable: true
                 type: string
               hardAntiAffinity:
@@ -3414,6 +3416,94 @@ spec:
                         type: string
                     type: object
                 type: object
+              shard:
+                description: Makes the Pipeline one shard of a cluster. Only the operator sets it.
+                nullable: true
+                properties:
+                  backups:
+                    description: How its backups and restores fit with those of the other shards.
+                    properties:
+                      expectsGaps:
+                        description: Take no backup for a gap in the archive, because more slots are about to move.
+                        type: boolean
+                      holdPromotion:
+                        description: Promote no restored server yet, because other shards may still fail.
+                        type: boolean
+                      latest:
+                        description: "The time that `bootstrap.time: latest` means on all shards."
+                        format: date-time
+                        nullable: true
+                        type: string
+                      neededAfter:
+                        description: Take a backup unless one began after this time.
+                        format: date-time
+                        nullable: true
+                        type: string
+                      owner:
+                        description: >-
+                          UID that owns the shard's folder in the store, so that a shard that is added
+                          again can use it.
+                        nullable: true
+                        type: string
+                      survey:
+                        description: Only read the slot map of the restore's target, and copy no data.
+                        type: boolean
+                    type: object
+                  index:
+                    description: Number of the shard, from 0. Immutable.
+                    format: int32
+                    maximum: 31.0
+                    minimum: 0.0
+                    type: integer
+                  mayUpdate:
+                    description: >-
+                      Whether a rolling update may restart serving pods now. One shard updates at a
+                      time.
+                    type: boolean
+                  parent:
+                    description: Name of the sharded Pipeline. Immutable.
+                    maxLength: 40
+                    minLength: 1
+                    type: string
+                  slots:
+                    default: ""
+                    description: >-
+                      Hash slots of the shard, such as `0-5460,6000`. An open step does not change
+                      them yet.
+                    type: string
+                  step:
+                    description: The open resharding step, if this shard is its source or target.
+                    nullable: true
+                    properties:
+                      from:
+                        description: Index of the source shard.
+                        format: int32
+                        maximum: 31.0
+                        minimum: 0.0
+                        type: integer
+                      slots:
+                        description: The slots.
+                        type: string
+                      to:
+                        description: Index of the target shard.
+                        format: int32
+                        maximum: 31.0
+                        minimum: 0.0
+                        type: integer
+                    required:
+                    - from
+                    - slots
+                    - to
+                    type: object
+                  version:
+                    default: 0
+                    description: Version of the slot map. It increases whenever `slots` or `step` changes.
+                    format: int64
+                    type: integer
+                required:
+                - index
+                - parent
+                type: object
               standby:
                 description: >-
                   Replicate from another server and accept no writes until promoted. Ignored
@@ -3855,7 +3945,7 @@ spec:
                       type: string
                     caughtUp:
                       description: |-
-                        Run ID of the last process seen to catch up, with `Acked` or `AckedDurable`. Only it and its
+                        Run ID of the last process seen to catch up, where writes are confirmed. Only it and its
                         clean restarts count as holding all acknowledged writes.
                       nullable: true
                       type: string
@@ -4314,6 +4404,62 @@ spec:
                 description: The version of the master's server.
                 nullable: true
                 type: string
+              shard:
+                description: The state of a shard in its cluster.
+                nullable: true
+                properties:
+                  clusterState:
+                    description: "The master's `cluster_state`: `ok` or `fail`."
+                    nullable: true
+                    type: string
+                  dukeVersion:
+                    description: The `spec.shard.version` that all Dukes hold.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  identities:
+                    default: []
+                    description: >-
+                      Cluster node IDs of the servers that may be running. Each start creates a new
+                      one.
+                    items:
+                      description: The identity of one server process in the cluster.
+                      properties:
+                        address:
+                          description: Server address, as `ip:port`.
+                          type: string
+                        id:
+                          description: Cluster node ID.
+                          type: string
+                        pod:
+                          description: Pod name.
+                          type: string
+                      required:
+                      - address
+                      - id
+                      - pod
+                      type: object
+                    type: array
+                  joined:
+                    default: false
+                    description: Whether the masters of the other shards know this shard's servers.
+                    type: boolean
+                  restoreSlotMap:
+                    description: >-
+                      The slots of each shard in the data to restore, while
+                      `spec.shard.backups.survey` is set.
+                    items:
+                      type: string
+                    type: array
+                  slots:
+                    description: Hash slots that the master holds. Absent while there is no master.
+                    nullable: true
+                    type: string
+                  updatePending:
+                    default: false
+                    description: Whether a rolling update has pods left to restart.
+                    type: boolean
+                type: object
               standby:
                 description: Progress of `spec.standby`.
                 nullable: true
@@ -4468,9 +4614,22 @@ spec:
         - fieldPath: .spec.networking.external
           message: requires authentication; set spec.auth, for example to {}
           rule: "!has(self.spec.networking) || !has(self.spec.networking.external) || has(self.spec.auth)"
+        - fieldPath: .spec.shard
+          message: >-
+            cannot be added, removed or moved to another cluster; create a ShardedPipeline
+            and restore a backup into it
+          rule: "has(self.spec.shard) ? has(oldSelf.spec.shard) && self.spec.shard.parent == oldSelf.spec.shard.parent && self.spec.shard.index == oldSelf.spec.shard.index : !has(oldSelf.spec.shard)"
+        - fieldPath: .spec.tls
+          message: >-
+            cannot be added or removed, because all shards share one cluster bus; restore a
+            backup into a new ShardedPipeline
+          rule: "!has(self.spec.shard) || (has(self.spec) && has(self.spec.tls)) == (has(oldSelf.spec) && has(oldSelf.spec.tls))"
         - fieldPath: .spec.durability
           message: "spec.durability: needs a replica to acknowledge writes; set spec.pipeline.replicas to 2 or more, or choose Async"
           rule: "!has(self.spec.durability) || !self.spec.durability.startsWith('Acked') || !has(self.spec.pipeline) || !has(self.spec.pipeline.replicas) || self.spec.pipeline.replicas >= 2"
+        - fieldPath: .spec.durability
+          message: "spec.durability: Synchronous needs three data pods, because with two every restart stops all replies; set spec.pipeline.replicas to 3 or more, or choose Acked"
+          rule: "!has(self.spec.durability) || self.spec.durability != 'Synchronous' || !has(self.spec.pipeline) || !has(self.spec.pipeline.replicas) || self.spec.pipeline.replicas >= 3"
     served: true
     storage: true
     subresources:

@@ -1,0 +1,4138 @@
+# Made by `UPDATE=1 cargo test --test generated`; do not edit.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    servicebinding.io/provisioned-service: "true"
+  name: shardedpipeline.kubernetes.lol
+spec:
+  group: kubernetes.lol
+  names:
+    kind: ShardedPipeline
+    plural: shardedpipeline
+    shortNames:
+    - spl
+    singular: shardedpipeline
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.shardsColumn
+      name: Shards
+      type: string
+    - jsonPath: .status.servedSlots
+      name: Slots
+      type: integer
+    - jsonPath: .status.phase
+      name: Status
+      type: string
+    - jsonPath: .status.progress
+      name: Progress
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.slotMap.version
+      name: Map
+      priority: 1
+      type: integer
+    - jsonPath: .status.image
+      name: Image
+      priority: 1
+      type: string
+    - jsonPath: .status.phaseReason
+      name: Reason
+      priority: 1
+      type: string
+    name: v1
+    schema:
+      openAPIV3Schema:
+        description: A Valkey or Redis cluster in which each shard is a highly available Pipeline.
+        properties:
+          metadata:
+            properties:
+              name:
+                type: string
+            type: object
+          spec:
+            default: {}
+            description: The desired state of a sharded Pipeline. `{}` runs three shards.
+            properties:
+              shards:
+                default: 3
+                description: >-
+                  Number of shards, from 1 to 32. A change moves slots while the cluster serves
+                  clients.
+                format: int32
+                maximum: 32.0
+                minimum: 1.0
+                type: integer
+              spreadMasters:
+                description: >-
+                  Request switchovers until the masters are spread evenly over the nodes.
+                  Defaults to `true`.
+                nullable: true
+                type: boolean
+              template:
+                default:
+                  duke:
+                    replicas: 3
+                  pipeline:
+                    replicas: 3
+                description: The spec of each shard's Pipeline. The image defaults to Valkey 9.1.
+                properties:
+                  auth:
+                    description: |-
+                      Client authentication, applied without restarts. `{}` generates a password for the user
+                      `default` in the Secret `pipeline-<NAME>-auth`. Defaults to no password.
+                    nullable: true
+                    properties:
+                      discovery:
+                        description: |-
+                          With `Password`, Dukes also require a password of the user `default`. A change restarts the
+                          Dukes one at a time. Defaults to `Open`.
+                        enum:
+                        - Open
+                        - Password
+                        type: string
+                      secret:
+                        description: >-
+                          Your Secret with the passwords of the user `default`. Defaults to a generated
+                          password.
+                        nullable: true
+                        properties:
+                          keys:
+                            default:
+                            - password
+                            description: >-
+                              Keys that hold passwords. All are valid at once, which allows rotation without
+                              downtime.
+                            items:
+                              maxLength: 253
+                              type: string
+                            maxItems: 16
+                            type: array
+                          name:
+                            description: Name of a Secret in the Pipeline's namespace.
+                            maxLength: 253
+                            type: string
+                        required:
+                        - name
+                        type: object
+                        x-kubernetes-validations:
+                        - message: name and keys must not be empty; omit keys to use 'password'
+                          rule: self.name.size() > 0 && self.keys.size() > 0
+                      users:
+                        description: >-
+                          Additional ACL users, applied without restarts. Removing a user closes its
+                          connections.
+                        items:
+                          description: An ACL user. Anything that is not granted is denied.
+                          properties:
+                            channels:
+                              description: Pub/Sub channels that the user may access.
+                              properties:
+                                patterns:
+                                  description: Channel patterns for publishing and subscribing.
+                                  items:
+                                    maxLength: 256
+                                    type: string
+                                  maxItems: 32
+                                  type: array
+                              type: object
+                            commands:
+                              description: |-
+                                Commands that the user may run. Those that control replication, configuration or ACLs are
+                                always denied.
+                              properties:
+                                allow:
+                                  description: Allowed commands (`get`), subcommands (`client|list`) and categories (`@read`).
+                                  items:
+                                    maxLength: 64
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                deny:
+                                  description: Exceptions to `allow`, in the same form.
+                                  items:
+                                    maxLength: 64
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                              type: object
+                            keys:
+                              description: Key patterns that the user may access, such as `app:*`.
+                              properties:
+                                readOnly:
+                                  description: Keys that may be read.
+                                  items:
+                                    maxLength: 256
+                                    type: string
+                                  maxItems: 32
+                                  type: array
+                                readWrite:
+                                  description: Keys that may be read and written.
+                                  items:
+                                    maxLength: 256
+                                    type: string
+                                  maxItems: 32
+                                  type: array
+                                writeOnly:
+                                  description: Keys that may be written.
+                                  items:
+                                    maxLength: 256
+                                    type: string
+                                  maxItems: 32
+                                  type: array
+                              type: object
+                            name:
+                              description: |-
+                                User name: letters, digits and `-_.:@`. Reserved: agent, client, default, duke, exporter,
+                                operator, peer, replica.
+                              maxLength: 64
+                              type: string
+                            passwordSecret:
+                              description: The Secret with the user's passwords.
+                              properties:
+                                keys:
+                                  default:
+                                  - password
+                                  description: >-
+                                    Keys that hold passwords. All are valid at once, which allows rotation without
+                                    downtime.
+                                  items:
+                                    maxLength: 253
+                                    type: string
+                                  maxItems: 16
+                                  type: array
+                                name:
+                                  description: Name of a Secret in the Pipeline's namespace.
+                                  maxLength: 253
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                              x-kubernetes-validations:
+                              - message: name and keys must not be empty; omit keys to use 'password'
+                                rule: self.name.size() > 0 && self.keys.size() > 0
+                            permissions:
+                              description: |-
+                                Raw ACL rules, such as `+@read -keys %R~app:* &news`. Excludes `commands`, `keys` and
+                                `channels`.
+                              maxLength: 2048
+                              type: string
+                            replication:
+                              description: |-
+                                Let a standby replicate as this user, which then needs no other rights. The user can read
+                                all data and the configuration.
+                              type: boolean
+                          required:
+                          - name
+                          - passwordSecret
+                          type: object
+                          x-kubernetes-validations:
+                          - message: "spec.auth.users: name must contain only letters, digits and -_.:@ and must not be a reserved name (agent, client, default, duke, exporter, operator, peer, replica)"
+                            rule: >-
+                              self.name.matches('^[A-Za-z0-9][-A-Za-z0-9_.:@]*$') && !(self.name in ['agent',
+                              'client', 'default', 'duke', 'exporter', 'operator', 'peer', 'replica'])
+                          - message: "spec.auth.users: set either commands.allow (with keys and channels) or permissions; a user has no permissions by default"
+                            rule: "(has(self.permissions) && self.permissions != '') ? !(has(self.commands) || has(self.keys) || has(self.channels)) : (has(self.commands) && has(self.commands.allow) && self.commands.allow.size() > 0) || ((has(self.replication) && self.replication) && !(has(self.commands) || has(self.keys) || has(self.channels)))"
+                          - message: "spec.auth.users.commands: each item must be one command (get), subcommand (client|list) or category (@read), without + or -"
+                            rule: "!has(self.commands) || ((!has(self.commands.allow) || self.commands.allow.all(word, word.matches(r'^(@[-A-Za-z0-9_.]+|[-A-Za-z0-9_.]+(\\|[-A-Za-z0-9_.]+)?)$'))) && (!has(self.commands.deny) || self.commands.deny.all(word, word.matches(r'^(@[-A-Za-z0-9_.]+|[-A-Za-z0-9_.]+(\\|[-A-Za-z0-9_.]+)?)$'))))"
+                          - message: "spec.auth.users.commands.allow: acl, client|kill, client|pause, client|unpause, cluster, config, debug, failover, module, psync, replconf, replicaof, shutdown, slaveof, sync can take control of the group and are denied to all applications; remove them"
+                            rule: "!has(self.commands) || !has(self.commands.allow) || !self.commands.allow.exists(word, word.matches(r'(?i)^(acl|client\\|kill|client\\|pause|client\\|unpause|cluster|config|debug|failover|module|psync|replconf|replicaof|shutdown|slaveof|sync)(\\|[-a-z0-9_.]+)?$'))"
+                          - message: "spec.auth.users: key and channel patterns must not contain whitespace; use ? to match a space"
+                            rule: >-
+                              (!has(self.keys) || !has(self.keys.readWrite) || self.keys.readWrite.all(text,
+                              text.matches(r'^[^\pZ\p{Cc}]+$'))) && (!has(self.keys) ||
+                              !has(self.keys.readOnly) || self.keys.readOnly.all(text, text.matches(r'^[^\pZ\p{Cc}]+$'))) &&
+                              (!has(self.keys) || !has(self.keys.writeOnly) || self.keys.writeOnly.all(text,
+                              text.matches(r'^[^\pZ\p{Cc}]+$'))) && (!has(self.channels) || !has(self.channels.patterns)
+                              || self.channels.patterns.all(text, text.matches(r'^[^\pZ\p{Cc}]+$')))
+                          - message: "spec.auth.users.permissions: must contain only rules for commands (+get -@admin), keys (~a %R~b) and channels (&c); put passwords in the Secret, and use another user instead of a selector"
+                            rule: "!has(self.permissions) || self.permissions.matches(r'^\\s*(([-+](@[-A-Za-z0-9_.]+|[-A-Za-z0-9_.]+(\\|[-A-Za-z0-9_.]+)?)|(~|&|%R~|%W~|%RW~)[^\\pZ\\p{Cc}]+|allchannels|allcommands|allkeys|nocommands|resetchannels|resetkeys)(\\s+|$))*$')"
+                          - message: "spec.auth.users.permissions: acl, client|kill, client|pause, client|unpause, cluster, config, debug, failover, module, psync, replconf, replicaof, shutdown, slaveof, sync can take control of the group and are denied to all applications; remove them"
+                            rule: "!has(self.permissions) || !self.permissions.matches(r'(?i)(^|\\s)\\+(acl|client\\|kill|client\\|pause|client\\|unpause|cluster|config|debug|failover|module|psync|replconf|replicaof|shutdown|slaveof|sync)(\\|[-a-z0-9_.]+)?(\\s|$)')"
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                    type: object
+                  automaticFailover:
+                    description: |-
+                      Replace a failed master without waiting for a switchover request. A change restarts the
+                      Dukes. Defaults to `true`.
+                    nullable: true
+                    type: boolean
+                  backup:
+                    description: Scheduled backups and point-in-time recovery. Defaults to none.
+                    nullable: true
+                    properties:
+                      continuous:
+                        description: >-
+                          Archive every write, for point-in-time recovery. `{}` enables it. Needs two
+                          data pods.
+                        nullable: true
+                        properties:
+                          intervalSeconds:
+                            description: Seconds between uploads. Defaults to 1.
+                            format: int32
+                            maximum: 60.0
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                        type: object
+                      keepDays:
+                        description: Retention in days. The newest older backup is kept too. Defaults to 7.
+                        format: int32
+                        maximum: 36500.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      podTemplate:
+                        description: |-
+                          Merged over those pods, whose container is `mover`. Node placement, pull Secrets and the
+                          security context default to those of the data pods.
+                        properties:
+                          fixedIds:
+                            description: |-
+                              Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                              `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                              for new groups on OpenShift.
+                            nullable: true
+                            type: boolean
+                          metadata:
+                            description: Labels and annotations of the pods.
+                            properties:
+                              annotations:
+                                additionalProperties:
+                                  type: string
+                                description: Additional annotations.
+                                type: object
+                              labels:
+                                additionalProperties:
+                                  type: string
+                                description: Additional labels. The operator's own labels cannot be set.
+                                type: object
+                            type: object
+                          spec:
+                            description: |-
+                              A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                              `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                              `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                              group, make the Pipeline `Invalid`.
+                            properties:
+                              hostNetwork:
+                                description: Must be false.
+                                type: boolean
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            x-kubernetes-validations:
+                            - fieldPath: .hostNetwork
+                              message: >-
+                                the host network is not supported, because each pod needs its own IP address;
+                                remove it
+                              rule: "!has(self.hostNetwork) || !self.hostNetwork"
+                        type: object
+                      resources:
+                        description: >-
+                          Resources of the pods that use `store`. Defaults to requests of 50m CPU and
+                          64Mi.
+                        nullable: true
+                        properties:
+                          claims:
+                            items:
+                              properties:
+                                name:
+                                  type: string
+                                request:
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            type: array
+                          limits:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                          requests:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                        type: object
+                      restoreWhenEmpty:
+                        description: |-
+                          Restore the newest state in `store` before serving, if the group is new or has lost all of its
+                          data, and continue to back up to the same prefix. Defaults to `false`.
+                        type: boolean
+                      schedule:
+                        description: Schedule in cron format. Defaults to `0 3 * * *`.
+                        nullable: true
+                        type: string
+                      store:
+                        description: Where backups are kept. Each Pipeline needs its own prefix.
+                        properties:
+                          caSecret:
+                            description: Secret whose `ca.crt` is trusted for the endpoint.
+                            nullable: true
+                            type: string
+                          claimName:
+                            description: An existing PVC to use instead of `url`.
+                            nullable: true
+                            type: string
+                          endpoint:
+                            description: HTTP or HTTPS URL of a compatible service. Defaults to the provider's.
+                            nullable: true
+                            type: string
+                          path:
+                            description: Directory on the PVC. Defaults to its root.
+                            nullable: true
+                            type: string
+                          region:
+                            description: S3 region.
+                            nullable: true
+                            type: string
+                          secretName:
+                            description: >-
+                              Secret with the credentials, such as `AWS_ACCESS_KEY_ID` and
+                              `AWS_SECRET_ACCESS_KEY`.
+                            nullable: true
+                            type: string
+                          serviceAccountName:
+                            description: >-
+                              ServiceAccount of the pods. Without `secretName`, they use its workload
+                              identity.
+                            nullable: true
+                            type: string
+                          url:
+                            description: "`s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`."
+                            nullable: true
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set exactly one of url and claimName
+                          rule: has(self.url) != has(self.claimName)
+                        - message: url needs secretName or serviceAccountName
+                          rule: "!has(self.url) || has(self.secretName) || has(self.serviceAccountName)"
+                      suspend:
+                        description: Take backups only on request. The archive continues. Defaults to `false`.
+                        type: boolean
+                      timeZone:
+                        description: Time zone of the schedule, such as `Europe/Berlin`. Defaults to `Etc/UTC`.
+                        nullable: true
+                        type: string
+                    required:
+                    - store
+                    type: object
+                  binding:
+                    description: >-
+                      The Secret `pipeline-<NAME>-binding`, with connection details in Service
+                      Binding format.
+                    properties:
+                      enabled:
+                        default: true
+                        description: Create the Secret. `false` deletes it.
+                        type: boolean
+                      template:
+                        additionalProperties:
+                          type: string
+                        description: |-
+                          Additional keys, such as `REDIS_URL: $(uri)/2`. `$(KEY)` expands to a built-in key of the
+                          Secret, or to an empty string if the group has no such value.
+                        type: object
+                    type: object
+                  bootstrap:
+                    description: >-
+                      Restore a backup or an RDB file into a new Pipeline. Ignored once the restore
+                      has finished.
+                    nullable: true
+                    properties:
+                      backup:
+                        description: >-
+                          ID of a backup, or `latest`, which is the default. Excludes `time`, `before`
+                          and `rdb`.
+                        nullable: true
+                        type: string
+                      before:
+                        description: >-
+                          Replay the archive up to just before `REPLICATION_ID:OFFSET`, or before
+                          `lastFlush`.
+                        nullable: true
+                        type: string
+                      podTemplate:
+                        description: Merged over the template of that pod, whose container is `mover`.
+                        properties:
+                          fixedIds:
+                            description: |-
+                              Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                              `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                              for new groups on OpenShift.
+                            nullable: true
+                            type: boolean
+                          metadata:
+                            description: Labels and annotations of the pods.
+                            properties:
+                              annotations:
+                                additionalProperties:
+                                  type: string
+                                description: Additional annotations.
+                                type: object
+                              labels:
+                                additionalProperties:
+                                  type: string
+                                description: Additional labels. The operator's own labels cannot be set.
+                                type: object
+                            type: object
+                          spec:
+                            description: |-
+                              A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                              `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                              `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                              group, make the Pipeline `Invalid`.
+                            properties:
+                              hostNetwork:
+                                description: Must be false.
+                                type: boolean
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            x-kubernetes-validations:
+                            - fieldPath: .hostNetwork
+                              message: >-
+                                the host network is not supported, because each pod needs its own IP address;
+                                remove it
+                              rule: "!has(self.hostNetwork) || !self.hostNetwork"
+                        type: object
+                      rdb:
+                        description: Path of any RDB file within the store.
+                        nullable: true
+                        type: string
+                      resources:
+                        description: Resources of the restore pod.
+                        nullable: true
+                        properties:
+                          claims:
+                            items:
+                              properties:
+                                name:
+                                  type: string
+                                request:
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            type: array
+                          limits:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                          requests:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                        type: object
+                      store:
+                        description: The store to read from.
+                        properties:
+                          caSecret:
+                            description: Secret whose `ca.crt` is trusted for the endpoint.
+                            nullable: true
+                            type: string
+                          claimName:
+                            description: An existing PVC to use instead of `url`.
+                            nullable: true
+                            type: string
+                          endpoint:
+                            description: HTTP or HTTPS URL of a compatible service. Defaults to the provider's.
+                            nullable: true
+                            type: string
+                          path:
+                            description: Directory on the PVC. Defaults to its root.
+                            nullable: true
+                            type: string
+                          region:
+                            description: S3 region.
+                            nullable: true
+                            type: string
+                          secretName:
+                            description: >-
+                              Secret with the credentials, such as `AWS_ACCESS_KEY_ID` and
+                              `AWS_SECRET_ACCESS_KEY`.
+                            nullable: true
+                            type: string
+                          serviceAccountName:
+                            description: >-
+                              ServiceAccount of the pods. Without `secretName`, they use its workload
+                              identity.
+                            nullable: true
+                            type: string
+                          url:
+                            description: "`s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`."
+                            nullable: true
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set exactly one of url and claimName
+                          rule: has(self.url) != has(self.claimName)
+                        - message: url needs secretName or serviceAccountName
+                          rule: "!has(self.url) || has(self.secretName) || has(self.serviceAccountName)"
+                      time:
+                        description: Replay the archive up to an RFC 3339 time, or to its end with `latest`.
+                        nullable: true
+                        type: string
+                    required:
+                    - store
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set at most one of backup, time, before and rdb
+                      rule: "(has(self.backup) ? 1 : 0) + (has(self.time) ? 1 : 0) + (has(self.before) ? 1 : 0) + (has(self.rdb) ? 1 : 0) <= 1"
+                  duke:
+                    default:
+                      replicas: 3
+                    description: "The Dukes: sentinels that monitor the master and perform failover."
+                    properties:
+                      affinity:
+                        description: >-
+                          Affinity of the Dukes. `podAntiAffinity` replaces the preference for separate
+                          nodes.
+                        nullable: true
+                        properties:
+                          nodeAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    preference:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchFields:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                      type: object
+                                    weight:
+                                      format: int32
+                                      type: integer
+                                  required:
+                                  - preference
+                                  - weight
+                                  type: object
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                properties:
+                                  nodeSelectorTerms:
+                                    items:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchFields:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                      type: object
+                                    type: array
+                                required:
+                                - nodeSelectorTerms
+                                type: object
+                            type: object
+                          podAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    podAffinityTerm:
+                                      properties:
+                                        labelSelector:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    type: string
+                                                  operator:
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      type: string
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              type: array
+                                            matchLabels:
+                                              additionalProperties:
+                                                type: string
+                                              type: object
+                                          type: object
+                                        matchLabelKeys:
+                                          items:
+                                            type: string
+                                          type: array
+                                        mismatchLabelKeys:
+                                          items:
+                                            type: string
+                                          type: array
+                                        namespaceSelector:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    type: string
+                                                  operator:
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      type: string
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              type: array
+                                            matchLabels:
+                                              additionalProperties:
+                                                type: string
+                                              type: object
+                                          type: object
+                                        namespaces:
+                                          items:
+                                            type: string
+                                          type: array
+                                        topologyKey:
+                                          type: string
+                                      required:
+                                      - topologyKey
+                                      type: object
+                                    weight:
+                                      format: int32
+                                      type: integer
+                                  required:
+                                  - podAffinityTerm
+                                  - weight
+                                  type: object
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    labelSelector:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchLabels:
+                                          additionalProperties:
+                                            type: string
+                                          type: object
+                                      type: object
+                                    matchLabelKeys:
+                                      items:
+                                        type: string
+                                      type: array
+                                    mismatchLabelKeys:
+                                      items:
+                                        type: string
+                                      type: array
+                                    namespaceSelector:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchLabels:
+                                          additionalProperties:
+                                            type: string
+                                          type: object
+                                      type: object
+                                    namespaces:
+                                      items:
+                                        type: string
+                                      type: array
+                                    topologyKey:
+                                      type: string
+                                  required:
+                                  - topologyKey
+                                  type: object
+                                type: array
+                            type: object
+                          podAntiAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    podAffinityTerm:
+                                      properties:
+                                        labelSelector:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    type: string
+                                                  operator:
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      type: string
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              type: array
+                                            matchLabels:
+                                              additionalProperties:
+                                                type: string
+                                              type: object
+                                          type: object
+                                        matchLabelKeys:
+                                          items:
+                                            type: string
+                                          type: array
+                                        mismatchLabelKeys:
+                                          items:
+                                            type: string
+                                          type: array
+                                        namespaceSelector:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    type: string
+                                                  operator:
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      type: string
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              type: array
+                                            matchLabels:
+                                              additionalProperties:
+                                                type: string
+                                              type: object
+                                          type: object
+                                        namespaces:
+                                          items:
+                                            type: string
+                                          type: array
+                                        topologyKey:
+                                          type: string
+                                      required:
+                                      - topologyKey
+                                      type: object
+                                    weight:
+                                      format: int32
+                                      type: integer
+                                  required:
+                                  - podAffinityTerm
+                                  - weight
+                                  type: object
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    labelSelector:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchLabels:
+                                          additionalProperties:
+                                            type: string
+                                          type: object
+                                      type: object
+                                    matchLabelKeys:
+                                      items:
+                                        type: string
+                                      type: array
+                                    mismatchLabelKeys:
+                                      items:
+                                        type: string
+                                      type: array
+                                    namespaceSelector:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchLabels:
+                                          additionalProperties:
+                                            type: string
+                                          type: object
+                                      type: object
+                                    namespaces:
+                                      items:
+                                        type: string
+                                      type: array
+                                    topologyKey:
+                                      type: string
+                                  required:
+                                  - topologyKey
+                                  type: object
+                                type: array
+                            type: object
+                        type: object
+                      command:
+                        description: |-
+                          Custom command that starts a Duke. It must read the generated configuration, as
+                          `/duke /etc/duke/duke.conf --sentinel announce-ip $(POD_IP)` does.
+                        items:
+                          type: string
+                        type: array
+                      customConfig:
+                        description: |-
+                          `SENTINEL SET` options as `option value` lines, applied without restarts:
+                          `down-after-milliseconds`, `failover-timeout` and `parallel-syncs`.
+                        items:
+                          maxLength: 256
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-validations:
+                        - message: "spec.duke.customConfig: each item must be one line: an unquoted directive name, then its values"
+                          rule: >-
+                            self.all(line, !line.matches(r'[\r\n]') &&
+                            line.matches(r'^\s*($|#|[A-Za-z][-_A-Za-z0-9]*($|\s))'))
+                        - message: "spec.duke.customConfig: each line must be 'option number', where option is one of down-after-milliseconds, failover-timeout, parallel-syncs"
+                          rule: >-
+                            self.all(line,
+                            line.matches(r'(?i)^\s*($|#|(down-after-milliseconds|failover-timeout|parallel-syncs)\s+[0-9]+\s*$)'))
+                      disruptionBudget:
+                        description: The disruption budget of the Duke pods.
+                        properties:
+                          enabled:
+                            default: true
+                            description: |-
+                              Create the budget. Without it, node drains can evict all pods at once, including the last
+                              copy of the data.
+                            type: boolean
+                        type: object
+                      downAfterMilliseconds:
+                        description: |-
+                          Time without a reply until the master counts as down, in milliseconds. Up to a quarter
+                          shorter for a consistently fast master; crashes are detected at once. Defaults to `1000`.
+                        format: int32
+                        maximum: 2147483647.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      exporter:
+                        description: |-
+                          A `redis_exporter` sidecar in each Duke pod, for Redis Sentinel dashboards
+                          (`redis_sentinel_*`). Dukes serve their own metrics without it. Incompatible with
+                          `auth.discovery: Password`.
+                        nullable: true
+                        properties:
+                          args:
+                            description: |-
+                              Exporter arguments. The operator sets addresses and credentials; the exporter's user cannot
+                              read keys.
+                            items:
+                              type: string
+                            type: array
+                          disableProbes:
+                            description: >-
+                              Omit the exporter's liveness probe, which can fail under heavy load. Defaults
+                              to `false`.
+                            type: boolean
+                          enabled:
+                            default: false
+                            description: Run the exporter.
+                            type: boolean
+                          env:
+                            description: Additional environment variables.
+                            items:
+                              properties:
+                                name:
+                                  type: string
+                                value:
+                                  type: string
+                                valueFrom:
+                                  properties:
+                                    configMapKeyRef:
+                                      properties:
+                                        key:
+                                          type: string
+                                        name:
+                                          type: string
+                                        optional:
+                                          type: boolean
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    fieldRef:
+                                      properties:
+                                        apiVersion:
+                                          type: string
+                                        fieldPath:
+                                          type: string
+                                      required:
+                                      - fieldPath
+                                      type: object
+                                    fileKeyRef:
+                                      properties:
+                                        key:
+                                          type: string
+                                        optional:
+                                          type: boolean
+                                        path:
+                                          type: string
+                                        volumeName:
+                                          type: string
+                                      required:
+                                      - key
+                                      - path
+                                      - volumeName
+                                      type: object
+                                    resourceFieldRef:
+                                      properties:
+                                        containerName:
+                                          type: string
+                                        divisor:
+                                          nullable: true
+                                          x-kubernetes-int-or-string: true
+                                        resource:
+                                          type: string
+                                      required:
+                                      - resource
+                                      type: object
+                                    secretKeyRef:
+                                      properties:
+                                        key:
+                                          type: string
+                                        name:
+                                          type: string
+                                        optional:
+                                          type: boolean
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                              required:
+                              - name
+                              type: object
+                            type: array
+                          image:
+                            description: |-
+                              Exporter image. Defaults to `docker.io/oliver006/redis_exporter:v1.69.0`, or the operator's
+                              `--exporter-image`.
+                            maxLength: 512
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          imagePullPolicy:
+                            description: Image pull policy. Defaults to `IfNotPresent`.
+                            enum:
+                            - Always
+                            - IfNotPresent
+                            - Never
+                            nullable: true
+                            type: string
+                          resources:
+                            description: Resources of the exporter container. Defaults to requests of 10m CPU and 24Mi.
+                            nullable: true
+                            properties:
+                              claims:
+                                items:
+                                  properties:
+                                    name:
+                                      type: string
+                                    request:
+                                      type: string
+                                  required:
+                                  - name
+                                  type: object
+                                type: array
+                              limits:
+                                additionalProperties:
+                                  description: |-
+                                    Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                    The serialization format is:
+
+                                    ``` <quantity>        ::= <signedNumber><suffix>
+
+                                    	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                    <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                    	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                    <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                    	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                    <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                    No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                    When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                    Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                    - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                    The sign will be omitted unless the number is negative.
+
+                                    Examples:
+
+                                    - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                    Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                    Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                    This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                                  x-kubernetes-int-or-string: true
+                                type: object
+                              requests:
+                                additionalProperties:
+                                  description: |-
+                                    Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                    The serialization format is:
+
+                                    ``` <quantity>        ::= <signedNumber><suffix>
+
+                                    	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                    <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                    	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                    <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                    	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                    <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                    No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                    When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                    Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                    - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                    The sign will be omitted unless the number is negative.
+
+                                    Examples:
+
+                                    - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                    Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                    Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                    This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                                  x-kubernetes-int-or-string: true
+                                type: object
+                            type: object
+                        type: object
+                      failoverTimeoutMilliseconds:
+                        description: Time limit of a failover attempt, in milliseconds. Defaults to `10000`.
+                        format: int32
+                        maximum: 2147483647.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      hardAntiAffinity:
+                        description: Never schedule two Dukes on one node. Defaults to `spec.hardAntiAffinity`.
+                        nullable: true
+                        type: boolean
+                      image:
+                        description: Image that contains `/duke`. Defaults to the operator's `--duke-image`.
+                        maxLength: 512
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      imagePullPolicy:
+                        description: Image pull policy. Defaults to `IfNotPresent`.
+                        enum:
+                        - Always
+                        - IfNotPresent
+                        - Never
+                        nullable: true
+                        type: string
+                      imagePullSecrets:
+                        description: Pull secrets for all images of the Duke pods.
+                        items:
+                          properties:
+                            name:
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      masterNames:
+                        description: |-
+                          Names under which Sentinel clients find the master, in addition to `mymaster`. A change
+                          restarts the Dukes one at a time.
+                        items:
+                          pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$
+                          type: string
+                        maxItems: 16
+                        type: array
+                      parallelSyncs:
+                        description: Number of replicas that resynchronize at once after a failover. Defaults to `1`.
+                        format: int32
+                        maximum: 2147483647.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      podTemplate:
+                        description: >-
+                          Merged over the generated template of the Duke pods. A change causes a rolling
+                          update.
+                        properties:
+                          fixedIds:
+                            description: |-
+                              Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                              `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                              for new groups on OpenShift.
+                            nullable: true
+                            type: boolean
+                          metadata:
+                            description: Labels and annotations of the pods.
+                            properties:
+                              annotations:
+                                additionalProperties:
+                                  type: string
+                                description: Additional annotations.
+                                type: object
+                              labels:
+                                additionalProperties:
+                                  type: string
+                                description: Additional labels. The operator's own labels cannot be set.
+                                type: object
+                            type: object
+                          spec:
+                            description: |-
+                              A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                              `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                              `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                              group, make the Pipeline `Invalid`.
+                            properties:
+                              hostNetwork:
+                                description: Must be false.
+                                type: boolean
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            x-kubernetes-validations:
+                            - fieldPath: .hostNetwork
+                              message: >-
+                                the host network is not supported, because each pod needs its own IP address;
+                                remove it
+                              rule: "!has(self.hostNetwork) || !self.hostNetwork"
+                        type: object
+                      quorum:
+                        description: |-
+                          Number of Dukes that must see the master down to start a failover. The election always needs
+                          a majority. Defaults to a majority.
+                        format: int32
+                        nullable: true
+                        type: integer
+                      replicas:
+                        default: 3
+                        description: |-
+                          Number of Dukes: 1, or from 3 to 9. Prefer odd numbers: four tolerate no more failures than
+                          three.
+                        format: int32
+                        type: integer
+                        x-kubernetes-validations:
+                        - message: "spec.duke.replicas: must be 1 or between 3 and 9; 2 Dukes cannot tolerate a failure"
+                          rule: self >= 1 && self <= 9 && self != 2
+                      resources:
+                        description: Resources of the Duke container. Defaults to requests of 50m CPU and 16Mi.
+                        nullable: true
+                        properties:
+                          claims:
+                            items:
+                              properties:
+                                name:
+                                  type: string
+                                request:
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            type: array
+                          limits:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                          requests:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                        type: object
+                      tolerations:
+                        description: Tolerations of the Dukes. Defaults to `spec.tolerations`.
+                        items:
+                          properties:
+                            effect:
+                              type: string
+                            key:
+                              type: string
+                            operator:
+                              type: string
+                            tolerationSeconds:
+                              format: int64
+                              type: integer
+                            value:
+                              type: string
+                          type: object
+                        nullable: true
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "spec.duke.quorum: must be between 1 and spec.duke.replicas; omit it to use a majority"
+                      rule: "!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.replicas)"
+                  durability:
+                    description: |-
+                      Which writes survive the loss of the master. With `Async`, a partitioned master keeps accepting
+                      writes, which a failover discards. `Bounded` fences it, typically within a second. `Acked` also
+                      keeps every write that half of the data pods, rounded down, acknowledged as replicas (`WAIT`);
+                      it needs two data pods. `AckedDurable` keeps writes acknowledged on disk (`WAITAOF`) even if all
+                      pods fail; it also needs volumes and Redis 7.2. `Synchronous` holds every reply until those
+                      replicas have the write, so clients need no `WAIT`; it needs three data pods. Defaults to
+                      `Bounded` with three or more data pods, otherwise `Async`.
+                    enum:
+                    - Async
+                    - Bounded
+                    - Acked
+                    - AckedDurable
+                    - Synchronous
+                    nullable: true
+                    type: string
+                  hardAntiAffinity:
+                    description: |-
+                      Never schedule two data pods, or two Dukes, on one node. Otherwise separate nodes are only
+                      preferred. Defaults to `false`.
+                    type: boolean
+                  hibernated:
+                    description: Stop all pods and keep the PVCs, which it requires. Defaults to `false`.
+                    nullable: true
+                    type: boolean
+                  inheritedMetadata:
+                    description: |-
+                      Labels and annotations for the pods and every object that the operator creates; not for
+                      PVCs. A change causes a rolling update.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Additional annotations.
+                        type: object
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: Additional labels. The operator's own labels cannot be set.
+                        type: object
+                    type: object
+                  monitoring:
+                    description: Objects for the Prometheus Operator, which must be installed.
+                    properties:
+                      podMonitor:
+                        description: The `PodMonitor` `pipeline-<NAME>`, which scrapes Dukes, agents and exporters.
+                        properties:
+                          enabled:
+                            default: false
+                            description: Create the `PodMonitor`. `false` deletes it.
+                            type: boolean
+                          interval:
+                            description: Scrape interval, such as `30s`. Defaults to the global Prometheus interval.
+                            nullable: true
+                            pattern: ^[1-9][0-9]*(ms|s|m|h)$
+                            type: string
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Labels that match the `podMonitorSelector` of your Prometheus.
+                            type: object
+                        type: object
+                      prometheusRule:
+                        description: |-
+                          The `PrometheusRule` `pipeline-<NAME>`, with this group's alerts. Most also need the
+                          operator's metrics.
+                        properties:
+                          enabled:
+                            default: false
+                            description: Create the `PrometheusRule`. `false` deletes it.
+                            type: boolean
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Labels that match the `ruleSelector` of your Prometheus.
+                            type: object
+                        type: object
+                    type: object
+                  networking:
+                    description: Network settings.
+                    properties:
+                      clusterDomain:
+                        description: |-
+                          The cluster's DNS domain, for the names in generated certificates. Defaults to
+                          `cluster.local`.
+                        maxLength: 100
+                        nullable: true
+                        pattern: ^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\.)*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$
+                        type: string
+                      external:
+                        description: >-
+                          Services for clients outside the cluster. Requires `spec.auth`. Defaults to
+                          none.
+                        nullable: true
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations of the Services. Values may contain `{service}`.
+                            type: object
+                          expose:
+                            description: |-
+                              What to expose. `Sentinel` creates a Service for the Dukes and one per data pod, and
+                              restarts the Dukes one at a time. Defaults to `[Master]`.
+                            items:
+                              description: A way for clients to connect.
+                              enum:
+                              - Master
+                              - Replicas
+                              - Sentinel
+                              type: string
+                            maxItems: 3
+                            minItems: 1
+                            type: array
+                          externalTrafficPolicy:
+                            description: |-
+                              `Cluster`, or with load balancers `Local`, which preserves client addresses. Defaults to
+                              `Cluster`.
+                            maxLength: 7
+                            nullable: true
+                            pattern: ^(Cluster|Local)$
+                            type: string
+                          host:
+                            description: |-
+                              The DNS name or IP address that clients use; `{service}` stands for each Service's name.
+                              Required with `NodePort`. Defaults to the load balancer's address.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          loadBalancerClass:
+                            description: >-
+                              The load balancer implementation. Kubernetes cannot change it on an existing
+                              Service.
+                            nullable: true
+                            type: string
+                          sourceRanges:
+                            description: |-
+                              CIDRs that the load balancers and network policies admit. With network policies, include
+                              the nodes unless `externalTrafficPolicy` is `Local`. Defaults to all addresses.
+                            items:
+                              maxLength: 49
+                              type: string
+                            maxItems: 64
+                            type: array
+                          type:
+                            description: The Services' type. Defaults to `LoadBalancer`.
+                            enum:
+                            - LoadBalancer
+                            - NodePort
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - message: >-
+                            type NodePort requires host; set it to a DNS name or IP address that leads to
+                            the nodes
+                          rule: "!has(self.type) || self.type != 'NodePort' || has(self.host)"
+                      ipFamilies:
+                        description: |-
+                          IP families of all Services: `IPv4`, `IPv6` or both. Kubernetes cannot change the first
+                          family of an existing Service. Defaults to the cluster's primary family.
+                        items:
+                          maxLength: 4
+                          pattern: ^IPv[46]$
+                          type: string
+                        maxItems: 2
+                        type: array
+                      ipFamilyPolicy:
+                        description: |-
+                          IP family policy of all Services: `SingleStack`, `PreferDualStack` or `RequireDualStack`.
+                          Defaults to `SingleStack`.
+                        maxLength: 16
+                        pattern: ^(SingleStack|PreferDualStack|RequireDualStack)?$
+                        type: string
+                      networkPolicy:
+                        description: |-
+                          Network policies that restrict ingress to the group's pods. The network plugin must enforce
+                          them.
+                        properties:
+                          clients:
+                            description: |-
+                              Pods that may connect as clients. Each item needs a selector. Defaults to all pods in the
+                              namespace.
+                            items:
+                              description: Pods whose labels match, in namespaces whose labels match.
+                              properties:
+                                namespaceSelector:
+                                  description: >-
+                                    Selects client namespaces; `{}` selects all. Defaults to the Pipeline's
+                                    namespace.
+                                  nullable: true
+                                  properties:
+                                    matchExpressions:
+                                      description: >-
+                                        matchExpressions is a list of label selector requirements. The requirements are
+                                        ANDed.
+                                      items:
+                                        description: >-
+                                          A label selector requirement is a selector that contains values, a key, and an
+                                          operator that relates the key and values.
+                                        properties:
+                                          key:
+                                            description: key is the label key that the selector applies to.
+                                            type: string
+                                          operator:
+                                            description: >-
+                                              operator represents a key's relationship to a set of values. Valid operators
+                                              are In, NotIn, Exists and DoesNotExist.
+                                            type: string
+                                          values:
+                                            description: >-
+                                              values is an array of string values. If the operator is In or NotIn, the values
+                                              array must be non-empty. If the operator is Exists or DoesNotExist, the values
+                                              array must be empty. This array is replaced during a strategic merge patch.
+                                            items:
+                                              type: string
+                                            type: array
+                                        required:
+                                        - key
+                                        - operator
+                                        type: object
+                                      type: array
+                                    matchLabels:
+                                      additionalProperties:
+                                        type: string
+                                      description: >-
+                                        matchLabels is a map of {key,value} pairs. A single {key,value} in the
+                                        matchLabels map is equivalent to an element of matchExpressions, whose key field is
+                                        "key", the operator is "In", and the values array contains only "value". The
+                                        requirements are ANDed.
+                                      type: object
+                                  type: object
+                                podSelector:
+                                  description: Selects client pods. Defaults to all pods.
+                                  nullable: true
+                                  properties:
+                                    matchExpressions:
+                                      description: >-
+                                        matchExpressions is a list of label selector requirements. The requirements are
+                                        ANDed.
+                                      items:
+                                        description: >-
+                                          A label selector requirement is a selector that contains values, a key, and an
+                                          operator that relates the key and values.
+                                        properties:
+                                          key:
+                                            description: key is the label key that the selector applies to.
+                                            type: string
+                                          operator:
+                                            description: >-
+                                              operator represents a key's relationship to a set of values. Valid operators
+                                              are In, NotIn, Exists and DoesNotExist.
+                                            type: string
+                                          values:
+                                            description: >-
+                                              values is an array of string values. If the operator is In or NotIn, the values
+                                              array must be non-empty. If the operator is Exists or DoesNotExist, the values
+                                              array must be empty. This array is replaced during a strategic merge patch.
+                                            items:
+                                              type: string
+                                            type: array
+                                        required:
+                                        - key
+                                        - operator
+                                        type: object
+                                      type: array
+                                    matchLabels:
+                                      additionalProperties:
+                                        type: string
+                                      description: >-
+                                        matchLabels is a map of {key,value} pairs. A single {key,value} in the
+                                        matchLabels map is equivalent to an element of matchExpressions, whose key field is
+                                        "key", the operator is "In", and the values array contains only "value". The
+                                        requirements are ANDed.
+                                      type: object
+                                  type: object
+                              type: object
+                              x-kubernetes-validations:
+                              - message: "spec.networking.networkPolicy.clients: each item needs podSelector or namespaceSelector; {} selects all"
+                                rule: has(self.podSelector) || has(self.namespaceSelector)
+                            maxItems: 32
+                            type: array
+                          enabled:
+                            default: false
+                            description: >-
+                              Create the policies. They always admit the group's pods, the operator and
+                              metrics scrapes.
+                            type: boolean
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: >-
+                        two ipFamilies must differ, and need ipFamilyPolicy PreferDualStack or
+                        RequireDualStack
+                      rule: "!has(self.ipFamilies) || self.ipFamilies.size() < 2 || (self.ipFamilies[0] != self.ipFamilies[1] && has(self.ipFamilyPolicy) && self.ipFamilyPolicy.endsWith('DualStack'))"
+                  nodeAffinity:
+                    description: >-
+                      Node affinity of all pods. `affinity.nodeAffinity` in `pipeline` or `duke`
+                      overrides it.
+                    nullable: true
+                    properties:
+                      preferredDuringSchedulingIgnoredDuringExecution:
+                        items:
+                          properties:
+                            preference:
+                              properties:
+                                matchExpressions:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  type: array
+                                matchFields:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  type: array
+                              type: object
+                            weight:
+                              format: int32
+                              type: integer
+                          required:
+                          - preference
+                          - weight
+                          type: object
+                        type: array
+                      requiredDuringSchedulingIgnoredDuringExecution:
+                        properties:
+                          nodeSelectorTerms:
+                            items:
+                              properties:
+                                matchExpressions:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  type: array
+                                matchFields:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  type: array
+                              type: object
+                            type: array
+                        required:
+                        - nodeSelectorTerms
+                        type: object
+                    type: object
+                  paused:
+                    description: |-
+                      Hold back changes to pods and volumes. Failover, routing and live settings continue. Defaults
+                      to `false`.
+                    nullable: true
+                    type: boolean
+                  pipeline:
+                    default:
+                      replicas: 3
+                    description: "The data pods: one Redis or Valkey master and its replicas."
+                    properties:
+                      affinity:
+                        description: >-
+                          Affinity of the data pods. `podAntiAffinity` replaces the preference for
+                          separate nodes.
+                        nullable: true
+                        properties:
+                          nodeAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    preference:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchFields:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                      type: object
+                                    weight:
+                                      format: int32
+                                      type: integer
+                                  required:
+                                  - preference
+                                  - weight
+                                  type: object
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                properties:
+                                  nodeSelectorTerms:
+                                    items:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchFields:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                      type: object
+                                    type: array
+                                required:
+                                - nodeSelectorTerms
+                                type: object
+                            type: object
+                          podAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    podAffinityTerm:
+                                      properties:
+                                        labelSelector:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    type: string
+                                                  operator:
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      type: string
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              type: array
+                                            matchLabels:
+                                              additionalProperties:
+                                                type: string
+                                              type: object
+                                          type: object
+                                        matchLabelKeys:
+                                          items:
+                                            type: string
+                                          type: array
+                                        mismatchLabelKeys:
+                                          items:
+                                            type: string
+                                          type: array
+                                        namespaceSelector:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    type: string
+                                                  operator:
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      type: string
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              type: array
+                                            matchLabels:
+                                              additionalProperties:
+                                                type: string
+                                              type: object
+                                          type: object
+                                        namespaces:
+                                          items:
+                                            type: string
+                                          type: array
+                                        topologyKey:
+                                          type: string
+                                      required:
+                                      - topologyKey
+                                      type: object
+                                    weight:
+                                      format: int32
+                                      type: integer
+                                  required:
+                                  - podAffinityTerm
+                                  - weight
+                                  type: object
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    labelSelector:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchLabels:
+                                          additionalProperties:
+                                            type: string
+                                          type: object
+                                      type: object
+                                    matchLabelKeys:
+                                      items:
+                                        type: string
+                                      type: array
+                                    mismatchLabelKeys:
+                                      items:
+                                        type: string
+                                      type: array
+                                    namespaceSelector:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchLabels:
+                                          additionalProperties:
+                                            type: string
+                                          type: object
+                                      type: object
+                                    namespaces:
+                                      items:
+                                        type: string
+                                      type: array
+                                    topologyKey:
+                                      type: string
+                                  required:
+                                  - topologyKey
+                                  type: object
+                                type: array
+                            type: object
+                          podAntiAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    podAffinityTerm:
+                                      properties:
+                                        labelSelector:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    type: string
+                                                  operator:
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      type: string
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              type: array
+                                            matchLabels:
+                                              additionalProperties:
+                                                type: string
+                                              type: object
+                                          type: object
+                                        matchLabelKeys:
+                                          items:
+                                            type: string
+                                          type: array
+                                        mismatchLabelKeys:
+                                          items:
+                                            type: string
+                                          type: array
+                                        namespaceSelector:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    type: string
+                                                  operator:
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      type: string
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              type: array
+                                            matchLabels:
+                                              additionalProperties:
+                                                type: string
+                                              type: object
+                                          type: object
+                                        namespaces:
+                                          items:
+                                            type: string
+                                          type: array
+                                        topologyKey:
+                                          type: string
+                                      required:
+                                      - topologyKey
+                                      type: object
+                                    weight:
+                                      format: int32
+                                      type: integer
+                                  required:
+                                  - podAffinityTerm
+                                  - weight
+                                  type: object
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    labelSelector:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchLabels:
+                                          additionalProperties:
+                                            type: string
+                                          type: object
+                                      type: object
+                                    matchLabelKeys:
+                                      items:
+                                        type: string
+                                      type: array
+                                    mismatchLabelKeys:
+                                      items:
+                                        type: string
+                                      type: array
+                                    namespaceSelector:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: string
+                                              operator:
+                                                type: string
+                                              values:
+                                                items:
+                                                  type: string
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          type: array
+                                        matchLabels:
+                                          additionalProperties:
+                                            type: string
+                                          type: object
+                                      type: object
+                                    namespaces:
+                                      items:
+                                        type: string
+                                      type: array
+                                    topologyKey:
+                                      type: string
+                                  required:
+                                  - topologyKey
+                                  type: object
+                                type: array
+                            type: object
+                        type: object
+                      command:
+                        description: |-
+                          Command that the agent runs to start the server. It must read `/etc/pipeline/redis.conf`. If
+                          it names that file, the agent restarts a crashed server; otherwise the container exits.
+                          Defaults to `redis-server` or `valkey-server`.
+                        items:
+                          type: string
+                        type: array
+                      config:
+                        additionalProperties:
+                          description: >-
+                            IntOrString is a type that can hold an int32 or a string.  When used in JSON or
+                            YAML marshalling and unmarshalling, it produces or consumes the inner type. 
+                            This allows you to have, for example, a JSON field that can accept a name or number.
+                          x-kubernetes-int-or-string: true
+                        description: |-
+                          Directives of redis.conf as a map, which patches can merge. Applied like `customConfig`,
+                          which it must not contradict. Quote `"yes"` and `"no"` in YAML.
+                        maxProperties: 128
+                        type: object
+                        x-kubernetes-validations:
+                        - message: "must not set directives that the operator manages or that would break the group: aclfile, appenddirname, appendfilename, bind, bind-source-addr, daemonize, dbfilename, dir, enable-debug-command, enable-module-command, enable-protected-configs, include, masterauth, masteruser, pidfile, port, primaryauth, primaryuser, protected-mode, rename-command, replica-announce-ip, replica-announce-port, replica-announced, replica-ignore-maxmemory, replica-read-only, replicaof, requirepass, slaveof, supervised, unixsocket, unixsocketperm, user, cluster-*, tls-*"
+                          rule: "!self.exists(key, key in ['aclfile', 'appenddirname', 'appendfilename', 'bind', 'bind-source-addr', 'daemonize', 'dbfilename', 'dir', 'enable-debug-command', 'enable-module-command', 'enable-protected-configs', 'include', 'masterauth', 'masteruser', 'pidfile', 'port', 'primaryauth', 'primaryuser', 'protected-mode', 'rename-command', 'replica-announce-ip', 'replica-announce-port', 'replica-announced', 'replica-ignore-maxmemory', 'replica-read-only', 'replicaof', 'requirepass', 'slaveof', 'supervised', 'unixsocket', 'unixsocketperm', 'user'] || key.startsWith('cluster-') || key.startsWith('tls-'))"
+                      customConfig:
+                        description: |-
+                          Lines of redis.conf, one directive each. Applied with `CONFIG SET` where possible, otherwise
+                          by a rolling update.
+                        items:
+                          maxLength: 1024
+                          type: string
+                        maxItems: 128
+                        type: array
+                        x-kubernetes-validations:
+                        - message: "spec.pipeline.customConfig: each item must be one line: an unquoted directive name, then its values"
+                          rule: >-
+                            self.all(line, !line.matches(r'[\r\n]') &&
+                            line.matches(r'^\s*($|#|[A-Za-z][-_A-Za-z0-9]*($|\s))'))
+                        - messageExpression: "'spec.pipeline.customConfig: remove ' + self.filter(line, line.matches(r'(?i)^\\s*(aclfile|appenddirname|appendfilename|bind|bind-source-addr|daemonize|dbfilename|dir|enable-debug-command|enable-module-command|enable-protected-configs|include|masterauth|masteruser|pidfile|port|primaryauth|primaryuser|protected-mode|rename-command|replica-announce-ip|replica-announce-port|replica-announced|replica-ignore-maxmemory|replica-read-only|replicaof|requirepass|slaveof|supervised|unixsocket|unixsocketperm|user|cluster-[-a-z0-9]*|tls-[-a-z0-9]*)(\\s|$)'))[0] + ', which the operator sets itself or which would break the group'"
+                          rule: "!self.exists(line, line.matches(r'(?i)^\\s*(aclfile|appenddirname|appendfilename|bind|bind-source-addr|daemonize|dbfilename|dir|enable-debug-command|enable-module-command|enable-protected-configs|include|masterauth|masteruser|pidfile|port|primaryauth|primaryuser|protected-mode|rename-command|replica-announce-ip|replica-announce-port|replica-announced|replica-ignore-maxmemory|replica-read-only|replicaof|requirepass|slaveof|supervised|unixsocket|unixsocketperm|user|cluster-[-a-z0-9]*|tls-[-a-z0-9]*)(\\s|$)'))"
+                        - messageExpression: "'spec.pipeline.customConfig: servers cannot read the size in ' + self.filter(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))[0] + '; write kb for Ki, mb for Mi, gb for Gi, as in maxmemory 1gb'"
+                          rule: "!self.exists(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))"
+                      disruptionBudget:
+                        description: The disruption budget of the data pods.
+                        properties:
+                          enabled:
+                            default: true
+                            description: |-
+                              Create the budget. Without it, node drains can evict all pods at once, including the last
+                              copy of the data.
+                            type: boolean
+                        type: object
+                      exporter:
+                        description: >-
+                          A `redis_exporter` sidecar in each data pod, on port 9121 of the Service
+                          `pipeline-<NAME>`.
+                        nullable: true
+                        properties:
+                          args:
+                            description: |-
+                              Exporter arguments. The operator sets addresses and credentials; the exporter's user cannot
+                              read keys.
+                            items:
+                              type: string
+                            type: array
+                          disableProbes:
+                            description: >-
+                              Omit the exporter's liveness probe, which can fail under heavy load. Defaults
+                              to `false`.
+                            type: boolean
+                          enabled:
+                            default: false
+                            description: Run the exporter.
+                            type: boolean
+                          env:
+                            description: Additional environment variables.
+                            items:
+                              properties:
+                                name:
+                                  type: string
+                                value:
+                                  type: string
+                                valueFrom:
+                                  properties:
+                                    configMapKeyRef:
+                                      properties:
+                                        key:
+                                          type: string
+                                        name:
+                                          type: string
+                                        optional:
+                                          type: boolean
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    fieldRef:
+                                      properties:
+                                        apiVersion:
+                                          type: string
+                                        fieldPath:
+                                          type: string
+                                      required:
+                                      - fieldPath
+                                      type: object
+                                    fileKeyRef:
+                                      properties:
+                                        key:
+                                          type: string
+                                        optional:
+                                          type: boolean
+                                        path:
+                                          type: string
+                                        volumeName:
+                                          type: string
+                                      required:
+                                      - key
+                                      - path
+                                      - volumeName
+                                      type: object
+                                    resourceFieldRef:
+                                      properties:
+                                        containerName:
+                                          type: string
+                                        divisor:
+                                          nullable: true
+                                          x-kubernetes-int-or-string: true
+                                        resource:
+                                          type: string
+                                      required:
+                                      - resource
+                                      type: object
+                                    secretKeyRef:
+                                      properties:
+                                        key:
+                                          type: string
+                                        name:
+                                          type: string
+                                        optional:
+                                          type: boolean
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                              required:
+                              - name
+                              type: object
+                            type: array
+                          image:
+                            description: |-
+                              Exporter image. Defaults to `docker.io/oliver006/redis_exporter:v1.69.0`, or the operator's
+                              `--exporter-image`.
+                            maxLength: 512
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          imagePullPolicy:
+                            description: Image pull policy. Defaults to `IfNotPresent`.
+                            enum:
+                            - Always
+                            - IfNotPresent
+                            - Never
+                            nullable: true
+                            type: string
+                          resources:
+                            description: Resources of the exporter container. Defaults to requests of 10m CPU and 24Mi.
+                            nullable: true
+                            properties:
+                              claims:
+                                items:
+                                  properties:
+                                    name:
+                                      type: string
+                                    request:
+                                      type: string
+                                  required:
+                                  - name
+                                  type: object
+                                type: array
+                              limits:
+                                additionalProperties:
+                                  description: |-
+                                    Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                    The serialization format is:
+
+                                    ``` <quantity>        ::= <signedNumber><suffix>
+
+                                    	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                    <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                    	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                    <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                    	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                    <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                    No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                    When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                    Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                    - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                    The sign will be omitted unless the number is negative.
+
+                                    Examples:
+
+                                    - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                    Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                    Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                    This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                                  x-kubernetes-int-or-string: true
+                                type: object
+                              requests:
+                                additionalProperties:
+                                  description: |-
+                                    Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                    The serialization format is:
+
+                                    ``` <quantity>        ::= <signedNumber><suffix>
+
+                                    	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                    <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                    	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                    <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                    	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                    <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                    No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                    When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                    Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                    - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                    The sign will be omitted unless the number is negative.
+
+                                    Examples:
+
+                                    - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                    Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                    Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                    This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                                  x-kubernetes-int-or-string: true
+                                type: object
+                            type: object
+                        type: object
+                      hardAntiAffinity:
+                        description: Never schedule two data pods on one node. Defaults to `spec.hardAntiAffinity`.
+                        nullable: true
+                        type: boolean
+                      image:
+                        description: |-
+                          Server image: Redis 7.0 or later, or Valkey. A group keeps the default that it was created
+                          with. Defaults to `docker.io/library/redis:7.2.16`, or the operator's `--redis-image`.
+                        maxLength: 512
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      imagePullPolicy:
+                        description: Image pull policy. Defaults to `IfNotPresent`.
+                        enum:
+                        - Always
+                        - IfNotPresent
+                        - Never
+                        nullable: true
+                        type: string
+                      imagePullSecrets:
+                        description: Pull secrets for all images of the data pods.
+                        items:
+                          properties:
+                            name:
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      installerResources:
+                        description: |-
+                          Resources of the `installer` container, which copies the agent and then idles. Set them if a
+                          limit range or quota requires more. Defaults to requests of 1m CPU and 2Mi (50m and 32Mi in
+                          Guaranteed pods), limited to 32Mi.
+                        nullable: true
+                        properties:
+                          claims:
+                            items:
+                              properties:
+                                name:
+                                  type: string
+                                request:
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            type: array
+                          limits:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                          requests:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                        type: object
+                      masterUpdateStrategy:
+                        description: |-
+                          With `Supervised`, a rolling update stops before the master until you request a switchover.
+                          Defaults to `Unsupervised`.
+                        enum:
+                        - Unsupervised
+                        - Supervised
+                        nullable: true
+                        type: string
+                      memory:
+                        description: |-
+                          How `maxmemory` is derived from the memory limit. A group that ran under a limit before this field existed gets a
+                          derived `maxmemory` only when the field is set.
+                        nullable: true
+                        properties:
+                          clientsPercent:
+                            description: |-
+                              `maxmemory-clients`, in percent of the container's memory limit. Beyond it, the server disconnects the clients with the
+                              largest buffers. Also limits the size of one reply or value. 0 sets none of these limits. Directives take precedence.
+                              Defaults to 12, except in groups that had a memory limit before the operator had this field.
+                            format: int32
+                            maximum: 50.0
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                          maxMemoryPercent:
+                            description: |-
+                              `maxmemory`, in percent of the container's memory limit. The rest is left for forks and replication buffers. 0 sets no
+                              `maxmemory`. A `maxmemory` directive takes precedence. Defaults to 50.
+                            format: int32
+                            maximum: 90.0
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                        type: object
+                      modules:
+                        description: Modules that the servers load. A change causes a rolling update.
+                        properties:
+                          bundled:
+                            description: |-
+                              Load the modules bundled with `redis:8` or `valkey-bundle` images, such as JSON and search.
+                              Defaults to `false`.
+                            type: boolean
+                          load:
+                            description: Modules to load, in order, from the image or from a volume in `podTemplate`.
+                            items:
+                              description: A module and its arguments.
+                              properties:
+                                args:
+                                  description: Module arguments.
+                                  items:
+                                    type: string
+                                  type: array
+                                path:
+                                  description: Absolute path of the shared library.
+                                  maxLength: 512
+                                  pattern: ^/
+                                  type: string
+                              required:
+                              - path
+                              type: object
+                            maxItems: 32
+                            type: array
+                        type: object
+                      podTemplate:
+                        description: >-
+                          Merged over the generated template of the data pods. A change causes a rolling
+                          update.
+                        properties:
+                          fixedIds:
+                            description: |-
+                              Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                              `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                              for new groups on OpenShift.
+                            nullable: true
+                            type: boolean
+                          metadata:
+                            description: Labels and annotations of the pods.
+                            properties:
+                              annotations:
+                                additionalProperties:
+                                  type: string
+                                description: Additional annotations.
+                                type: object
+                              labels:
+                                additionalProperties:
+                                  type: string
+                                description: Additional labels. The operator's own labels cannot be set.
+                                type: object
+                            type: object
+                          spec:
+                            description: |-
+                              A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                              `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                              `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                              group, make the Pipeline `Invalid`.
+                            properties:
+                              hostNetwork:
+                                description: Must be false.
+                                type: boolean
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            x-kubernetes-validations:
+                            - fieldPath: .hostNetwork
+                              message: >-
+                                the host network is not supported, because each pod needs its own IP address;
+                                remove it
+                              rule: "!has(self.hostNetwork) || !self.hostNetwork"
+                        type: object
+                      replicas:
+                        default: 3
+                        description: Number of data pods including the master, from 1 to 64.
+                        format: int32
+                        type: integer
+                        x-kubernetes-validations:
+                        - message: "spec.pipeline.replicas: must be between 1 and 64"
+                          rule: self >= 1 && self <= 64
+                      resizePolicy:
+                        description: |-
+                          How new CPU and memory values are applied. `InPlace` resizes running pods, and falls back to a
+                          rolling update. Defaults to `InPlace`.
+                        enum:
+                        - InPlace
+                        - Restart
+                        nullable: true
+                        type: string
+                      resources:
+                        description: |-
+                          Resources of the server container, which includes the agent. Defaults to requests of 50m CPU
+                          and 64Mi.
+                        nullable: true
+                        properties:
+                          claims:
+                            items:
+                              properties:
+                                name:
+                                  type: string
+                                request:
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            type: array
+                          limits:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                          requests:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                        type: object
+                      shutdownConfigMap:
+                        description: |-
+                          ConfigMap whose key `shutdown.sh` runs with `/bin/sh` before a server stops, for at most two
+                          thirds of the grace period. A master switches over meanwhile, so the script may reach the
+                          new master at the local address.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      storage:
+                        description: |-
+                          Storage for the data directory. Defaults to an `emptyDir` volume, which is deleted with the
+                          pod.
+                        nullable: true
+                        properties:
+                          emptyDir:
+                            description: Settings of the `emptyDir` volume, which is deleted with the pod.
+                            nullable: true
+                            properties:
+                              medium:
+                                type: string
+                              mode:
+                                format: int32
+                                type: integer
+                              sizeLimit:
+                                nullable: true
+                                x-kubernetes-int-or-string: true
+                            type: object
+                          keepAfterDeletion:
+                            default: true
+                            description: Keep the PVCs when the Pipeline or its StatefulSet is deleted.
+                            type: boolean
+                          persistentVolumeClaim:
+                            description: |-
+                              Template for one PVC per data pod, instead of `emptyDir`. Changes of size and class
+                              apply to existing PVCs, others only to new ones.
+                            nullable: true
+                            properties:
+                              metadata:
+                                description: Name, labels and annotations of the PVCs.
+                                nullable: true
+                                properties:
+                                  annotations:
+                                    additionalProperties:
+                                      type: string
+                                    description: Annotations of the PVCs.
+                                    type: object
+                                  labels:
+                                    additionalProperties:
+                                      type: string
+                                    description: Labels of the PVCs.
+                                    type: object
+                                  name:
+                                    description: Volume name. PVCs are named `<name>-pipeline-<NAME>-<N>`. Defaults to `data`.
+                                    maxLength: 32
+                                    minLength: 1
+                                    nullable: true
+                                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                    type: string
+                                type: object
+                              spec:
+                                description: |-
+                                  The PVC spec. `resources.requests.storage` is required; `accessModes` is `ReadWriteOnce` if
+                                  unset.
+                                properties:
+                                  accessModes:
+                                    items:
+                                      type: string
+                                    type: array
+                                  dataSource:
+                                    properties:
+                                      apiGroup:
+                                        type: string
+                                      kind:
+                                        type: string
+                                      name:
+                                        type: string
+                                    required:
+                                    - kind
+                                    - name
+                                    type: object
+                                  dataSourceRef:
+                                    properties:
+                                      apiGroup:
+                                        type: string
+                                      kind:
+                                        type: string
+                                      name:
+                                        type: string
+                                      namespace:
+                                        type: string
+                                    required:
+                                    - kind
+                                    - name
+                                    type: object
+                                  resources:
+                                    properties:
+                                      limits:
+                                        additionalProperties:
+                                          description: |-
+                                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                            The serialization format is:
+
+                                            ``` <quantity>        ::= <signedNumber><suffix>
+
+                                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                            The sign will be omitted unless the number is negative.
+
+                                            Examples:
+
+                                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                                          x-kubernetes-int-or-string: true
+                                        type: object
+                                      requests:
+                                        additionalProperties:
+                                          description: |-
+                                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                            The serialization format is:
+
+                                            ``` <quantity>        ::= <signedNumber><suffix>
+
+                                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                            The sign will be omitted unless the number is negative.
+
+                                            Examples:
+
+                                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                                          x-kubernetes-int-or-string: true
+                                        type: object
+                                    type: object
+                                  selector:
+                                    properties:
+                                      matchExpressions:
+                                        items:
+                                          properties:
+                                            key:
+                                              type: string
+                                            operator:
+                                              type: string
+                                            values:
+                                              items:
+                                                type: string
+                                              type: array
+                                          required:
+                                          - key
+                                          - operator
+                                          type: object
+                                        type: array
+                                      matchLabels:
+                                        additionalProperties:
+                                          type: string
+                                        type: object
+                                    type: object
+                                  storageClassName:
+                                    type: string
+                                  volumeAttributesClassName:
+                                    type: string
+                                  volumeMode:
+                                    type: string
+                                  volumeName:
+                                    type: string
+                                type: object
+                            required:
+                            - spec
+                            type: object
+                            x-kubernetes-validations:
+                            - message: "spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests.storage: required; set a volume size such as 1Gi"
+                              rule: >-
+                                has(self.spec.resources) && has(self.spec.resources.requests) && 'storage' in
+                                self.spec.resources.requests
+                          size:
+                            description: |-
+                              Size of one PVC per data pod, such as `10Gi`: a shorthand for `persistentVolumeClaim`. It
+                              can grow but not shrink.
+                            maxLength: 32
+                            nullable: true
+                            pattern: ^[1-9][0-9]*(\.[0-9]+)?[MGTP]i?$
+                            type: string
+                          storageClassName:
+                            description: |-
+                              Storage class of the PVCs that `size` creates. A change replaces them one at a time. Defaults to the
+                              cluster's default class.
+                            maxLength: 253
+                            nullable: true
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - message: "spec.pipeline.storage: emptyDir and persistentVolumeClaim are mutually exclusive; remove one"
+                          rule: "!(has(self.emptyDir) && has(self.persistentVolumeClaim))"
+                        - message: >-
+                            set only one of size, emptyDir and persistentVolumeClaim; storageClassName
+                            needs size
+                          rule: "has(self.size) ? !has(self.emptyDir) && !has(self.persistentVolumeClaim) : !has(self.storageClassName)"
+                      terminationGracePeriodSeconds:
+                        description: |-
+                          Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
+                          When the operator replaces a group's only data pod, saving may take an hour. Defaults to
+                          `30`.
+                        format: int64
+                        nullable: true
+                        type: integer
+                        x-kubernetes-validations:
+                        - message: "spec.pipeline.terminationGracePeriodSeconds: must be between 1 and 3600"
+                          rule: self >= 1 && self <= 3600
+                      tolerations:
+                        description: Tolerations of the data pods. Defaults to `spec.tolerations`.
+                        items:
+                          properties:
+                            effect:
+                              type: string
+                            key:
+                              type: string
+                            operator:
+                              type: string
+                            tolerationSeconds:
+                              format: int64
+                              type: integer
+                            value:
+                              type: string
+                          type: object
+                        nullable: true
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "spec.pipeline.storage: cannot change from PVCs to emptyDir; create a new Pipeline and copy the data"
+                      rule: >-
+                        (has(self.storage) && (has(self.storage.size) ||
+                        has(self.storage.persistentVolumeClaim))) || !(has(oldSelf.storage) && (has(oldSelf.storage.size) ||
+                        has(oldSelf.storage.persistentVolumeClaim)))
+                    - message: "spec.pipeline.storage.persistentVolumeClaim.metadata.name: cannot be changed; revert it"
+                      rule: "!(has(oldSelf.storage) && (has(oldSelf.storage.size) || has(oldSelf.storage.persistentVolumeClaim))) || (self.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() ? self.storage.persistentVolumeClaim.metadata.name : 'data') == (oldSelf.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() ? oldSelf.storage.persistentVolumeClaim.metadata.name : 'data')"
+                  readOnly:
+                    description: >-
+                      Reject all writes, so that a standby can be promoted without loss. Defaults to
+                      `false`.
+                    type: boolean
+                  services:
+                    description: Settings of the group's Services, and additional Services.
+                    properties:
+                      additional:
+                        description: |-
+                          More ClusterIP Services, for clients that expect another name. Generated certificates
+                          include these names. The operator never takes over an existing Service.
+                        items:
+                          description: An additional Service.
+                          properties:
+                            name:
+                              description: Service name. It must not start with `pipeline-` or `duke-`.
+                              maxLength: 63
+                              pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  the prefixes pipeline- and duke- are reserved for generated Services; choose
+                                  another name
+                                rule: "!self.startsWith('pipeline-') && !self.startsWith('duke-')"
+                            target:
+                              description: The pods that the Service selects. `Discovery` means the Dukes.
+                              enum:
+                              - Master
+                              - Replicas
+                              - Discovery
+                              type: string
+                          required:
+                          - name
+                          - target
+                          type: object
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      discovery:
+                        description: The Service `duke-<NAME>`.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Additional annotations.
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Additional labels.
+                            type: object
+                          trafficDistribution:
+                            description: |-
+                              `PreferClose`, `PreferSameZone` or `PreferSameNode`, as far as the cluster supports them.
+                              Defaults to no preference.
+                            pattern: ^(PreferClose|PreferSameZone|PreferSameNode)?$
+                            type: string
+                        type: object
+                      master:
+                        description: The Service `pipeline-<NAME>`.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Additional annotations.
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Additional labels.
+                            type: object
+                          trafficDistribution:
+                            description: |-
+                              `PreferClose`, `PreferSameZone` or `PreferSameNode`, as far as the cluster supports them.
+                              Defaults to no preference.
+                            pattern: ^(PreferClose|PreferSameZone|PreferSameNode)?$
+                            type: string
+                        type: object
+                      replicas:
+                        description: The Service `pipeline-<NAME>-replicas`.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Additional annotations.
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: Additional labels.
+                            type: object
+                          trafficDistribution:
+                            description: |-
+                              `PreferClose`, `PreferSameZone` or `PreferSameNode`, as far as the cluster supports them.
+                              Defaults to no preference.
+                            pattern: ^(PreferClose|PreferSameZone|PreferSameNode)?$
+                            type: string
+                        type: object
+                    type: object
+                  shard:
+                    description: Makes the Pipeline one shard of a cluster. Only the operator sets it.
+                    nullable: true
+                    properties:
+                      backups:
+                        description: How its backups and restores fit with those of the other shards.
+                        properties:
+                          expectsGaps:
+                            description: Take no backup for a gap in the archive, because more slots are about to move.
+                            type: boolean
+                          holdPromotion:
+                            description: Promote no restored server yet, because other shards may still fail.
+                            type: boolean
+                          latest:
+                            description: "The time that `bootstrap.time: latest` means on all shards."
+                            format: date-time
+                            nullable: true
+                            type: string
+                          neededAfter:
+                            description: Take a backup unless one began after this time.
+                            format: date-time
+                            nullable: true
+                            type: string
+                          owner:
+                            description: >-
+                              UID that owns the shard's folder in the store, so that a shard that is added
+                              again can use it.
+                            nullable: true
+                            type: string
+                          survey:
+                            description: Only read the slot map of the restore's target, and copy no data.
+                            type: boolean
+                        type: object
+                      index:
+                        description: Number of the shard, from 0. Immutable.
+                        format: int32
+                        maximum: 31.0
+                        minimum: 0.0
+                        type: integer
+                      mayUpdate:
+                        description: >-
+                          Whether a rolling update may restart serving pods now. One shard updates at a
+                          time.
+                        type: boolean
+                      parent:
+                        description: Name of the sharded Pipeline. Immutable.
+                        maxLength: 40
+                        minLength: 1
+                        type: string
+                      slots:
+                        default: ""
+                        description: >-
+                          Hash slots of the shard, such as `0-5460,6000`. An open step does not change
+                          them yet.
+                        type: string
+                      step:
+                        description: The open resharding step, if this shard is its source or target.
+                        nullable: true
+                        properties:
+                          from:
+                            description: Index of the source shard.
+                            format: int32
+                            maximum: 31.0
+                            minimum: 0.0
+                            type: integer
+                          slots:
+                            description: The slots.
+                            type: string
+                          to:
+                            description: Index of the target shard.
+                            format: int32
+                            maximum: 31.0
+                            minimum: 0.0
+                            type: integer
+                        required:
+                        - from
+                        - slots
+                        - to
+                        type: object
+                      version:
+                        default: 0
+                        description: Version of the slot map. It increases whenever `slots` or `step` changes.
+                        format: int64
+                        type: integer
+                    required:
+                    - index
+                    - parent
+                    type: object
+                  standby:
+                    description: >-
+                      Replicate from another server and accept no writes until promoted. Ignored
+                      after promotion.
+                    nullable: true
+                    properties:
+                      podTemplate:
+                        description: Merged over the template of that pod, whose container is `mover`.
+                        properties:
+                          fixedIds:
+                            description: |-
+                              Set `runAsUser`, `runAsGroup` and `fsGroup` to 999 in data pods and 65532 in Duke pods. With
+                              `false`, the platform or `spec.securityContext` must supply them. Defaults to `true`, except
+                              for new groups on OpenShift.
+                            nullable: true
+                            type: boolean
+                          metadata:
+                            description: Labels and annotations of the pods.
+                            properties:
+                              annotations:
+                                additionalProperties:
+                                  type: string
+                                description: Additional annotations.
+                                type: object
+                              labels:
+                                additionalProperties:
+                                  type: string
+                                description: Additional labels. The operator's own labels cannot be set.
+                                type: object
+                            type: object
+                          spec:
+                            description: |-
+                              A partial Kubernetes pod spec. Containers merge by name: `pipeline`, `installer`, `duke` and
+                              `exporter` accept `env`, `envFrom`, `volumeMounts`, `securityContext`, `livenessProbe` and
+                              `startupProbe`; other names add sidecars. Unknown fields, and settings that would break the
+                              group, make the Pipeline `Invalid`.
+                            properties:
+                              hostNetwork:
+                                description: Must be false.
+                                type: boolean
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            x-kubernetes-validations:
+                            - fieldPath: .hostNetwork
+                              message: >-
+                                the host network is not supported, because each pod needs its own IP address;
+                                remove it
+                              rule: "!has(self.hostNetwork) || !self.hostNetwork"
+                        type: object
+                      promote:
+                        description: When to stop following and accept writes.
+                        enum:
+                        - Never
+                        - WhenFenced
+                        - Force
+                        type: string
+                      resources:
+                        description: Resources of the link pod, which connects the servers to the source.
+                        nullable: true
+                        properties:
+                          claims:
+                            items:
+                              properties:
+                                name:
+                                  type: string
+                                request:
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            type: array
+                          limits:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                          requests:
+                            additionalProperties:
+                              description: |-
+                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
+
+                                The serialization format is:
+
+                                ``` <quantity>        ::= <signedNumber><suffix>
+
+                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
+
+                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
+
+                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
+
+                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
+
+                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
+
+                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
+
+                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
+
+                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
+
+                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
+
+                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
+
+                                The sign will be omitted unless the number is negative.
+
+                                Examples:
+
+                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
+
+                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
+
+                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
+
+                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              x-kubernetes-int-or-string: true
+                            type: object
+                        type: object
+                      source:
+                        description: The server or Sentinel group to follow. Set `address` or `sentinel`.
+                        properties:
+                          address:
+                            description: The source's master, as `host:port`.
+                            nullable: true
+                            type: string
+                          passwordKey:
+                            description: Key of the password in that Secret. Defaults to `password`.
+                            nullable: true
+                            type: string
+                          replicaAddress:
+                            description: A replica of the source to copy from, as `host:port`.
+                            nullable: true
+                            type: string
+                          secretName:
+                            description: Secret with the key `password` and optionally `username`.
+                            nullable: true
+                            type: string
+                          sentinel:
+                            description: The Sentinels that know the source's master and replicas.
+                            nullable: true
+                            properties:
+                              addresses:
+                                description: Sentinel addresses, as `host:port`.
+                                items:
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                              masterName:
+                                description: Name of the monitored master. Defaults to `mymaster`.
+                                nullable: true
+                                type: string
+                              passwordKey:
+                                description: Key of the password in that Secret. Defaults to `password`.
+                                nullable: true
+                                type: string
+                              secretName:
+                                description: Secret with the Sentinels' `password` and optionally `username`.
+                                nullable: true
+                                type: string
+                            required:
+                            - addresses
+                            type: object
+                          tls:
+                            description: Connect with TLS. `{}` trusts public CAs.
+                            nullable: true
+                            properties:
+                              secretName:
+                                description: >-
+                                  Secret with the source's `ca.crt`, and optionally a client's `tls.crt` and
+                                  `tls.key`.
+                                nullable: true
+                                type: string
+                              serverName:
+                                description: >-
+                                  Name that the source's certificate must have. Defaults to any name with
+                                  `secretName`, else the host.
+                                nullable: true
+                                type: string
+                            type: object
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set exactly one of address and sentinel
+                          rule: has(self.address) != has(self.sentinel)
+                    required:
+                    - source
+                    type: object
+                  tls:
+                    description: |-
+                      TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
+                      Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
+                    nullable: true
+                    properties:
+                      clientAuth:
+                        description: >-
+                          Whether clients must present a certificate signed by a CA in `ca.crt`. Defaults
+                          to `None`.
+                        enum:
+                        - None
+                        - Optional
+                        - Require
+                        type: string
+                      issuerRef:
+                        description: >-
+                          A cert-manager issuer that issues and renews the certificate. Excludes
+                          `secretName`.
+                        nullable: true
+                        properties:
+                          group:
+                            default: cert-manager.io
+                            description: API group of the issuer.
+                            type: string
+                          kind:
+                            default: Issuer
+                            description: "`Issuer` (in the Pipeline's namespace), `ClusterIssuer`, or the kind of an external issuer."
+                            type: string
+                          name:
+                            description: Name of the issuer.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      plaintext:
+                        description: |-
+                          Whether clients may also connect without TLS, for example during a migration. Defaults to
+                          `Denied`.
+                        enum:
+                        - Allowed
+                        - Denied
+                        type: string
+                      secretName:
+                        description: |-
+                          Your Secret with `tls.crt`, `tls.key` and `ca.crt`. Changes are applied without restarts.
+                          Defaults to a generated certificate.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "spec.tls: secretName and issuerRef are mutually exclusive; remove one"
+                      rule: "!has(self.secretName) || !has(self.issuerRef)"
+                  tolerations:
+                    description: Tolerations of all pods. `tolerations` in `pipeline` or `duke` overrides them.
+                    items:
+                      properties:
+                        effect:
+                          type: string
+                        key:
+                          type: string
+                        operator:
+                          type: string
+                        tolerationSeconds:
+                          format: int64
+                          type: integer
+                        value:
+                          type: string
+                      type: object
+                    type: array
+                type: object
+            type: object
+          status:
+            default:
+              observedGeneration: -1
+            description: The observed state of a sharded Pipeline.
+            nullable: true
+            properties:
+              backup:
+                description: What can be restored.
+                nullable: true
+                properties:
+                  lastBackup:
+                    description: Every shard has a verified backup from this time or later.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  recoverable:
+                    default: []
+                    description: >-
+                      Periods that the archives of all shards cover, newest first. A resharding ends
+                      one.
+                    items:
+                      description: A period without gaps.
+                      properties:
+                        from:
+                          description: The first recoverable time.
+                          format: date-time
+                          type: string
+                        to:
+                          description: >-
+                            The last recoverable time. Absent if the range was still growing when last
+                            observed.
+                          format: date-time
+                          nullable: true
+                          type: string
+                      required:
+                      - from
+                      type: object
+                    type: array
+                  store:
+                    description: The common prefix of the shards' folders.
+                    type: string
+                required:
+                - store
+                type: object
+              binding:
+                description: The Service Binding Secret.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the Secret.
+                    type: string
+                required:
+                - name
+                type: object
+              conditions:
+                default: []
+                description: Standard Kubernetes conditions.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      type: string
+                    message:
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      type: integer
+                    reason:
+                      type: string
+                    status:
+                      type: string
+                    type:
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              image:
+                description: Server image of the shards. It stays in use while the template names none.
+                nullable: true
+                type: string
+              lastResharded:
+                description: When the last resharding finished.
+                format: date-time
+                nullable: true
+                type: string
+              observedGeneration:
+                description: The `metadata.generation` that this status describes.
+                format: int64
+                nullable: true
+                type: integer
+              phase:
+                description: |-
+                  Summary: `Pending`, `Ready`, `Updating`, `Resharding`, `FailingOver`, `Degraded`, `Invalid`,
+                  `Paused`, `Hibernating` or `Hibernated`. Automation should read `conditions`.
+                nullable: true
+                type: string
+              phaseReason:
+                description: Why the phase is not `Ready`, and the remedy.
+                nullable: true
+                type: string
+              progress:
+                description: Share of the slots that the resharding has moved, such as `33%`.
+                nullable: true
+                type: string
+              readyShards:
+                description: Shards that are ready.
+                format: int32
+                nullable: true
+                type: integer
+              resharding:
+                description: The resharding in progress.
+                nullable: true
+                properties:
+                  from:
+                    description: Number of shards at the start.
+                    format: int32
+                    type: integer
+                  movedAt:
+                    description: When slots last changed their owner.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  movedSlots:
+                    description: Number of slots that have moved.
+                    format: int32
+                    type: integer
+                  startedAt:
+                    description: When the resharding started.
+                    format: date-time
+                    type: string
+                  step:
+                    description: The open step.
+                    nullable: true
+                    properties:
+                      attempts:
+                        default: 0
+                        description: How often the copy was started.
+                        format: int32
+                        type: integer
+                      slots:
+                        description: The slots.
+                        type: string
+                      source:
+                        description: Number of the shard that the slots leave.
+                        format: int32
+                        type: integer
+                      stage:
+                        description: "`Copying`, `CuttingOver`, `Moved` or `Saving`."
+                        type: string
+                      startedAt:
+                        description: When this stage, or the last attempt to copy, started.
+                        format: date-time
+                        type: string
+                      target:
+                        description: Number of the shard that receives them.
+                        format: int32
+                        type: integer
+                    required:
+                    - slots
+                    - source
+                    - stage
+                    - startedAt
+                    - target
+                    type: object
+                  to:
+                    description: Desired number of shards.
+                    format: int32
+                    type: integer
+                  totalSlots:
+                    description: Number of slots that have moved or still have to.
+                    format: int32
+                    type: integer
+                required:
+                - from
+                - movedSlots
+                - startedAt
+                - to
+                - totalSlots
+                type: object
+              restore:
+                description: Progress of the restore with which the cluster started.
+                nullable: true
+                properties:
+                  slotMap:
+                    description: The slots of each shard in the restored data. Empty if nothing is restored.
+                    items:
+                      type: string
+                    type: array
+                  stage:
+                    description: "`Surveying`, `Copying`, `Promoting` or `Done`."
+                    type: string
+                required:
+                - stage
+                type: object
+              selector:
+                description: Selects the data pods of all shards, for the scale subresource.
+                nullable: true
+                type: string
+              servedSlots:
+                description: Number of hash slots whose shard has a master, out of 16384.
+                format: int32
+                nullable: true
+                type: integer
+              shards:
+                description: Shards whose Pipeline exists.
+                format: int32
+                nullable: true
+                type: integer
+              shardsColumn:
+                description: Ready and desired shards, such as `3/3`.
+                nullable: true
+                type: string
+              slotMap:
+                description: The owner of each hash slot.
+                nullable: true
+                properties:
+                  shards:
+                    description: The slots of each shard, in the order of their numbers, such as `0-99,200-299`.
+                    items:
+                      type: string
+                    type: array
+                  version:
+                    default: 0
+                    description: >-
+                      Increases with each change of the map, and when a cut-over starts or is rolled
+                      back.
+                    format: int64
+                    type: integer
+                required:
+                - shards
+                type: object
+              volumeSize:
+                description: Capacity of the smallest volume.
+                maxLength: 32
+                nullable: true
+                type: string
+            type: object
+            x-kubernetes-map-type: atomic
+        required:
+        - spec
+        title: ShardedPipeline
+        type: object
+        x-kubernetes-validations:
+        - fieldPath: .metadata.name
+          message: "metadata.name: must be at most 36 characters, because the names of the shards include it"
+          rule: self.metadata.name.size() <= 36
+        - fieldPath: .metadata.name
+          message: "metadata.name: must contain only lower-case letters, digits and '-', because DNS names include it"
+          rule: self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+        - fieldPath: .metadata.name
+          message: "metadata.name: must not end in -master, -replicas, -pods, which could collide with another Pipeline's Services"
+          rule: "!self.metadata.name.endsWith('-master') && !self.metadata.name.endsWith('-replicas') && !self.metadata.name.endsWith('-pods')"
+        - fieldPath: .spec.template.tls
+          message: >-
+            cannot be added or removed, because all shards share one cluster bus; restore a
+            backup into a new ShardedPipeline
+          rule: >-
+            (has(self.spec.template) && has(self.spec.template.tls)) ==
+            (has(oldSelf.spec.template) && has(oldSelf.spec.template.tls))
+        - fieldPath: .spec.template.shard
+          message: is set by the operator; remove it
+          rule: "!has(self.spec.template.shard)"
+        - fieldPath: .spec.template.bootstrap
+          message: can only be set at creation; restore into a new ShardedPipeline
+          rule: "!has(self.spec.template.bootstrap) || has(oldSelf.spec.template.bootstrap)"
+        - fieldPath: .spec.template
+          message: >-
+            the source of a restore cannot be removed while the shards hold a part of it;
+            correct it, or delete the ShardedPipeline and its PVCs
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.restore) || oldSelf.status.restore.stage in ['Surveying', 'Done'] || has(self.spec.template.bootstrap) || (!has(oldSelf.spec.template.bootstrap) && self.spec.template.?backup.?restoreWhenEmpty.orValue(false))"
+        - fieldPath: .spec.template.pipeline.storage
+          message: volumes cannot shrink; keep the size, or create a new Pipeline and copy the data
+          rule: "!(has(self.spec.template.pipeline) && (has(self.spec.template.pipeline.storage) && (has(self.spec.template.pipeline.storage.size) || has(self.spec.template.pipeline.storage.persistentVolumeClaim))) && (has(self.spec.template.pipeline.storage.size) || (type(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) && has(oldSelf.spec.template.pipeline) && (has(oldSelf.spec.template.pipeline.storage) && (has(oldSelf.spec.template.pipeline.storage.size) || has(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim))) && (has(oldSelf.spec.template.pipeline.storage.size) || (type(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])))) || !(has(self.spec.template.pipeline.storage.size) ? quantity(self.spec.template.pipeline.storage.size) : quantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan((has(oldSelf.spec.template.pipeline.storage.size) ? quantity(oldSelf.spec.template.pipeline.storage.size) : quantity(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && !(has(self.spec.template.pipeline.storage.size) ? quantity(self.spec.template.pipeline.storage.size) : quantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan(quantity(oldSelf.status.volumeSize)))"
+        - fieldPath: .spec.template.hibernated
+          message: >-
+            needs persistent volumes, or the data would be lost; set
+            spec.pipeline.storage.size first
+          rule: "!has(self.spec.template.hibernated) || !self.spec.template.hibernated || (has(self.spec.template.pipeline) && (has(self.spec.template.pipeline.storage) && (has(self.spec.template.pipeline.storage.size) || has(self.spec.template.pipeline.storage.persistentVolumeClaim))))"
+        - fieldPath: .spec.template.standby
+          message: >-
+            a shard cannot be a standby; remove it, and copy data with a backup and
+            bootstrap
+          rule: "!has(self.spec.template) || (!self.spec.template.?standby.hasValue())"
+        - fieldPath: .spec.template.networking.external
+          message: >-
+            external access is not supported, because servers redirect clients to pod
+            addresses; remove it
+          rule: "!has(self.spec.template) || (!self.spec.template.?networking.?external.hasValue())"
+        - fieldPath: .spec.template.durability
+          message: >-
+            shards do not support Synchronous, because their redirects bypass the gate; use
+            Acked with WAIT
+          rule: "!has(self.spec.template) || (!self.spec.template.?durability.hasValue() || self.spec.template.durability != 'Synchronous')"
+        - fieldPath: .spec.template.pipeline.replicas
+          message: each shard needs a replica; set it to 2 or more
+          rule: "!has(self.spec.template) || (self.spec.template.?pipeline.?replicas.orValue(3) >= 2)"
+        - fieldPath: .spec.template.pipeline.image
+          message: sharding needs atomic slot migration; use Valkey 9.0 or Redis 8.4, or later
+          rule: "!has(self.spec.template) || (!self.spec.template.?pipeline.?image.hasValue() || !self.spec.template.pipeline.image.matches(r'^(.*/)?(redis:v?([0-7]|8\\.[0-3])|valkey(-bundle)?:v?[0-8])([-.@][^/]*)?$'))"
+        - fieldPath: .spec.template.pipeline.config
+          message: a cluster has only database 0; remove databases
+          rule: "!has(self.spec.template) || (!self.spec.template.?pipeline.?config.?databases.hasValue())"
+    served: true
+    storage: true
+    subresources:
+      scale:
+        labelSelectorPath: .status.selector
+        specReplicasPath: .spec.shards
+        statusReplicasPath: .status.shards
+      status: {}
