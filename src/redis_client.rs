@@ -17,9 +17,8 @@ use std::{
 };
 
 use redis::{
-    AsyncConnectionConfig, Client, Cmd, ConnectionAddr, ErrorKind, FromRedisValue,
-    IntoConnectionInfo, RedisConnectionInfo, RedisError, RedisResult, aio::MultiplexedConnection,
-    cmd,
+    AsyncConnectionConfig, Client, Cmd, ConnectionAddr, FromRedisValue, IntoConnectionInfo,
+    RedisConnectionInfo, RedisError, RedisResult, aio::MultiplexedConnection, cmd,
 };
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
@@ -33,6 +32,7 @@ pub mod node;
 pub mod tls;
 
 mod pool;
+mod subscription;
 
 pub use pool::Pool;
 pub use tls::Tls;
@@ -161,10 +161,6 @@ impl Error {
         }
         if error.is_io_error() || error.is_connection_dropped() {
             return Self::Unreachable { address, message };
-        }
-        if error.kind() == ErrorKind::AuthenticationFailed {
-            // Only subscriptions log in by the library, which keeps the server's own words to itself.
-            return Self::Answered { address, message };
         }
         match error.code() {
             Some(code) => Self::Answered {

@@ -13,14 +13,13 @@ use std::{
 };
 
 use futures::{Stream, StreamExt as _};
-use redis::{RedisConnectionInfo, aio::PubSub};
 use tokio::{
     sync::watch,
     task::{AbortHandle, JoinSet},
 };
 use tracing::debug;
 
-use super::{Credentials, client, secure};
+use super::{Credentials, subscription::Subscription};
 
 /// What a Duke publishes that makes the controller look.
 ///
@@ -39,12 +38,6 @@ const ELECTION: Duration = Duration::from_millis(100);
 
 /// The shortest and longest pause before a lost subscription is tried again.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
-
-/// How long a connection may take before it counts as failed.
-const CONNECT_LIMIT: Duration = Duration::from_secs(2);
-
-/// From one PING on a subscription to the next: nothing else would tell of a Duke that has lost its end without a word.
-const PING_PERIOD: Duration = Duration::from_secs(30);
 
 /// What a listener reports.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -187,7 +180,7 @@ async fn subscribe(
     let mut pause = shortest;
     loop {
         if let Err(error) = listen(address, credentials, wake, || pause = shortest).await {
-            debug!(%address, %error, "lost the subscription to a Duke");
+            debug!(%address, %error, "failed to subscribe to a Duke");
         }
         tokio::time::sleep(pause).await;
         pause = longest.min(pause.saturating_mul(2));
@@ -201,43 +194,21 @@ async fn listen(
     wake: &(impl Fn(DukeEvent) + Sync),
     mut began: impl FnMut(),
 ) -> Result<(), super::Error> {
-    let limit = CONNECT_LIMIT;
-    let silent = |_elapsed| super::Error::Silent { address, limit };
-    let login = RedisConnectionInfo::default()
-        .set_username(&credentials.user)
-        .set_password(&credentials.password);
-    let ours = |error: &redis::RedisError| super::Error::from_redis(address, limit, error);
-    let opened = async {
-        let Some(tls) = credentials.tls_of(address) else {
-            return Ok(client(address, login)?.get_async_pubsub().await);
-        };
-        let stream = secure(address, tls).await?;
-        Ok(PubSub::new(&login.set_skip_set_lib_name(), stream).await)
-    };
-    // Boxed, or every subscription would keep the memory of a TLS handshake.
-    let opened = tokio::time::timeout(limit, Box::pin(opened)).await;
-    let opened: Result<_, super::Error> = opened.map_err(silent)?;
-    let mut subscription = opened?.map_err(|error| ours(&error))?;
-    tokio::time::timeout(limit, subscription.subscribe(&CHANNELS[..]))
-        .await
-        .map_err(silent)?
-        .map_err(|error| ours(&error))?;
+    let subscription = Subscription::open(address, credentials, &CHANNELS).await?;
     began();
     // Whatever happened while nobody listened has to be looked at once.
     wake(DukeEvent::Other);
-    let (mut sink, messages) = subscription.split();
-    let channels = messages.map(|message| message.get_channel_name().to_owned());
-    let pings = async {
-        loop {
-            tokio::time::sleep(PING_PERIOD).await;
-            let answer = tokio::time::timeout(limit, sink.ping::<redis::Value>()).await;
-            answer.map_err(silent)?.map_err(|error| ours(&error))?;
+    let channels = futures::stream::unfold(subscription, |mut subscription| async move {
+        match subscription.next_channel().await {
+            Ok(channel) => Some((channel, subscription)),
+            Err(error) => {
+                debug!(%address, %error, "lost the subscription to a Duke");
+                None
+            }
         }
-    };
-    tokio::select! {
-        () = pass_on(channels, wake) => Ok(()),
-        lost = pings => lost,
-    }
+    });
+    pass_on(std::pin::pin!(channels.fuse()), wake).await;
+    Ok(())
 }
 
 /// Wakes the controller for each event that is published on these channels, until there are no more.
@@ -264,7 +235,7 @@ mod tests {
         sync::mpsc,
     };
 
-    use super::*;
+    use super::{super::subscription::PING_PERIOD, *};
 
     /// Accepts one client, answers AUTH and SUBSCRIBE, and hands the stream over.
     async fn accept(server: &TcpListener) -> TcpStream {

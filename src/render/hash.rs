@@ -1,8 +1,8 @@
 //! The hash of a rendered object: whether there is anything to apply.
 
 use kube::ResourceExt;
+use ring::digest::SHA256;
 use serde::Serialize;
-use sha2::{Digest, Sha256};
 
 use crate::api::label;
 
@@ -13,7 +13,8 @@ const DIGITS: usize = 16;
 /// The hash of bytes, as text.
 #[must_use]
 pub fn digest(bytes: &[u8]) -> String {
-    let mut text = hex(&Sha256::digest(bytes));
+    // Every poll hashes every object, and `ring` is the faster one on processors without SHA instructions.
+    let mut text = hex(ring::digest::digest(&SHA256, bytes).as_ref());
     text.truncate(DIGITS);
     text
 }
