@@ -361,12 +361,12 @@ fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
     let namespace = pipeline.metadata.namespace.clone().unwrap_or_default();
     let names = Names::new(pipeline.metadata.name.as_deref().unwrap_or_default());
     let owner = Owner::of(pipeline);
+    let labelled = caches.labelled(&namespace, owner.pipeline);
     let objects = |ownership: Ownership| {
-        caches
-            .objects(&namespace, owner, &ownership)
-            .into_iter()
-            .map(|object| (object.id(), object))
-            .collect()
+        let chosen = labelled
+            .iter()
+            .filter(|it| owner.ownership(it.meta()) == ownership);
+        chosen.map(|object| (object.id(), object.clone())).collect()
     };
     let mut data: Vec<DataPod> = pods(caches, &namespace, &names, Component::Data)
         .iter()

@@ -9,18 +9,19 @@
 //! Objects of a version without these annotations keep the template that they have, unless their
 //! Pipeline was changed since it was looked at last.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
     core::v1::PodTemplateSpec,
 };
 use kube::ResourceExt as _;
+use serde::Serialize;
 use serde_json::Value;
 
 use super::legacy;
 use crate::{
-    api::label::{MADE_FOR, RESTARTED_AT, TEMPLATE},
+    api::label::{HASH, MADE_FOR, RESTARTED_AT, TEMPLATE},
     controller::observe::Observation,
     kubernetes::{
         drift,
@@ -34,7 +35,7 @@ use crate::{
 pub fn keep(objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
     let mut behind = Vec::new();
     for object in &mut *objects {
-        let (Some(drawn), Some(asked)) = (template(object).cloned(), made_for(object)) else {
+        let (Some(drawn), Some(asked)) = (template(object), made_for(object)) else {
             continue;
         };
         let live = seen
@@ -46,24 +47,29 @@ pub fn keep(objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
             })
             // Agents cannot log in to such Dukes, so new data pods need new Dukes. The StatefulSet is rendered first.
             .filter(|live| !legacy::runs_legacy_dukes(live) || behind.contains(&Kind::StatefulSet));
-        let kept = match live.map(in_force) {
+        let rendered = value(drawn);
+        let text = rendered.to_string();
+        // The usual case needs no parsing: the live object has the template that is rendered now.
+        let older = live.filter(|live| annotation(live, TEMPLATE) != Some(text.as_str()));
+        let kept = match older.map(in_force) {
             Some(InForce::Rendered(kept)) => {
                 let labels = object.meta().labels.as_ref();
                 let is_mover = labels.and_then(crate::api::mover::Task::of).is_some();
-                if kept != drawn && !is_mover {
+                if kept != *drawn && !is_mover {
                     behind.push(object.kind());
                 }
-                kept
+                Some(kept)
             }
             Some(InForce::Found(kept)) => {
-                if drift::difference(&value(&drawn), &value(&kept)).is_some() {
+                if drift::difference(&rendered, &value(&kept)).is_some() {
                     behind.push(object.kind());
                 }
-                kept
+                Some(kept)
             }
-            None => drawn,
+            None => None,
         };
-        set(object, kept);
+        let text = kept.as_ref().map_or(text, |kept| value(kept).to_string());
+        set(object, kept, text);
     }
     legacy::restrict_duke_config(objects);
     behind
@@ -104,21 +110,25 @@ fn value(template: &PodTemplateSpec) -> Value {
     }
 }
 
-/// Replaces an object's template, writes it down, and stamps the object anew.
-fn set(object: &mut Object, template: PodTemplateSpec) {
-    let text = value(&template).to_string();
-    let note = |annotations: &mut BTreeMap<String, String>| {
-        annotations.remove(crate::api::label::HASH);
-        annotations.insert(TEMPLATE.to_owned(), text);
-    };
-    if let Some(mut changed) = object.downcast::<Deployment>().cloned() {
-        changed.spec.template = template;
-        note(changed.annotations_mut());
-        *object = hash::stamp(changed).into();
-    } else if let Some(mut changed) = object.downcast::<StatefulSet>().cloned() {
-        changed.spec.template = template;
-        note(changed.annotations_mut());
-        *object = hash::stamp(changed).into();
+/// Replaces an object's template if another is `kept`, records the template's JSON, and updates the object's hash.
+fn set(object: &mut Object, kept: Option<PodTemplateSpec>, text: String) {
+    fn restamp<K: kube::Resource + Default + Serialize>(workload: &mut K, text: String) {
+        workload.annotations_mut().remove(HASH);
+        workload.annotations_mut().insert(TEMPLATE.to_owned(), text);
+        *workload = hash::stamp(std::mem::take(workload));
+    }
+    if let Object::Deployment(deployment) = object {
+        let deployment = Arc::make_mut(deployment);
+        if let Some(kept) = kept {
+            deployment.spec.template = kept;
+        }
+        restamp(deployment, text);
+    } else if let Object::StatefulSet(set) = object {
+        let set = Arc::make_mut(set);
+        if let Some(kept) = kept {
+            set.spec.template = kept;
+        }
+        restamp(set, text);
     }
 }
 
