@@ -284,7 +284,11 @@ impl NodeReport {
         };
         Self {
             role,
-            offset: info.number(offset),
+            offset: if shard::has_only_loaded_aof(info) {
+                1
+            } else {
+                info.number(offset)
+            },
             history: History::of(info),
             was_in_touch: !is_master && info.text("master_link_down_since_seconds") != "-1",
             unheard_seconds: info.number("master_last_io_seconds_ago"),

@@ -113,6 +113,8 @@ pub(crate) struct Info {
     pub(crate) untouched: bool,
     /// One of both, or a copy was broken off after it had given up what it had.
     pub(crate) unsynced: bool,
+    /// It started with its AOF, and has not replicated since.
+    pub(crate) has_only_its_log: bool,
     pub(crate) lineage: Lineage,
     /// The replicas a master names.
     pub(crate) replicas: Vec<Follower>,
@@ -161,6 +163,13 @@ impl Info {
     pub(crate) fn mark_starting(&mut self, address: SocketAddr) {
         self.mark_detached(address);
         (self.loading, self.offset) = (true, NO_OFFSET);
+    }
+
+    /// In Cluster mode a replica loads its AOF as a master, and then reports an offset in a stream that no other server has.
+    pub(crate) fn discard_offset_of_log(&mut self) {
+        if self.untouched && self.has_only_its_log {
+            self.offset = NO_OFFSET;
+        }
     }
 
     /// Its run id counts as not known.
@@ -300,6 +309,7 @@ pub(crate) fn read(text: &[u8]) -> Info {
     let mut master_offset = 0;
     let mut replica_offset = None;
     let mut has_backlog = None;
+    let (mut has_no_rewrite, mut awaits_rewrite) = (false, false);
     for (key, value) in entries(&text) {
         match key {
             "run_id" => value.clone_into(&mut info.run_id),
@@ -334,6 +344,8 @@ pub(crate) fn read(text: &[u8]) -> Info {
             "loading" => info.loading = value == "1",
             "rdb_bgsave_in_progress" => info.is_saving = value == "1",
             "aof_enabled" => info.logs = value == "1",
+            "aof_rewrites" => has_no_rewrite = value == "0",
+            "aof_rewrite_scheduled" => awaits_rewrite = value == "1",
             "master_failover_state" => {
                 info.hands_over = true;
                 info.fails_over = value != "no-failover";
@@ -345,12 +357,20 @@ pub(crate) fn read(text: &[u8]) -> Info {
             }
         }
     }
+    // An AOF that is enabled at runtime needs a rewrite.
+    info.has_only_its_log =
+        info.logs && has_backlog == Some(false) && has_no_rewrite && !awaits_rewrite;
     info.lineage.is_uncounted = role == "master" && has_backlog == Some(false);
     info.offset = replica_offset.unwrap_or(master_offset);
     if replica_offset == Some(NO_OFFSET) && master_offset > NO_OFFSET && !link_up {
         info.record_lost_place(master_offset, has_backlog == Some(true));
     }
-    info.role = match role {
+    info.role = read_role(role, host, port, link_up);
+    info
+}
+
+fn read_role(role: &str, host: String, port: u16, link_up: bool) -> Role {
+    match role {
         "master" => Role::Master,
         "slave" => Role::Replica {
             address: host.parse::<IpAddr>().ok().map(|ip| (ip, port).into()),
@@ -359,8 +379,7 @@ pub(crate) fn read(text: &[u8]) -> Info {
             link_up,
         },
         _ => Role::Unknown,
-    };
-    info
+    }
 }
 
 /// Key and value of every line that has both. Lines are short, so that searching byte by byte is quicker than

@@ -43,6 +43,19 @@ pub(super) async fn complete(
     Ok(())
 }
 
+/// Whether a replica has loaded its AOF and has not synced since. In Cluster mode it loads as a master, and then reports an offset
+/// in a stream that no other server has.
+pub(super) fn has_only_loaded_aof(info: &Info) -> bool {
+    // After a rewrite, the AOF was enabled at runtime and the data came from an RDB file.
+    let has_loaded_aof = info.flag("aof_enabled")
+        && info.number("aof_rewrites") == 0
+        && !info.flag("aof_rewrite_scheduled");
+    info.flag("cluster_enabled")
+        && info.text("role") != "master"
+        && has_loaded_aof
+        && !info.flag("repl_backlog_active")
+}
+
 /// Promotes the expected replica, and makes it forget `predecessors` in the same transaction.
 pub(crate) async fn take_over(
     connection: &Connection,

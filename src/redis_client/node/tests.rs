@@ -27,6 +27,26 @@ fn a_fresh_node_is_blank() {
 }
 
 #[test]
+fn a_shard_server_that_loaded_its_aof_has_no_place_in_a_stream() {
+    // Valkey reports offset 0, and Redis the number of replayed commands.
+    for offset in [0, 300] {
+        let has_place = |fields: &str| {
+            report(&format!("role:slave\r\ncluster_enabled:1\r\nslave_repl_offset:{offset}\r\ndb0:keys=9\r\n{fields}")).has_place()
+        };
+        assert!(!has_place("aof_enabled:1"));
+        assert!(has_place("aof_enabled:0"), "it loaded an RDB file");
+        assert!(
+            has_place("aof_enabled:1\r\naof_rewrites:1"),
+            "its AOF is new"
+        );
+        assert!(
+            has_place("aof_enabled:1\r\nrepl_backlog_active:1"),
+            "it has synced"
+        );
+    }
+}
+
+#[test]
 fn a_link_is_silent_when_a_heartbeat_is_overdue_however_seldom_they_come() {
     let is_silent = |seconds: i64, period: &str| {
         let info = Info::parse(&format!("master_last_io_seconds_ago:{seconds}\r\n"));

@@ -130,3 +130,24 @@ fn a_started_server_follows_nothing() {
     );
     assert_eq!(read(b"junk\r\n:::\r\n").role, Role::Unknown);
 }
+
+#[test]
+fn the_offset_of_a_shard_server_counts_unless_it_loaded_its_aof() {
+    let place = |fields: &str| {
+        let replica = "role:slave\r\nmaster_link_down_since_seconds:-1\r\nslave_repl_offset:300\r\naof_enabled:1\r\n";
+        let mut info = read(format!("{replica}{fields}").as_bytes());
+        info.discard_offset_of_log();
+        info.place()
+    };
+    assert_eq!(place("aof_rewrites:0\r\nrepl_backlog_active:0\r\n"), None);
+    assert_eq!(
+        place("aof_rewrites:1\r\nrepl_backlog_active:0\r\n"),
+        Some(300),
+        "it loaded an RDB file"
+    );
+    assert_eq!(
+        place("aof_rewrites:0\r\nrepl_backlog_active:1\r\n"),
+        Some(300),
+        "it was master"
+    );
+}

@@ -95,6 +95,7 @@ fn translate(report: Option<&Report>, info: &mut Info) {
     if is_master && report.map_or(info.loading, |it| !it.view.is_master) {
         return info.mark_starting(PLACEHOLDER);
     }
+    info.discard_offset_of_log();
     let Some(detachment) = report.and_then(|it| it.login.detachment) else {
         return;
     };
