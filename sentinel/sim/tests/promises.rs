@@ -64,6 +64,12 @@ fn every_seed_that_showed_a_bug_passes() {
 }
 
 #[test]
+fn a_disconnected_leader_does_not_depose_the_master_of_a_later_one() {
+    let verdict = run(&Options::shard(0x1e_8f80), false);
+    assert_eq!(verdict.broken, None, "{verdict}");
+}
+
+#[test]
 fn fresh_seeds_pass() {
     for group in GROUPS {
         for seed in 1_000_000..1_000_000 + SEEDS {

@@ -72,6 +72,7 @@ impl Closed {
 
     /// Carries out what was decided; false if that was nothing.
     pub(crate) fn carry_out(&mut self) -> bool {
+        self.note_candidacy();
         let mut any = false;
         while let Some(step) = self.leadership().poll() {
             any = true;

@@ -38,6 +38,7 @@ use crate::{
     info::Info,
     mutation::{Broken, ShardMutant},
     session::report::Fields,
+    time::Time,
 };
 
 /// How long after a promotion a paused server is polled quickly. Its clients wait until gossip has demoted it and it is released.
@@ -48,6 +49,8 @@ const DEMOTION_WAIT: Duration = Duration::from_secs(1);
 pub(crate) struct Shard {
     servers: Servers,
     progress: Progress,
+    /// The last epoch in which this Duke stood or led, and since when.
+    candidacy: Option<(u64, Time)>,
     /// The epoch and server of the last promotion that this Duke sent.
     last_promotion: Option<(u64, SocketAddr)>,
     /// The last epoch in which this Duke disconnected the other Dukes from each server.
@@ -67,6 +70,13 @@ impl Shard {
 
     fn record_progress(&mut self, progress: Progress) {
         self.progress = progress;
+    }
+
+    fn record_candidacy(&mut self, epoch: u64, now: Time) {
+        self.candidacy = self
+            .candidacy
+            .filter(|(last, _)| *last == epoch)
+            .or(Some((epoch, now)));
     }
 
     /// Returns whether this is the first time for this server in this epoch.

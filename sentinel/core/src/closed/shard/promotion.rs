@@ -2,7 +2,8 @@
 //!
 //! The cluster follows the master with the highest config epoch, and those epochs are not ordered like the Dukes'. A server that an
 //! earlier leader promoted unnoticed could depose its successor and erase that one's writes. So a leader first disconnects earlier
-//! leaders from the servers that it reaches, and its promotion forgets the servers that it does not reach.
+//! leaders from the servers that it reaches, and its promotion forgets the servers that it does not reach. A leader that has been
+//! disconnected from a server needs a new election to promote it.
 
 use std::net::SocketAddr;
 
@@ -19,6 +20,7 @@ pub(in crate::closed) enum Bar {
     OpenStep,
     Unreadable,
     NoMember,
+    Reconnected,
     StaleView,
 }
 
@@ -30,6 +32,9 @@ impl Bar {
             Self::OpenStep => "waits until the operator has closed the resharding step",
             Self::Unreadable => "does not answer CLUSTER NODES or CONFIG GET",
             Self::NoMember => "is not a member of the cluster, so the operator must bootstrap it",
+            Self::Reconnected => {
+                "was reconnected during this election, so a later leader may exist"
+            }
             Self::StaleView => "would claim slots of another shard",
         }
     }
@@ -56,9 +61,28 @@ impl Closed {
         if view.is_unjoined || shard.servers.is_forgotten(node.address) {
             return Some(Bar::NoMember);
         }
+        if self.was_reconnected(node) {
+            return Some(Bar::Reconnected);
+        }
         let is_right =
             view.shard_slots.is_subset(&slots) || shard.broken.is(ShardMutant::IgnoreViews);
         (!is_right).then_some(Bar::StaleView)
+    }
+
+    /// Records when this Duke first stands or leads in an epoch.
+    pub(in crate::closed) fn note_candidacy(&mut self) {
+        if let Some((shard, epoch)) = self.shard.as_mut().zip(self.succession.epoch()) {
+            shard.record_candidacy(epoch, self.now);
+        }
+    }
+
+    /// Whether this leader's connection to a replica is younger than its candidacy.
+    fn was_reconnected(&self, node: &Node) -> bool {
+        let candidacy = self.shard.as_ref().and_then(|shard| shard.candidacy);
+        let leads =
+            |(epoch, _): &(u64, _)| self.succession.leads().is_some_and(|(it, _)| it == *epoch);
+        let is_younger = |(_, since)| node.link.stood_for(self.now) < self.now.since(since);
+        self.durable.master != Some(node.address) && candidacy.filter(leads).is_some_and(is_younger)
     }
 
     /// The server that would replace the failed master if it were a member of the cluster.
