@@ -175,14 +175,20 @@ impl Cluster {
         }
         shard.tell(&format!("DUKE SLOTS 1 {}", shard.slots));
         shard.tell_servers();
-        let generation = shard.next("generation");
-        let (ip, port, epoch) = (master.ip, master.port, shard.next("current-epoch"));
+        let (ip, port) = (master.ip, master.port);
         let member = |duke: &Duke| format!("{}@{}", duke.id(), duke.address());
         let members: Vec<String> = shard.dukes.iter().map(member).collect();
         let members = members.join(" ");
-        shard.tell(&format!(
-            "DUKE SEED {generation} {ip} {port} {epoch} 2 {members}"
-        ));
+        // Running Dukes may elect the promoted server meanwhile, which makes the epoch stale.
+        until_ok("the Dukes accept the bootstrap", || {
+            let (generation, epoch) = (shard.next("generation"), shard.next("current-epoch"));
+            let command = format!("DUKE SEED {generation} {ip} {port} {epoch} 2 {members}");
+            let words: Vec<&str> = command.split(' ').collect();
+            shard
+                .dukes
+                .iter()
+                .try_for_each(|duke| duke.ask(&words).map(drop))
+        });
     }
 
     /// Forgets the identities of pods that no longer exist. Every current pod must be running.
