@@ -63,9 +63,11 @@ pub(super) fn changes(
     changes.is_behind = resolved.binding && !changes.has_binding;
     desired.extend(binding);
     let is_desired = |object: &Object| desired.iter().any(|it| it.id() == object.id());
+    // Applications may still mount the generated password, and `auth.secret` may name its Secret.
+    let is_password = |object: &Object| object.meta().name == Some(resolved.names.auth_secret());
     let unused = live
         .iter()
-        .filter(|it| is_owned(seen, it) && !is_desired(it));
+        .filter(|it| is_owned(seen, it) && !is_desired(it) && !is_password(it));
     changes.delete = unused.cloned().collect();
     for object in desired {
         match live.iter().find(|it| it.id() == object.id()) {
@@ -138,7 +140,13 @@ impl Renderer<'_> {
         if self.resolved.auth != Auth::Generated {
             return None;
         }
-        let live = self.secret(&self.resolved.names.auth_secret());
+        let names = &self.resolved.names;
+        // A deleted Secret returns with the password that clients have, which the binding repeats.
+        let first = self.seen.shards.get(&0);
+        let source = first.and_then(|shard| shard.spec.auth.as_ref()?.secret.as_ref());
+        let is_in_use = source.is_some_and(|secret| secret.name == names.auth_secret());
+        let binding = self.secret(&names.binding_secret()).filter(|_| is_in_use);
+        let live = self.secret(&names.auth_secret()).or(binding);
         let password = live.and_then(|secret| tls::text(secret, client::PASSWORD));
         let password = password
             .filter(|it| !it.is_empty())

@@ -112,7 +112,17 @@ pub(super) fn recover(seen: &Observation) -> Result<Option<Record>, String> {
     if let Some(newest) = newest.max_by_key(|record| record.version) {
         return Ok(Some(newest));
     }
-    if let Some(given) = seen.parent.annotations().get(SLOT_MAP) {
+    // The annotation describes existing volumes. Without them, it must not keep a restore from running.
+    let template = &seen.parent.spec.template;
+    let restores =
+        template.bootstrap.is_some() || template.backup.iter().any(|it| it.restore_when_empty);
+    let is_leftover = restores && claims().next().is_none() && seen.shards.is_empty();
+    if let Some(given) = seen
+        .parent
+        .annotations()
+        .get(SLOT_MAP)
+        .filter(|_| !is_leftover)
+    {
         return Record::parse(given).map(Some).ok_or_else(|| {
             format!(
                 "annotation {SLOT_MAP} must give each slot from 0 to 16383 to exactly one shard, as in {}",

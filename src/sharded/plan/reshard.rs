@@ -219,7 +219,7 @@ fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
     let is_scale_in = moves.iter().any(|one| one.source >= seen.desired_shards());
     if let Some((index, needed, allowed)) = layout::overflow(moves, &loads, is_scale_in) {
         let message = format!(
-            "with {} shards, {} would hold about {} MiB, but its maxmemory leaves room for {} MiB; \
+            "with spec.shards {}, {} would hold about {} MiB, but its maxmemory leaves room for {} MiB; \
              raise the memory in spec.template, or change spec.shards",
             seen.desired_shards(),
             seen.shard_name(index),

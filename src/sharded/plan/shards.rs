@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kube::ResourceExt as _;
 
-use super::{action::Write, record::Record};
+use super::{action::Write, record::Record, step};
 use crate::{
     api::{
         PasswordSecret, Pipeline, PipelineSpec, ServicesSpec, ShardSpec, image, label,
@@ -83,13 +83,16 @@ pub(super) fn changes(seen: &Observation, status: &ShardedPipelineStatus) -> Cha
         ..seen.parent.clone()
     };
     let is_moving = status.resharding.iter().any(|it| it.step.is_some());
+    // A new image or more memory may be what a failing copy needs.
+    let mut steps = status.resharding.iter().filter_map(|it| it.step.as_ref());
+    let holds_updates = steps.any(|it| !step::is_failing(it));
     let stage = status.restore.as_ref().map(|it| it.stage);
     let is_copying = matches!(stage, Some(RestoreStage::Surveying | RestoreStage::Copying));
     let renderer = Renderer {
         seen,
         parent: &parent,
         record: Record::of(status),
-        updating: updating(seen, is_moving),
+        updating: updating(seen, holds_updates),
         is_resharding: status.resharding.is_some(),
         is_moving,
         is_copying,
@@ -128,14 +131,14 @@ pub(super) fn name_is_taken(seen: &Observation, index: u16) -> String {
 
 /// The shard that may restart pods. It keeps its turn until it is in sync again, so a template that
 /// breaks one shard reaches no other pod.
-fn updating(seen: &Observation, is_moving: bool) -> Option<u16> {
+fn updating(seen: &Observation, is_held: bool) -> Option<u16> {
     let is_pending = |shard: &Pipeline| current(shard).is_some_and(|it| it.update_pending);
     let holder = seen.shards.iter().find(|(_, shard)| {
         let has_turn = shard.spec.shard.iter().any(|it| it.may_update);
         has_turn && (is_pending(shard) || !is_in_sync(shard))
     });
     let mut shards = seen.shards.iter();
-    let next = shards.find(|(_, shard)| !is_moving && is_pending(shard));
+    let next = shards.find(|(_, shard)| !is_held && is_pending(shard));
     holder.or(next).map(|(index, _)| *index)
 }
 
@@ -202,7 +205,9 @@ impl Renderer<'_> {
         } else {
             let mut spec = from_template(seen, index);
             spec.shard = Some(Box::new(shard));
-            spec.hibernated = spec.hibernated.filter(|_| !self.is_moving);
+            // Always set, so that a change on the shard is reverted.
+            spec.hibernated = Some(spec.hibernated == Some(true) && !self.is_moving);
+            spec.paused.get_or_insert(false);
             backup::adapt(&mut spec, parent, seen.now);
             spec
         };

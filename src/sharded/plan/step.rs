@@ -27,6 +27,13 @@ const CUT_OVER_LIMIT: Duration = Duration::from_secs(15);
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_mins(5));
 /// Attempts after which the status calls for a user.
 const ATTEMPTS_REPORTED: u16 = 5;
+/// The pause before a failed snapshot is requested again.
+const SAVE_RETRY: Duration = Duration::from_secs(30);
+
+/// Whether the copy has failed so often that the status calls for a user.
+pub(super) fn is_failing(step: &MigrationStep) -> bool {
+    step.stage == StepStage::Copying && step.attempts >= ATTEMPTS_REPORTED
+}
 
 /// One step, and the masters that answered.
 struct Stage<'a> {
@@ -311,6 +318,9 @@ impl Stage<'_> {
             plan.commands.extend(saves);
             plan.commands.push(Command::Record(next));
         } else if snapshots.contains(&Snapshot::Failed) {
+            if self.age() >= SAVE_RETRY {
+                record(plan, self.at(StepStage::Moved));
+            }
             return Some(self.waiting("a snapshot, which failed; see the shards' status"));
         } else {
             plan.commands.push(Command::Record(None));

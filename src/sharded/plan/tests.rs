@@ -164,6 +164,14 @@ fn a_failing_copy_backs_off_and_is_reported() {
     }
     assert_eq!(world.step().unwrap().attempts, 6);
     assert_eq!(world.resharding_reason(), "MigrationFailing");
+    let mut updated = world.clone();
+    let status = updated.seen.shards.get_mut(&1).unwrap().status.as_mut();
+    status.unwrap().shard.as_mut().unwrap().update_pending = true;
+    updated.reconcile(usize::MAX);
+    assert!(
+        spec(&updated.seen.shards[&1]).may_update,
+        "an update may cure it"
+    );
     world.settle();
 }
 
@@ -222,6 +230,8 @@ fn volumes_without_an_aof_are_saved_after_each_step() {
         world.snapshot = snapshot;
         assert_eq!(world.plan().commands, []);
     }
+    world.commands.clear();
+    world.run_until(|world| world.commands.contains(&Command::Save(0)));
     world.snapshot = Snapshot::Idle;
     world.settle();
 }
@@ -239,6 +249,30 @@ fn a_recreated_object_starts_with_the_map_of_its_volumes() {
     assert_eq!(world.status().restore, None);
     assert_eq!(world.status().slot_map.as_ref().unwrap().shards, map.shards);
     world.settle();
+}
+
+#[test]
+fn a_leftover_map_annotation_does_not_prevent_a_restore() {
+    let bootstrap = json!({ "store": { "url": "s3://bucket/shop" }, "backup": "latest" });
+    let mut world = World::new(&json!({ "shards": 2, "template": { "bootstrap": bootstrap } }));
+    let map = json!({ "shards": ["0-16383"] }).to_string();
+    world
+        .seen
+        .parent
+        .annotations_mut()
+        .insert(SLOT_MAP.to_owned(), map);
+    world.reconcile(usize::MAX);
+    assert!(world.status().restore.as_ref().unwrap().is_under_way());
+}
+
+#[test]
+fn a_shard_that_was_paused_or_hibernated_alone_is_reverted() {
+    let mut world = World::ready(2);
+    let shard = &mut world.seen.shards.get_mut(&1).unwrap().spec;
+    (shard.paused, shard.hibernated) = (Some(true), Some(true));
+    world.reconcile(usize::MAX);
+    let shard = &world.seen.shards[&1].spec;
+    assert_eq!((shard.paused, shard.hibernated), (Some(false), Some(false)));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Routine operations on a cluster with TLS, a password, network policies and PVCs, under a writer.
+//! Routine operations on a cluster with TLS, a password, network policies and an AOF on PVCs, under a writer.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -24,6 +24,7 @@ fn spec(grace: u8) -> Value {
     template["tls"] = json!({});
     template["networking"] = json!({ "networkPolicy": { "enabled": true } });
     template["pipeline"]["storage"] = json!({ "size": "64Mi" });
+    template["pipeline"]["config"] = json!({ "appendonly": "yes" });
     template["pipeline"]["terminationGracePeriodSeconds"] = json!(grace);
     spec
 }
@@ -68,6 +69,7 @@ async fn a_secured_cluster_is_updated_paused_hibernated_recreated_and_deleted() 
             demo.kubectl(&replace).await.map(drop)
         })
         .await?;
+        step("keep the password", keeps_password(&demo)).await?;
         step("rights", demo.check_rights()).await?;
         step("delete", delete(&demo)).await
     };
@@ -104,6 +106,25 @@ async fn is_protected(demo: &Sharded<'_>) -> Result<()> {
         demo.patch(&json!({ "template": { "tls": null } })).await
     );
     ensure!(refusal.contains("cannot be added or removed"), "{refusal}");
+    Ok(())
+}
+
+/// The generated password survives the deletion of its Secret, and a spec that names that Secret.
+async fn keeps_password(demo: &Sharded<'_>) -> Result<()> {
+    let read = async || {
+        demo.kubectl("get secret pipeline-demo-auth --output=jsonpath={.data.password}")
+            .await
+    };
+    let before = read().await?;
+    demo.kubectl("delete secret pipeline-demo-auth").await?;
+    ensure!(
+        patiently("the Secret returns", SETTLE, &read).await? == before,
+        "the password changed"
+    );
+    demo.patch(&json!({ "template": { "auth": { "secret": { "name": "pipeline-demo-auth" } } } }))
+        .await?;
+    demo.settled().await?;
+    ensure!(read().await? == before, "the password changed");
     Ok(())
 }
 
