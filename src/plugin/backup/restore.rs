@@ -231,6 +231,19 @@ impl Derived {
     }
 }
 
+/// After a data loss, the newest state may be the empty one, so the user has to choose.
+fn require_target_after_loss(source: &Pipeline, target: Option<&Target>) -> anyhow::Result<()> {
+    let (original, mut status) = (source.name_any(), source.status.iter());
+    let has_lost =
+        status.any(|it| condition::holds(&it.conditions, ConditionType::DataLost) == Some(true));
+    ensure!(
+        !has_lost || target.is_some(),
+        "pipeline/{original} lost data, so its newest backup may lack it too; \
+         choose --to-time or --backup from: kubectl pipeline backups {original}"
+    );
+    Ok(())
+}
+
 fn derive(
     source: &Pipeline,
     arguments: &RestoreArguments,
@@ -244,12 +257,7 @@ fn derive(
         (None, None) => format!("{original:.31}-restored"),
     };
     let status = source.status.clone().unwrap_or_default();
-    let has_lost = condition::holds(&status.conditions, ConditionType::DataLost) == Some(true);
-    ensure!(
-        !has_lost || target.is_some(),
-        "pipeline/{original} lost data, so its newest backup may lack it too; \
-         choose --to-time or --backup from: kubectl pipeline backups {original}"
-    );
+    require_target_after_loss(source, target.as_ref())?;
     let target = target.unwrap_or(match backup.continuous {
         Some(_) => Target::LatestTime,
         None => Target::LatestBackup,

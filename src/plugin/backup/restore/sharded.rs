@@ -10,7 +10,7 @@ use pipeline_mover_api::restore::Target;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::{CHECK_START_MAX, Derived, derive, judge, wait};
+use super::{CHECK_START_MAX, Derived, derive, judge, require_target_after_loss, wait};
 use crate::{
     api::{
         image, label,
@@ -39,6 +39,9 @@ pub(in crate::plugin::backup) async fn run(
     options: &RestoreOptions,
 ) -> anyhow::Result<()> {
     let target = preflight::target(arguments, &Zoned::now())?;
+    for shard in &source.shards {
+        require_target_after_loss(shard, target.as_ref())?;
+    }
     let (new, derived) = derive_sharded(&source.parent, arguments, target)?;
     let notes = || derived.notes.iter().for_each(|it| note(&in_template(it)));
     if arguments.dry_run {
