@@ -54,7 +54,7 @@ that always leads to the master.
 
 Failovers need neither the operator nor the API server. Passwords, TLS, volumes, backups and metrics are a field each.
 
-Each pod holds all data: the operator does not shard.";
+Each pod of a Pipeline holds all data. A ShardedPipeline spreads it over several masters in Cluster mode.";
 
 /// Writes the bundle's two folders, `manifests` and `metadata`, from the source tree at `source`.
 ///
