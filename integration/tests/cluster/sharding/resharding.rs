@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use integration::{
     cluster::operator,
+    fault::Container,
     process::Identity,
     scene::{PodView, eventually},
     servers::{REDIS_8_8, Server, VALKEY_9_1},
@@ -221,12 +222,23 @@ async fn restart_both(demo: &Sharded<'_>) -> Result<()> {
     demo.settled().await?;
     let (migration, frozen) = scale_until(demo, 2, "CuttingOver").await?;
     let [source, target] = [migration.source, migration.target].map(|it| demo.shard(it));
+    let mut containers = Vec::new();
+    for pod in [
+        demo.pods(migration.source).await?,
+        demo.pods(migration.target).await?,
+    ]
+    .concat()
+    {
+        containers.push(demo.bed.container(&demo.scene, &pod.name).await?);
+    }
     for shard in [&source, &target] {
         let pods =
             format!("--selector=kubernetes.lol/pipeline={shard},kubernetes.lol/component=pipeline");
         demo.kubectl(&format!("delete pods {pods} --force --grace-period=0"))
             .await?;
     }
+    // The servers of a deleted pod run on for a moment, and could still tell the operator.
+    containers.iter().try_for_each(Container::kill)?;
     drop(frozen);
     demo.reports(&["NeedsDecision", "kubernetes.lol/slot-owner"])
         .await?;
