@@ -2,8 +2,10 @@
 //!
 //! Measures the time until a new Pipeline is Ready, compared with as many bare pods; how long after `+switch-master` the labels,
 //! slices and status name the new master; and what agents use at rest. [`load`] compares write gaps with Redis Sentinel's.
-//! Prints tables, which `cargo verify --record` keeps in `docs/measurements.md`.
+//! [`figures`] measures what `docs/measurements.md` shows.
 
+mod application;
+pub mod figures;
 pub mod fleet;
 mod floor;
 mod footprint;

@@ -77,12 +77,17 @@ pub(crate) fn conda(packages: &[String]) -> io::Result<PathBuf> {
 
 /// The command that builds `packages` statically in the target directory `target`.
 pub(crate) fn static_build(target: &Path, packages: &[&str]) -> Command {
+    static_build_with(PROFILE, target, packages)
+}
+
+/// The same with any Cargo profile.
+pub(crate) fn static_build_with(profile: &str, target: &Path, packages: &[&str]) -> Command {
     let mut command = Command::new("cargo");
     command
         .env("RUSTFLAGS", "-C target-feature=+crt-static")
         .env("CARGO_TARGET_DIR", target)
         .args(["build", "--locked"])
-        .args(["--profile", PROFILE, "--target", TARGET]);
+        .args(["--profile", profile, "--target", TARGET]);
     for package in packages {
         command.args(["--package", package]);
     }

@@ -93,6 +93,8 @@ pub(crate) enum Images {
     Default,
     /// Every server, the exporter and the mover.
     All,
+    /// The same, with release builds of the project's programs.
+    Release,
 }
 
 /// A cluster that is up.
@@ -131,6 +133,7 @@ impl Cluster {
         let project = async {
             match images {
                 Images::All => image::ensure_project().await,
+                Images::Release => image::ensure_release().await,
                 Images::Default => image::ensure_without_mover().await,
             }
         };
@@ -145,7 +148,7 @@ impl Cluster {
     async fn stand(settings: &Settings, images: Images) -> Result<Self> {
         let programs = build::ensure_programs(&settings.kubernetes).await?;
         let archives = match images {
-            Images::All => image::ensure(&programs).await?,
+            Images::All | Images::Release => image::ensure(&programs).await?,
             Images::Default => image::ensure_default(&programs).await?,
         };
         let folder = place::clusters()?;

@@ -23,7 +23,7 @@ pub mod released;
 pub use project::{
     Build, ensure as ensure_project, ensure_former, ensure_optimised, operator, programs,
 };
-pub(crate) use project::{ensure_without_mover, layer};
+pub(crate) use project::{ensure_release, ensure_without_mover, layer, release_programs};
 
 use archive::{Config, Layer};
 

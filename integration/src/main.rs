@@ -101,6 +101,8 @@ enum Verb {
     BenchLoad(bench::load::Plan),
     /// Measures the operator with thousands of Pipelines, on a real API server with modelled pods.
     Fleet(bench::fleet::Plan),
+    /// Runs the benchmarks on release builds, and rewrites docs/measurements.md.
+    Measure(bench::figures::Plan),
     /// Runs a tier of checks and tests.
     Verify(verify::Choice),
     /// Runs Duke's simulator without a release build.
@@ -271,7 +273,8 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::Provision { kubeconfig, folder } => {
             Box::pin(cluster::provision(&kubeconfig, &folder)).await?;
         }
-        Verb::Verify(choice) => return Ok(verdict(verify::run(&choice).await?)),
+        Verb::Measure(plan) => Box::pin(bench::figures::run(&plan)).await?,
+        Verb::Verify(choice) => return Box::pin(verify_or_record(&choice)).await,
         Verb::Simulate { words } => return pass(simulator::command().await?.args(words)).await,
         Verb::Bench(plan) => Box::pin(bench::run(name, &plan)).await?,
         Verb::BenchLoad(plan) => Box::pin(bench::load::run(name, &plan)).await?,
@@ -295,6 +298,14 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::Enter { folder } => cluster::enter(&folder)?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn verify_or_record(choice: &verify::Choice) -> Result<ExitCode> {
+    if choice.record {
+        let plan = bench::figures::Plan::of(&choice.only)?;
+        return bench::figures::run(&plan).await.map(|()| ExitCode::SUCCESS);
+    }
+    Ok(verdict(verify::run(choice).await?))
 }
 
 async fn bring_up(name: &str, nodes: usize, kubernetes: String) -> Result<()> {

@@ -1,8 +1,7 @@
 //! `cargo verify`: runs the suites of a tier one after the other, and the simulator while they wait for servers.
 //!
 //! Decides the order (cheap first), the budgets and what counts as a test; the suites themselves
-//! are ordinary commands that anybody can run alone. Touches nothing but its child processes, and
-//! the book's measurements when told to record.
+//! are ordinary commands that anybody can run alone. Touches nothing but its child processes.
 
 use std::{
     process::{ExitStatus, Stdio},
@@ -26,7 +25,6 @@ pub mod mover;
 pub mod nemesis;
 mod operator;
 pub mod policy;
-mod record;
 pub mod shards;
 pub mod simulator;
 mod suite;
@@ -36,7 +34,6 @@ pub mod upstream;
 pub use self::suite::default_cluster_tests;
 use self::{
     complaints::Complaints,
-    record::Tables,
     suite::{SUITES, Suite, Tier},
 };
 use crate::{
@@ -66,14 +63,14 @@ pub struct Choice {
     /// Leave the cluster of the tests standing, to look around or to run some of them again.
     #[arg(long)]
     pub keep: bool,
-    /// Run the benchmarks and write their tables into the documentation. Together they take hours.
+    /// Run `cargo testbed measure` instead. --only then names its tables.
     #[arg(long, group = "tier")]
     pub record: bool,
 }
 
 impl Choice {
     const fn tier(&self) -> Tier {
-        if self.long || self.record {
+        if self.long {
             Tier::Long
         } else if self.full {
             Tier::Full
@@ -87,18 +84,13 @@ impl Choice {
     /// The suites that are meant, in the order in which they run.
     fn suites(&self) -> Result<Vec<&'static Suite>> {
         let mut known: Vec<&Suite> = SUITES.iter().collect();
-        if self.record {
-            let recorded = record::suites()?;
-            known.retain(|suite| recorded.iter().any(|name| name == suite.name));
-        }
         let names: Vec<&str> = known.iter().map(|suite| suite.name).collect();
         let selects =
             |name: &String, suite: &Suite| name == suite.name || name == suite.tier.name();
         let is_unknown = |name: &&String| !known.iter().any(|suite| selects(name, suite));
         if let Some(name) = self.only.iter().find(is_unknown) {
-            let which = if self.record { " that is recorded" } else { "" };
             anyhow::bail!(
-                "no suite{which} is called {name:?}: there are {}",
+                "no suite is called {name:?}: there are {}",
                 names.join(", ")
             );
         }
@@ -109,13 +101,6 @@ impl Choice {
         }
         Ok(known)
     }
-}
-
-/// What was read in a suite's output.
-#[derive(Debug, Default)]
-struct Output {
-    tally: Tally,
-    tables: Tables,
 }
 
 /// What a suite came to.
@@ -176,7 +161,7 @@ struct Lane {
 
 impl Lane {
     /// Runs these suites, too.
-    async fn run(&mut self, suites: &[&Suite], choice: &Choice) -> Result<()> {
+    async fn run(&mut self, suites: &[&Suite]) -> Result<()> {
         for suite in suites {
             let allowed = Duration::from_mins(suite.longest_minutes);
             let started = Instant::now();
@@ -186,24 +171,17 @@ impl Lane {
                 }
                 tokio::time::sleep(allowed).await;
             };
-            let output = run_suite(suite, out_of_time, &mut self.complaints).await;
+            let tally = run_suite(suite, out_of_time, &mut self.complaints).await;
             let took = started.elapsed();
             self.times
                 .push(format!("{} {}", suite.name, took.as_secs()));
-            let Output { tally, tables } = output?;
-            self.total.add(tally);
-            if choice.record
-                && let Err(error) = record::write(suite.name, &tables, took, tally.failed == 0)
-            {
-                self.complaints.add(format!("{error:#}"));
-                self.total.add(Tally::FAILED);
-            }
+            self.total.add(tally?);
         }
         Ok(())
     }
 
     /// Runs these suites, with those that run aside in a second lane.
-    async fn run_overlapped(&mut self, suites: &[&Suite], choice: &Choice) -> Result<()> {
+    async fn run_overlapped(&mut self, suites: &[&Suite]) -> Result<()> {
         let (first, rest) =
             suites.split_at(suites.iter().take_while(|suite| !suite.is_aside).count());
         let (aside, rest): (Vec<&Suite>, Vec<&Suite>) =
@@ -211,18 +189,18 @@ impl Lane {
         let (last, overlapped): (Vec<&Suite>, Vec<&Suite>) = rest
             .into_iter()
             .partition(|suite| suite.tier == Tier::Long || suite.needs_cluster());
-        self.run(first, choice).await?;
+        self.run(first).await?;
 
         let mut side = Self::default();
         let make_room = side.has_machine.clone().drop_guard();
         let foreground = async {
             let _at_its_end = make_room;
-            self.run(&overlapped, choice).await
+            self.run(&overlapped).await
         };
-        let ends = tokio::join!(foreground, side.run(&aside, choice));
+        let ends = tokio::join!(foreground, side.run(&aside));
         self.join(side);
         ends.0.and(ends.1)?;
-        self.run(&last, choice).await
+        self.run(&last).await
     }
 
     /// Takes over what came of a lane that ran at the same time.
@@ -244,10 +222,7 @@ pub async fn run(choice: &Choice) -> Result<bool> {
     let suites = choice.suites()?;
     let has_cluster = suites.iter().any(|suite| suite.needs_cluster());
     let mut main = Lane::default();
-    let mut outcome = main.run_overlapped(&suites, choice).await;
-    if choice.record {
-        outcome = outcome.and(progress::step("drawing the pictures", record::redraw()).await);
-    }
+    let outcome = main.run_overlapped(&suites).await;
     let removed = if choice.keep || !has_cluster {
         Ok(())
     } else {
@@ -265,7 +240,7 @@ async fn run_suite(
     suite: &Suite,
     out_of_time: impl Future<Output = ()>,
     complaints: &mut Complaints,
-) -> Result<Output> {
+) -> Result<Tally> {
     complaints.next_suite();
     let words: Vec<&str> = suite.words().collect();
     progress::say(&format!("== {}: {}", suite.name, words.join(" ")));
@@ -282,9 +257,9 @@ async fn run_suite(
         .process_group(0)
         .spawn()
         .with_context(|| format!("starting {program} for suite {}", suite.name))?;
-    let mut output = Output::default();
-    let end = follow(suite, out_of_time, &mut child, &mut output, complaints).await?;
-    let tally = judge(suite, end, output.tally);
+    let mut counted = Tally::default();
+    let end = follow(suite, out_of_time, &mut child, &mut counted, complaints).await?;
+    let tally = judge(suite, end, counted);
     let word = if tally.failed == 0 {
         "passed"
     } else {
@@ -307,7 +282,7 @@ async fn run_suite(
     if tally.failed > 0 {
         complaints.add(end);
     }
-    Ok(Output { tally, ..output })
+    Ok(tally)
 }
 
 /// What a suite's end and the lines of its test runners come to.
@@ -332,7 +307,7 @@ async fn follow(
     suite: &Suite,
     out_of_time: impl Future<Output = ()>,
     child: &mut Child,
-    output: &mut Output,
+    counted: &mut Tally,
     complaints: &mut Complaints,
 ) -> Result<End> {
     let printed = child.stdout.take().context("the child's output is piped")?;
@@ -340,9 +315,8 @@ async fn follow(
     let read = async {
         while let Ok(Some(line)) = lines.next_line().await {
             if let Some(found) = Tally::read(&line) {
-                output.tally.add(found);
+                counted.add(found);
             }
-            output.tables.read(&line);
             complaints.read(suite, &line);
             if suite.is_aside {
                 progress::say(&format!("{}: {line}", suite.name));

@@ -4,7 +4,6 @@
 mod alerts;
 mod dashboards;
 mod metrics;
-mod plots;
 
 use std::{fs, path::PathBuf};
 

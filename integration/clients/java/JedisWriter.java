@@ -6,19 +6,26 @@ import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.Jedis;
 import redis.clients.jedis.JedisClientConfig;
 import redis.clients.jedis.JedisSentinelPool;
+import redis.clients.jedis.RedisClient;
 import redis.clients.jedis.RedisSentinelClient;
 
 /** Writes through Jedis: by its pool, or by the client that takes connections itself. */
 public final class JedisWriter {
     private JedisWriter() {}
 
-    /** Takes the address of a sentinel, what begins the keys' names, and {@code pool} or {@code client}. */
+    /**
+     * Takes the address of a sentinel, what begins the keys' names, and {@code pool} or {@code client}. With {@code service},
+     * the address is that of the master's Service.
+     */
     public static void main(String[] arguments) throws Exception {
         Set<HostAndPort> sentinels = Set.of(HostAndPort.from(arguments[0]));
         String prefix = arguments[1];
         JedisClientConfig server = config().password(Writer.PASSWORD).build();
         JedisClientConfig sentinel = config().build();
-        if (arguments[2].equals("pool")) {
+        if (arguments[2].equals("service")) {
+            var client = RedisClient.builder().hostAndPort(HostAndPort.from(arguments[0])).clientConfig(server).build();
+            Writer.writeForEver(prefix, key -> client.set(key, "x"));
+        } else if (arguments[2].equals("pool")) {
             var pool = new JedisSentinelPool("mymaster", sentinels, server, sentinel);
             Writer.writeForEver(prefix, key -> {
                 try (Jedis jedis = pool.getResource()) {

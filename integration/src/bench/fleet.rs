@@ -206,7 +206,13 @@ async fn at_rest(size: u16, operator: &mut Operator, servers: &Servers) -> Resul
     let millicores = cpu.div_duration_f64(elapsed) * 1e3;
     row(size, "CPU at rest, millicores", millicores.round());
     // An overloaded operator polls less often, which the CPU figure alone would hide.
-    let rate = f64::from(servers.polls() - polls) / elapsed.as_secs_f64();
+    let polls = f64::from(servers.polls() - polls);
+    row(
+        size,
+        "CPU per poll, ms",
+        format!("{:.1}", cpu.as_secs_f64() * 1e3 / polls),
+    );
+    let rate = polls / elapsed.as_secs_f64();
     row(size, "groups polled per second", rate.round());
     row(size, "memory at rest, MiB", operator.memory_mib("VmRSS:")?);
     let what = format!("API requests in {} s at rest", REST.as_secs());

@@ -47,7 +47,7 @@ pub(super) async fn of_agents(
 }
 
 /// For how long its first thread has run. The others only wait for disks and names.
-fn processor_time(process: Identity) -> Result<Duration> {
+pub(super) fn processor_time(process: Identity) -> Result<Duration> {
     let told = fs::read_to_string(format!("/proc/{}/schedstat", process.pid))?;
     let nanoseconds = told.split(' ').next().and_then(|word| word.parse().ok());
     Ok(Duration::from_nanos(
@@ -56,7 +56,7 @@ fn processor_time(process: Identity) -> Result<Duration> {
 }
 
 /// A line of its status that holds KiB.
-fn kib(process: Identity, name: &str) -> Result<u64> {
+pub(super) fn kib(process: Identity, name: &str) -> Result<u64> {
     let status = fs::read_to_string(format!("/proc/{}/status", process.pid))?;
     let line = status.lines().find_map(|line| line.strip_prefix(name));
     let number = line.and_then(|line| line.split_whitespace().next()?.parse().ok());

@@ -82,7 +82,23 @@ pub async fn ensure_optimised() -> Result<Archive> {
     pack(OPERATOR, read(&folder, PROGRAMS)?)
 }
 
-/// The same of a former commit: with those of the programs that it has, and by the name in its manifest unless `tag` is
+/// The image with the programs of [`release_programs`].
+pub(crate) async fn ensure_release() -> Result<Archive> {
+    pack(OPERATOR, read(&release_programs().await?, PROGRAMS)?)
+}
+
+/// Builds the image's programs as the Dockerfile does, and returns their directory.
+pub(crate) async fn release_programs() -> Result<PathBuf> {
+    let target = place::folder(place::target()?.join("image"))?;
+    let mut command = Command::from(bootstrap::static_build_with("release", &target, PROGRAMS));
+    process::by_hand(&mut command)
+        .current_dir(place::workspace())
+        .args(PROGRAMS.iter().flat_map(|name| ["--bin", name]));
+    progress::step("building the release programs", process::run(&mut command)).await?;
+    Ok(target.join(TARGET).join("release"))
+}
+
+/// The image of a former commit: with those of the programs that it has, and by the name in its manifest unless `tag` is
 /// another.
 ///
 /// # Errors

@@ -63,7 +63,7 @@ pub struct Plan {
     /// A group that asks clients for a password and TLS.
     #[arg(long)]
     tls: bool,
-    /// Write the table into the documentation, too: `docs/clients.md`, or with `--tls` `docs/tls.md`.
+    /// Also rewrite the table of settings in `docs/clients.md`, or with `--tls` `docs/tls.md`.
     #[arg(long, conflicts_with = "library")]
     write: bool,
 }
@@ -157,7 +157,10 @@ pub async fn run(plan: &Plan) -> Result<bool> {
     let table = table::markdown(&chosen, &trial.records, plan.tls)?;
     progress::print(&table);
     if plan.write {
-        table::write(&table, plan.tls)?;
+        table::write(
+            &table::for_guide(&chosen, &trial.records, plan.tls)?,
+            plan.tls,
+        )?;
     }
     Ok(trial.conclude())
 }

@@ -4,12 +4,13 @@ use std::{env, fs, iter};
 
 use anyhow::Result;
 use pipeline_mover_api::Store;
+use tempfile::TempDir;
 use tokio::process::Command;
 
 use crate::{
     place, process, progress,
     s3::{BUCKET, CREDENTIALS, S3},
-    servers::{REDIS_7_2, REDIS_8_8, VALKEY_9_1},
+    servers::{REDIS_7_2, REDIS_8_8, Server, VALKEY_9_1},
 };
 
 /// Selects the whole workspace, to reuse the build of the suite `test`.
@@ -23,35 +24,62 @@ const BENCHMARK: &str = "test --release --package pipeline-mover --locked --test
 /// # Errors
 /// When a server cannot be installed or started.
 pub async fn run(bench: bool) -> Result<bool> {
-    let (s3, credentials) = (S3::on_loopback().await?, tempfile::tempdir()?);
-    for (name, value) in CREDENTIALS {
-        fs::write(credentials.path().join(name), value)?;
-    }
-    let store = Store {
-        url: format!("s3://{BUCKET}"),
-        endpoint: Some(s3.endpoint.clone()),
-        credentials_folder: Some(credentials.path().to_owned()),
-        ..Store::default()
-    };
+    let bucket = Bucket::start().await?;
     let (arguments, servers) = if bench {
         (BENCHMARK, vec![REDIS_7_2])
     } else {
         (TESTS, vec![REDIS_7_2, REDIS_8_8, VALKEY_9_1])
     };
-    let (path, mut passed) = (env::var_os("PATH").unwrap_or_default(), true);
+    let mut passed = true;
     for server in servers {
         progress::say(&format!("the mover with {}", server.name));
-        let mut programs = server.program("server").await?;
-        programs.pop();
-        let path = env::join_paths(iter::once(programs).chain(env::split_paths(&path)))?;
-        let status = process::by_hand(&mut Command::new("cargo"))
-            .args(arguments.split_whitespace())
-            .env("PATH", path)
-            .env("MOVER_TEST_STORE", serde_json::to_string(&store)?)
-            .current_dir(place::workspace())
+        passed &= bucket
+            .cargo(server, arguments)
+            .await?
             .status()
-            .await?;
-        passed &= status.success();
+            .await?
+            .success();
     }
     Ok(passed)
+}
+
+/// An S3 server for the mover's tests. It runs until this is dropped.
+pub(crate) struct Bucket {
+    s3: S3,
+    credentials: TempDir,
+}
+
+impl Bucket {
+    pub(crate) async fn start() -> Result<Self> {
+        let (s3, credentials) = (S3::on_loopback().await?, tempfile::tempdir()?);
+        for (name, value) in CREDENTIALS {
+            fs::write(credentials.path().join(name), value)?;
+        }
+        Ok(Self { s3, credentials })
+    }
+
+    /// A Cargo command whose tests use this bucket and `server`.
+    pub(crate) async fn cargo(&self, server: Server, arguments: &str) -> Result<Command> {
+        let store = Store {
+            url: format!("s3://{BUCKET}"),
+            endpoint: Some(self.s3.endpoint.clone()),
+            credentials_folder: Some(self.credentials.path().to_owned()),
+            ..Store::default()
+        };
+        let (mut programs, path) = (
+            server.program("server").await?,
+            env::var_os("PATH").unwrap_or_default(),
+        );
+        programs.pop();
+        let mut cargo = Command::new("cargo");
+        process::by_hand(&mut cargo)
+            .args(arguments.split_whitespace())
+            .env(
+                "PATH",
+                env::join_paths(iter::once(programs).chain(env::split_paths(&path)))?,
+            )
+            .env("MOVER_TEST_STORE", serde_json::to_string(&store)?)
+            .current_dir(place::workspace());
+        Ok(cargo)
+    }
 }

@@ -74,7 +74,7 @@ pub(crate) fn run(programs: &Programs, plan: &Plan) -> Result<()> {
     let row = measure(&server, plan, &addresses, |shard| {
         fail_plain(&mut servers, shard);
     })?;
-    let name = format!("the servers, node timeout {NODE_TIMEOUT_MS} ms");
+    let name = format!("The servers, node timeout {NODE_TIMEOUT_MS} ms");
     table.row(&[vec![name], row].concat());
     Ok(())
 }

@@ -13,7 +13,7 @@ use serde_json::json;
 use tokio::process::Command;
 
 use super::{
-    Event, Plan, Side,
+    Event, Side,
     monitor::{Monitor, Server},
 };
 use crate::{
@@ -34,7 +34,7 @@ pub(super) struct Deployment<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) scene: Scene,
     pub(super) keys: usize,
-    side: Side,
+    pub(super) side: Side,
 }
 
 impl<'a> Deployment<'a> {
@@ -71,23 +71,27 @@ impl<'a> Deployment<'a> {
             }
         };
         let address = format!("{}:6379", scene.pod(&master).await?.ip);
-        let mut fill = deployment.client("fill", &address)?;
+        let mut fill = deployment.client("node-1", "fill", &address)?;
         process::run(fill.args(["--witnesses", replicas])).await?;
         Ok(deployment)
     }
 
-    pub(super) async fn start_load(&self, plan: &Plan) -> Result<Load> {
+    /// Where clients connect first.
+    pub(super) fn address(&self) -> String {
         let (host, port) = match self.side {
             Side::Pipeline => ("duke-demo", 26379),
             Side::Sentinel => ("sentinel", 26379),
             Side::Tuned => ("stock-0.stock", 6379),
         };
-        let address = format!("{host}.{}.svc.cluster.local:{port}", self.scene.namespace);
-        let mut command = self.client("load", &address)?;
-        command.args(["--rate", &plan.rate.to_string()]);
+        format!("{host}.{}.svc.cluster.local:{port}", self.scene.namespace)
+    }
+
+    pub(super) async fn start_load(&self, node: &str, rate: u32, subscribes: bool) -> Result<Load> {
+        let mut command = self.client(node, "load", &self.address())?;
+        command.args(["--rate", &rate.to_string()]);
         if self.side != Side::Tuned {
             command.arg("--sentinel");
-            command.args((!plan.no_subscribe).then_some("--subscribe"));
+            command.args(subscribes.then_some("--subscribe"));
         }
         Load::start(command).await
     }
@@ -135,6 +139,19 @@ impl<'a> Deployment<'a> {
                 monitor.redundant(timeout, |_| true).await?
             }
         };
+        self.ready(monitor, timeout).await?;
+        Ok(time)
+    }
+
+    /// Like [`Self::undergo`], for a former master whose partition has just ended.
+    pub(super) async fn rejoin(
+        &self,
+        pod: &str,
+        monitor: &mut Monitor<'_>,
+        timeout: Duration,
+    ) -> Result<Duration> {
+        let is_replaced = |now: &Monitor<'_>| now.master().is_some_and(|it| it.pod != pod);
+        let time = monitor.redundant(timeout, is_replaced).await?;
         self.ready(monitor, timeout).await?;
         Ok(time)
     }
@@ -233,8 +250,8 @@ impl<'a> Deployment<'a> {
         Ok(())
     }
 
-    fn client(&self, verb: &str, address: &str) -> Result<Command> {
-        let mut command = self.cluster.command_in_node("node-1", place::program()?)?;
+    fn client(&self, node: &str, verb: &str, address: &str) -> Result<Command> {
+        let mut command = self.cluster.command_in_node(node, place::program()?)?;
         command.args([verb, address, "--keys", &self.keys.to_string()]);
         Ok(command)
     }

@@ -65,6 +65,11 @@ impl Record {
         )
     }
 
+    /// Whether the library wrote again before every frozen master continued.
+    pub(super) fn beats_the_thaw(&self) -> bool {
+        self.stuck == 0 && self.gaps.iter().all(|gap| *gap < FROZEN)
+    }
+
     /// How many events there were.
     pub(super) fn count(&self) -> usize {
         self.passed + self.failed

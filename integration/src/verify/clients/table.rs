@@ -48,6 +48,41 @@ pub(super) fn markdown(
     Ok(lines.join("\n") + "\n")
 }
 
+/// The table for the guides, without figures: each library's settings, and whether it leaves a frozen master.
+pub(super) fn for_guide(
+    libraries: &[Library],
+    records: &Records,
+    is_protected: bool,
+) -> Result<String> {
+    let head = if is_protected {
+        "| Library | Settings for TLS |\n|---|---|"
+    } else {
+        "| Library | Settings | Leaves a frozen master |\n|---|---|---|"
+    };
+    let mut lines = vec![head.to_owned()];
+    for library in libraries {
+        let name = format!(
+            "{} {}",
+            library.title,
+            library.language.version(library.pin)?
+        );
+        let leaves = records
+            .get(&(library.name, Event::Freeze))
+            .is_some_and(Record::beats_the_thaw);
+        lines.push(if is_protected {
+            format!("| {name} | {} |", library.encryption)
+        } else {
+            format!(
+                "| {name} | {} | {} |",
+                library.settings,
+                if leaves { "Yes" } else { "No" }
+            )
+        });
+    }
+    lines.dedup();
+    Ok(lines.join("\n") + "\n")
+}
+
 /// Puts the table into its page in place of the one before.
 pub(super) fn write(table: &str, is_protected: bool) -> Result<()> {
     let page = if is_protected { "tls.md" } else { "clients.md" };

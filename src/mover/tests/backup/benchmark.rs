@@ -1,14 +1,16 @@
 //! Compares the mover with `redis-cli --rdb` and a plain full sync, and measures the archive's lag and the mover's memory.
 //!
-//! `cargo testbed mover --bench` runs this in a release build. It prints tables and asserts only that the data arrived.
+//! `cargo testbed measure --only backup` runs this with a release build of the mover.
+//! It prints tables and asserts only that the data arrived.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::process::Command;
 use std::sync::LazyLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use pipeline_mover_api::restore::Target;
-use redis::Connection;
 
 use crate::bed::process::{Process, until};
 use crate::bed::{Bed, server::Server, service};
@@ -16,18 +18,48 @@ use crate::bed::{Bed, server::Server, service};
 const VALUE_BYTES: usize = 1000;
 const BATCH: u32 = 100;
 const WRITES_PER_SECOND: u32 = 10_000;
-const ARCHIVE_SECONDS: u32 = 30;
+/// The length of one sample of the archive's lag.
+const WINDOW_SECONDS: u32 = 5;
+/// No further sample is taken if one takes longer.
+const SAMPLE_MAX: Duration = Duration::from_mins(1);
 
-/// Writes incompressible values.
-fn write_batch(connection: &mut Connection, batch: u32) {
+fn setting(name: &str, default: &str) -> Vec<u32> {
+    let text = std::env::var(name).unwrap_or_else(|_| default.to_owned());
+    text.split(',').map(|it| it.parse().unwrap()).collect()
+}
+
+fn samples() -> u32 {
+    setting("MOVER_TEST_SAMPLES", "5")[0]
+}
+
+fn median(mut times: Vec<Duration>) -> f64 {
+    times.sort();
+    times[(times.len() - 1) / 2].as_secs_f64()
+}
+
+/// Writes incompressible values. An unoptimised client library would be the bottleneck.
+fn write_batch(connection: &mut TcpStream, batch: u32) {
     // Values repeat only after a megabyte, far beyond the window of LZF or LZ4.
     static VALUES: LazyLock<Vec<[u8; VALUE_BYTES]>> =
         LazyLock::new(|| rand::random_iter().take(1000).collect());
-    let mut pipe = redis::pipe();
+    let mut commands = Vec::new();
     for key in batch * BATCH..(batch + 1) * BATCH {
-        pipe.set(key, VALUES[key as usize % VALUES.len()].as_slice());
+        write!(
+            commands,
+            "*3\r\n$3\r\nSET\r\n$8\r\n{key:08}\r\n${VALUE_BYTES}\r\n"
+        )
+        .unwrap();
+        commands.extend_from_slice(&VALUES[key as usize % VALUES.len()]);
+        commands.extend_from_slice(b"\r\n");
     }
-    pipe.exec(connection).unwrap();
+    connection.write_all(&commands).unwrap();
+    let mut replies = [0; 5 * BATCH as usize];
+    connection.read_exact(&mut replies).unwrap();
+    assert!(replies.ends_with(b"+OK\r\n"));
+}
+
+fn connect(server: &Server) -> TcpStream {
+    TcpStream::connect(("127.0.0.1", server.port)).unwrap()
 }
 
 fn bed() -> Bed {
@@ -60,64 +92,53 @@ fn back_up(bed: &Bed, peak: &mut u64) -> [Duration; 2] {
     times
 }
 
-/// The time until two empty servers have synced from a port.
+/// The time until an empty server has synced from a port.
 fn sync(bed: &Bed, port: u16) -> Duration {
-    let servers = [Server::start(""), Server::start("")];
-    let start = Instant::now();
-    for server in &servers {
-        server.follow(port);
-    }
-    for server in &servers {
-        until("the server is in sync", || {
-            server.info("master_link_status") == "up"
-        });
-        assert_eq!(server.query::<u64>("DBSIZE"), bed.master.query("DBSIZE"));
-    }
+    let (server, start) = (Server::start(""), Instant::now());
+    server.follow(port);
+    until("the server is in sync", || {
+        server.info("master_link_status") == "up"
+    });
+    assert_eq!(server.query::<u64>("DBSIZE"), bed.master.query("DBSIZE"));
     start.elapsed()
 }
 
-fn snapshot_row(bed: &Bed, label: &str) {
-    let mut peak = 0;
-    let (cli, [uploaded, verified]) = (download(bed), back_up(bed, &mut peak));
+/// The times of the download, upload, verification, full sync and restore.
+fn sample(bed: &Bed, peak: &mut u64) -> [Duration; 5] {
+    let (cli, [uploaded, verified]) = (download(bed), back_up(bed, peak));
     let mover = bed.start_restore(Target::LatestBackup);
     let (plain, restored) = (sync(bed, bed.master.port), sync(bed, mover.port()));
-    peak = peak.max(mover.process.peak_mib().unwrap());
-    let [cli, uploaded, verified, plain, restored] =
-        [cli, uploaded, verified, plain, restored].map(|time| time.as_secs_f64());
-    println!(
-        "| {label} | {cli:.1} s | {uploaded:.1} s ({:.2}×) | {verified:.1} s | {plain:.1} s | {restored:.1} s ({:.2}×) | {peak} MiB |",
-        uploaded / cli,
-        restored / plain
-    );
-}
-
-fn backup_and_restore(size: &str, keys: u32) {
-    let mut bed = bed();
-    // Both servers share one snapshot, which starts within a second of the later request.
-    bed.master
-        .run("CONFIG SET repl-diskless-sync-delay 5 repl-diskless-sync-max-replicas 2");
-    let mut connection = bed.master.connect().unwrap();
-    (0..keys / BATCH).for_each(|batch| write_batch(&mut connection, batch));
-    bed.replica.catch_up(&bed.master);
-    println!(
-        "\n| Data, store | `redis-cli --rdb` | Backup | With verification | Full sync | Restore | Peak memory |"
-    );
-    println!("|---|--:|--:|--:|--:|--:|--:|");
-    snapshot_row(&bed, &format!("{size}, folder"));
-    bed.use_bucket();
-    snapshot_row(&bed, &format!("{size}, S3"));
+    *peak = mover.process.peak_mib().unwrap().max(*peak);
+    [cli, uploaded, verified, plain, restored]
 }
 
 #[test]
 #[ignore = "a benchmark"]
-fn small_backup_and_restore() {
-    backup_and_restore("0.2 GB", 200_000);
-}
-
-#[test]
-#[ignore = "a benchmark"]
-fn large_backup_and_restore() {
-    backup_and_restore("2 GB", 2_000_000);
+fn backup_and_restore() {
+    println!(
+        "\n| Data | `redis-cli --rdb` | Backup | With verification | Full sync | Restore | Mover's MiB |\n|---|--:|--:|--:|--:|--:|--:|"
+    );
+    for megabytes in setting("MOVER_TEST_MEGABYTES", "200,2000") {
+        let mut bed = bed();
+        bed.use_bucket();
+        let mut connection = connect(&bed.master);
+        (0..megabytes * 1000 / BATCH).for_each(|batch| write_batch(&mut connection, batch));
+        bed.replica.catch_up(&bed.master);
+        let (mut all, mut peak) = (Vec::new(), 0);
+        for _ in 0..samples() {
+            let start = Instant::now();
+            all.push(sample(&bed, &mut peak));
+            if start.elapsed() > SAMPLE_MAX {
+                break;
+            }
+        }
+        let [cli, uploaded, verified, plain, restored] =
+            std::array::from_fn(|index| median(all.iter().map(|it| it[index]).collect()));
+        let (backup, restore) = (uploaded / cli, restored / plain);
+        println!(
+            "| {megabytes} MB | {cli:.1} | {uploaded:.1} ({backup:.2}×) | {verified:.1} | {plain:.1} | {restored:.1} ({restore:.2}×) | {peak} |"
+        );
+    }
 }
 
 #[test]
@@ -127,39 +148,35 @@ fn archive() {
     bed.use_bucket();
     let archiver = bed.start_archiver(1000);
     bed.back_up_for(&archiver);
-    let (mut connection, start) = (bed.master.connect().unwrap(), Instant::now());
+    let (mut connection, start) = (connect(&bed.master), Instant::now());
+    let seconds = samples() * WINDOW_SECONDS;
     let writer = thread::spawn(move || {
-        for batch in 0..ARCHIVE_SECONDS * WRITES_PER_SECOND / BATCH {
+        for batch in 0..seconds * WRITES_PER_SECOND / BATCH {
             thread::sleep(
                 (Duration::from_secs(1) * batch * BATCH / WRITES_PER_SECOND)
                     .saturating_sub(start.elapsed()),
             );
             write_batch(&mut connection, batch);
         }
-        f64::from(ARCHIVE_SECONDS * WRITES_PER_SECOND) / start.elapsed().as_secs_f64()
+        f64::from(seconds * WRITES_PER_SECOND) / start.elapsed().as_secs_f64()
     });
     // Measured from the master's offsets, so that the replica's lag counts too.
-    let (mut unstored, mut lag) = (Vec::new(), Duration::ZERO);
+    let (mut unstored, mut lags) = (Vec::new(), vec![Duration::ZERO; samples() as usize]);
     until("the writer is done", || {
         unstored.push((Instant::now(), bed.master.position().unwrap().offset));
         let stored = archiver.status().stored.unwrap().offset;
-        lag = lag.max(unstored[0].0.elapsed());
+        let window =
+            usize::try_from(start.elapsed().as_secs() / u64::from(WINDOW_SECONDS)).unwrap();
+        if let Some(lag) = lags.get_mut(window) {
+            *lag = unstored[0].0.elapsed().max(*lag);
+        }
         unstored.retain(|(_, offset)| *offset > stored);
         writer.is_finished()
     });
     archiver.catch_up(&bed.master);
-    let (server, start) = (Server::start(""), Instant::now());
-    let mover = bed.start_restore(Target::LatestTime);
-    mover.fill(&server);
-    let (replay, rate) = (start.elapsed().as_secs_f64(), writer.join().unwrap());
-    assert_eq!(server.contents(), bed.master.contents());
-    let [archiving, replaying] =
-        [&archiver.process, &mover.process].map(|process| process.peak_mib().unwrap());
-    println!(
-        "\n| Writes per second | Oldest write not stored | Archiver's memory | Replay | Restore's memory |\n|--:|--:|--:|--:|--:|"
-    );
-    println!(
-        "| {rate:.0} | {:.2} s | {archiving} MiB | {replay:.1} s | {replaying} MiB |",
-        lag.as_secs_f64()
-    );
+    bed.assert_restores_latest();
+    let (rate, peak) = (writer.join().unwrap(), archiver.process.peak_mib().unwrap());
+    let (worst, lag) = (lags.iter().max().unwrap().as_secs_f64(), median(lags));
+    println!("\n| Writes per second | Oldest write not archived | Archiver's MiB |\n|--:|--:|--:|");
+    println!("| {rate:.0} | {lag:.2} ({worst:.2}) | {peak} |");
 }

@@ -1,0 +1,63 @@
+//! How each table is measured. The page gets this text together with the figures, so the two cannot diverge.
+
+use super::Subject;
+
+pub(super) const fn of(subject: Subject) -> &'static str {
+    match subject {
+        Subject::Idle => "CPU time is that of each process's main thread.",
+        Subject::Clients => {
+            "All libraries write at once, every 10 ms, with the [guide's settings](clients.md). Cells are gaps. *Errors* are \
+             the writes that raised one in the application, summed for each event."
+        }
+        Subject::Tls => {
+            "Gaps are redis-py's. Throughput is that of 50 `redis-benchmark` connections in the master's pod."
+        }
+        Subject::Promotion => {
+            "From the last write at a fenced source to the first through the standby's Service."
+        }
+        Subject::ClusterClients => {
+            "Gaps of cluster clients in pods, with the [guide's settings](sharding.md#connect). Each writes every 10 ms. \
+             Resharding alternates between three shards and two. *Errors* are the writes that raised one in the application, \
+             summed for each event."
+        }
+        Subject::Resharding => {
+            "A scale-in from two idle shards to one, until the remaining replica has every key. The plain servers run on \
+             loopback, move all slots at once, and do not wait for that replica before the cut-over."
+        }
+        Subject::Failover => {
+            "redis-py's Sentinel client writes every 5 ms to three Redis 7.2 pods without PVCs. At 2 GB, a second client \
+             overwrites 10,000 values of 1 KB a second. A lost node is cut off until redis-py writes again. Samples are \
+             Pipeline/Sentinel; at 2 GB a case stops after a minute.\n\nUnder Sentinel, a killed master that restarts before \
+             the failover stays master, and its replicas copy its last snapshot. Here it restarts within two seconds and has \
+             none yet. After `SENTINEL FAILOVER`, the former master accepts writes for ten seconds. That deployment has no \
+             `preStop` hook."
+        }
+        Subject::Synchronous => {
+            "Commands per second, their share of the direct figure, and a batch's latency. Three Redis 7.0 servers run on \
+             loopback with 100-byte values. `WAIT 1` is a direct client that waits after each batch. The gate has no core of \
+             its own."
+        }
+        Subject::Shards => {
+            "Three shards of three Valkey 9.1 servers on loopback, beside a plain cluster. The client follows redirects at \
+             once. Throughput is that of 48 connections."
+        }
+        Subject::Backup => {
+            "Seconds, for incompressible values of 1 KB in Redis 7.2. SeaweedFS serves S3 on the same cores. The full sync \
+             and the restore each fill one server. Memory excludes the RDB checker. A row that takes over a minute has one \
+             sample."
+        }
+        Subject::Fleet => {
+            "One operator manages default Pipelines on a real API server, with [modelled pods](testing.md#fleet-benchmark). \
+             Each column is one run. It polls an idle group every 5 s at 200 Pipelines, and every 20 s at 2,000."
+        }
+        Subject::ShardFleet => {
+            "One ShardedPipeline beside as many Pipelines as it has shards, in the same benchmark. Each column is one run."
+        }
+        Subject::Faults => {
+            "Each run is eight seconds of kills, freezes and partitions against real processes, with three writers. Six runs \
+             at a time saturate the cores. Duke and Sentinel get the same seeds. Duke's longer gaps are the cost of fencing \
+             and of waiting for witnesses."
+        }
+        Subject::Standalone => "Time from the fault, on loopback with Redis 7.0.",
+    }
+}
