@@ -137,7 +137,7 @@ fn clients_of_a_master_that_made_way_are_passed_on_for_a_while() {
 
 #[test]
 fn clients_are_passed_on_again_after_the_server_was_master_for_a_moment() {
-    let scene = scene("again", &[]);
+    let scene = scene("relayed-again", &[]);
     scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
     scene.duke.move_master();
     wait_for("a client to be passed on", || is_passed_on(&scene, "a"));
@@ -159,7 +159,7 @@ fn clients_are_passed_on_again_after_the_server_was_master_for_a_moment() {
 
 #[test]
 fn clients_with_users_of_their_own_come_again_while_they_are_passed_on() {
-    let scene = scene("users", &[]);
+    let scene = scene("relayed-users", &[]);
     let keys = format!("~{}", "k".repeat(70_000));
     let user = ["ACL", "SETUSER", "shop", "on", ">secret", &keys];
     assert_eq!(scene.agent.ask(&user), Some(Frame::ok()));
