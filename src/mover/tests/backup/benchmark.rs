@@ -136,7 +136,8 @@ fn backup_and_restore() {
             std::array::from_fn(|index| median(all.iter().map(|it| it[index]).collect()));
         let (backup, restore) = (uploaded / cli, restored / plain);
         println!(
-            "| {megabytes} MB | {cli:.1} | {uploaded:.1} ({backup:.2}×) | {verified:.1} | {plain:.1} | {restored:.1} ({restore:.2}×) | {peak} |"
+            "| {megabytes} MB | {cli:.1} | {uploaded:.1} ({backup:.2}×) | {verified:.1} \
+             | {plain:.1} | {restored:.1} ({restore:.2}×) | {peak} |"
         );
     }
 }
