@@ -196,7 +196,7 @@ impl Cluster {
         let ids = until_ok("all servers answer", || self.ids());
         for pod in self.pods() {
             for line in until_ok("a server answers", || pod.nodes()) {
-                if !ids.contains(line.id()) {
+                if !ids.contains(line.id()) && !line.is_handshake() {
                     // Gossip may have been faster, and a replica refuses to forget its master.
                     drop(pod.ask(&["CLUSTER", "FORGET", line.id()]));
                 }

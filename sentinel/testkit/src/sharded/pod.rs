@@ -75,6 +75,11 @@ impl Line {
         self.field(2).contains("master")
     }
 
+    /// Whether a `MEET` is under way. The ID is temporary until then.
+    pub(super) fn is_handshake(&self) -> bool {
+        self.field(2).contains("handshake")
+    }
+
     /// Its master's ID, or `-`.
     pub fn master(&self) -> &str {
         self.field(3)
