@@ -114,9 +114,10 @@ fn tool(server: &Path, name: &str, arguments: &str) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
+/// In cluster mode `redis-benchmark` ends only on a tick of 250 ms, so a short run would round both sides to the same rate.
 fn throughput(server: &Path, seed: SocketAddr) -> Result<u64> {
     let (ip, port) = (seed.ip(), seed.port());
-    let arguments = format!("-h {ip} -p {port} --cluster -t set -c 48 -n 100000 -r 1000 --csv");
+    let arguments = format!("-h {ip} -p {port} --cluster -t set -c 48 -n 300000 -r 1000 --csv");
     let output = tool(server, "benchmark", &arguments)?;
     let row = output.split_once("\"SET\",\"").map(|(_, row)| row);
     let rate = row.and_then(|row| row.split(['.', '"']).next()?.parse().ok());
