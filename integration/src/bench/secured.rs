@@ -273,11 +273,13 @@ impl Work {
     async fn benchmark(&self, scene: &Scene, words: &[&str]) -> Result<u64> {
         let count = WRITES.to_string();
         let words = [&["--csv", "-n", &count], words].concat();
-        let said = self.run(scene, "redis-benchmark", &words).await?;
-        // A line of names, and one of numbers: the test's name, and its rate.
-        let rate = said.lines().last().and_then(|line| line.split('"').nth(3));
-        let rate = rate.and_then(|rate| rate.parse::<f64>().ok());
-        let rate = rate.with_context(|| format!("no rate: {said}"))?;
-        Ok(format!("{rate:.0}").parse()?)
+        benchmark_rate(&self.run(scene, "redis-benchmark", &words).await?)
     }
+}
+
+/// The commands per second in the output of `redis-benchmark --csv` for one test.
+pub(super) fn benchmark_rate(output: &str) -> Result<u64> {
+    let row = output.lines().last();
+    let rate = row.and_then(|row| row.split('"').nth(3)?.split('.').next()?.parse().ok());
+    rate.with_context(|| format!("redis-benchmark printed no rate: {output}"))
 }

@@ -39,7 +39,7 @@ pub(super) const fn of(subject: Subject) -> &'static str {
         }
         Subject::Shards => {
             "Three shards of three Valkey 9.1 servers on loopback, beside a plain cluster. The client follows redirects at \
-             once. Throughput is that of 48 connections."
+             once. Throughput is that of 48 connections, timed to 250 ms."
         }
         Subject::Backup => {
             "Seconds, for incompressible values of 1 KB in Redis 7.2. SeaweedFS serves S3 on the same cores. The full sync \
@@ -55,8 +55,8 @@ pub(super) const fn of(subject: Subject) -> &'static str {
         }
         Subject::Faults => {
             "Each run is eight seconds of kills, freezes and partitions against real processes, with three writers. Six runs \
-             at a time saturate the cores. Duke and Sentinel get the same seeds. Duke's longer gaps are the cost of fencing \
-             and of waiting for witnesses."
+             at a time saturate the cores. Duke and Sentinel get the same seeds, and the writers continue until the group \
+             has settled. Duke can stop writes to fence a master or to wait for witnesses."
         }
         Subject::Standalone => "Time from the fault, on loopback with Redis 7.0.",
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
@@ -12,7 +12,10 @@ use super::{
     markdown::{Table, median, spread},
 };
 use crate::{
-    bench::application::{Application, Route},
+    bench::{
+        application::{Application, Route},
+        secured::benchmark_rate,
+    },
     cluster::Cluster,
     process,
     verify::clients,
@@ -94,17 +97,5 @@ async fn throughput(group: &Group<'_>, options: &[&str], command: &str) -> Resul
         .await?;
     let mut benchmark =
         container.command(&["redis-benchmark", "--csv", "-n", "50000", "-t", command]);
-    let output = process::run(benchmark.args(options)).await?;
-    let rate = || {
-        output
-            .lines()
-            .last()?
-            .split('"')
-            .nth(3)?
-            .split('.')
-            .next()?
-            .parse()
-            .ok()
-    };
-    rate().with_context(|| format!("redis-benchmark printed no rate: {output}"))
+    benchmark_rate(&process::run(benchmark.args(options)).await?)
 }
