@@ -15,7 +15,6 @@ redis = RedisCluster(
     # Keeps the Service as a seed, because every pod address can change.
     dynamic_startup_nodes=False,
     require_full_coverage=False,
-    socket_connect_timeout=1,
     **SERVER,
 )
 for number in itertools.count(1):

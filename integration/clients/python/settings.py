@@ -18,9 +18,7 @@ TLS = {"ssl": True, "ssl_ca_certs": authority} if authority else {}
 # Servers are known by their addresses, which no certificate holds.
 SERVER_TLS = {**TLS, "ssl_check_hostname": False} if authority else {}
 
-SENTINEL = {"password": os.environ.get("SENTINEL_PASSWORD"), "socket_timeout": 1, **TLS}
-SERVER = {
-    "password": os.environ.get("REDIS_PASSWORD"),
-    "socket_timeout": 1,
-    **SERVER_TLS,
-}
+TIMEOUTS = {"socket_timeout": 1, "socket_connect_timeout": 1}
+
+SENTINEL = {"password": os.environ.get("SENTINEL_PASSWORD"), **TIMEOUTS, **TLS}
+SERVER = {"password": os.environ.get("REDIS_PASSWORD"), **TIMEOUTS, **SERVER_TLS}

@@ -39,7 +39,7 @@ const REDIS_PY: Library = Library {
     way: "",
     pin: "redis==",
     gap_max: GAP_MAX,
-    settings: "`socket_timeout=1`",
+    settings: "`socket_timeout=1`, `socket_connect_timeout=1`",
     encryption: "`ssl=True` and `ssl_ca_certs` for both, for `master_for` also `ssl_check_hostname=False`",
 };
 
