@@ -50,12 +50,12 @@ pub struct Plan {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Subject {
     Idle,
+    Failover,
     Clients,
     Tls,
     Promotion,
     ClusterClients,
     Resharding,
-    Failover,
     Synchronous,
     Shards,
     Backup,
@@ -185,7 +185,7 @@ async fn measure(
     setup: &Setup,
     cluster: &mut Option<Cluster>,
 ) -> Result<Section> {
-    if subject > Subject::Failover {
+    if subject > Subject::Resharding {
         stop(cluster).await?;
     }
     let mut pods = async || setup.empty_cluster(cluster).await;

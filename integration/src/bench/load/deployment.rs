@@ -1,6 +1,9 @@
 //! Creates and fills each side of the benchmark, and triggers events as its administrator would.
 
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicUsize, Ordering},
+    time::Duration,
+};
 
 use anyhow::{Context, Result, bail, ensure};
 use k8s_openapi::api::core::v1::Pod;
@@ -40,9 +43,13 @@ pub(super) struct Deployment<'a> {
 impl<'a> Deployment<'a> {
     /// Deploys one side with `size` MB of values, and waits until its replicas have them.
     pub(super) async fn create(cluster: &'a Cluster, subject: Side, size: usize) -> Result<Self> {
+        // A namespace takes far longer to disappear than its pods, so none is reused.
+        static CREATED: AtomicUsize = AtomicUsize::new(0);
+        let namespace = format!("bench-load-{}", CREATED.fetch_add(1, Ordering::Relaxed));
+        Scene::all_gone(cluster).await?;
         let deployment = Self {
             cluster,
-            scene: Scene::open(cluster, "bench-load").await?,
+            scene: Scene::open(cluster, &namespace).await?,
             keys: size.max(1) * 1000,
             side: subject,
         };
