@@ -29,7 +29,13 @@ pub(super) async fn measure(
         "Sentinel lost",
         "Samples",
     ]);
-    let mut headline = Table::new(&["Event", "Pipeline", "Redis Sentinel"]);
+    let mut headline = Table::new(&[
+        "Event",
+        "Pipeline gap",
+        "Lost",
+        "Redis Sentinel gap",
+        "Lost",
+    ]);
     let mut bars = Vec::new();
     for case in &cases {
         let sides = [&case.pipeline, &case.sentinel];
@@ -42,7 +48,11 @@ pub(super) async fn measure(
         table.add(&label(case), cells.chain([counts]));
         let medians = gaps.map(|it| median(&it));
         if case.megabytes == 0 {
-            headline.add(case.fault, medians.map(|it| format!("{it} ms")));
+            let cells = medians.iter().zip(sides);
+            headline.add(
+                case.fault,
+                cells.flat_map(|(gap, side)| [format!("{gap} ms"), losses(side)]),
+            );
         }
         bars.push((label(case), medians));
     }

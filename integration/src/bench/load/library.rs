@@ -22,7 +22,7 @@ use crate::{
 const RATE: u32 = 10_000;
 /// A case with data takes no further sample after this time.
 const BUDGET: Duration = Duration::from_mins(1);
-/// Under load, Sentinel's full syncs overrun the default buffers and never finish. Its failover is over after this time.
+/// How long Sentinel's servers get to be in sync again. They may never be: under load, full syncs overrun the default buffers.
 const SENTINEL_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -173,10 +173,10 @@ async fn sample(
     let mut application = Application::start(cluster, program, route).await?;
     sleep(WARM_UP / 2).await;
 
-    let timeout = if is_loaded && deployment.side == Side::Sentinel {
-        SENTINEL_TIMEOUT
-    } else {
-        PATIENCE
+    let timeout = match (deployment.side, is_loaded) {
+        (Side::Sentinel, true) => SENTINEL_TIMEOUT,
+        (Side::Sentinel, false) => 2 * SENTINEL_TIMEOUT,
+        (Side::Pipeline | Side::Tuned, _) => PATIENCE,
     };
     let (mut monitor, since) = (Monitor::start(cluster, scene).await?, Instant::now());
     let mut experiences = Vec::new();
