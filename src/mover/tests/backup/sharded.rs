@@ -145,13 +145,18 @@ fn backups_that_start_during_a_migration_wait_for_its_end() {
     }
     cluster.masters[0].run("CONFIG SET rdb-key-save-delay 30000");
     if cluster.migrate() {
-        until("the target imports", || {
-            let target = &cluster.masters[1];
-            let info: String = target.query("CLUSTER INFO").unwrap();
-            let buffer = target.info("mem_cluster_slot_import");
-            info.contains("active_tasks:1")
-                || !["", "0"].contains(&buffer.as_str())
-                || cluster.has_migrated()
+        // A source reports its export later than the target its import. Until then it can be backed up with its former slots.
+        let takes_part = |(index, field): (usize, &str)| {
+            let master = &cluster.masters[index];
+            let info: String = master.query("CLUSTER INFO").unwrap();
+            info.contains("active_tasks:1") || !["", "0"].contains(&master.info(field).as_str())
+        };
+        let sides = [
+            (0, "mem_cluster_slot_export"),
+            (1, "mem_cluster_slot_import"),
+        ];
+        until("both masters report the migration", || {
+            sides.into_iter().all(takes_part) || cluster.has_migrated()
         });
     }
     for mut job in [0, 1].map(|index| cluster.start_backup(index)) {
