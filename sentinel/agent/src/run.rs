@@ -40,6 +40,7 @@ use crate::shard::Shard;
 use crate::status::Status;
 use crate::supervisor::Supervisor;
 
+mod data_lock;
 mod early_exit;
 mod full_disk;
 pub(crate) mod pre_stop;
@@ -109,6 +110,16 @@ struct Agent {
 pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     let mut signals = Signals::hear()?;
     let pre_stop = PreStop::listen(settings.pre_stop.as_deref());
+    let data_lock = tokio::select! {
+        lock = data_lock::acquire(settings.data.as_deref()) => lock,
+        () = signals.next() => return Ok(ExitCode::SUCCESS),
+        // The agent must outlive the hook, or the kubelet reports the hook as failed.
+        hook = pre_stop.called() => {
+            drop(hook);
+            drop(timeout(SIGNAL_PATIENCE, signals.next()).await);
+            return Ok(ExitCode::SUCCESS);
+        }
+    };
     let agent = Agent::start(settings, Environment::read()?)?;
     let guards = agent.start_guards();
     let hook = tokio::select! {
@@ -150,6 +161,7 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     // A server that saves at shutdown is neither busy nor stuck.
     drop(guards);
     let code = agent.stop_server(earlier).await;
+    drop(data_lock);
     Ok(agent.end(code).await)
 }
 

@@ -505,3 +505,43 @@ fn bundled_modules_are_loaded_in_order_and_must_exist() {
             .contains("\n--loadmodule ./a.so --loadmodule ./b.so\n")
     );
 }
+
+#[test]
+fn a_server_starts_only_after_the_previous_pod_has_left_its_data_directory() {
+    const WAITING: &str = "another pod still uses the data directory";
+    let mut old = Pod {
+        lines: SAVES,
+        options: &["--data", "."],
+        ..Pod::named("predecessor")
+    }
+    .start();
+    old.becomes(200, "master");
+    let data = old.folder.display().to_string();
+    let successor = |name| {
+        let pod = Pod {
+            lines: &format!("dir {data}\n"),
+            options: &["--data", &data],
+            ..Pod::named(name)
+        };
+        let agent = pod.launch();
+        agent.logs(WAITING);
+        agent
+    };
+
+    let mut deleted = successor("deleted-while-waiting");
+    deleted.signal("TERM");
+    deleted.ends_with(0);
+
+    let new = successor("successor");
+    fill(&old, 100);
+    assert_eq!(new.children(), [0_u32; 0]);
+    // Without Dukes there is no switchover: the second signal stops the server.
+    wait_for("the old server to stop", || {
+        old.signal("TERM");
+        old.log().contains("the server has stopped")
+    });
+    old.ends_with(0);
+    wait_for("the old server's last writes", || {
+        new.ask(&["DBSIZE"]) == Some(Frame::Integer(100))
+    });
+}
