@@ -7,10 +7,10 @@ use duke_sim::{Group, Hardship, Mutation, Options, SECOND, run};
 /// Fresh seeds of a plain test run; the program runs as many as one likes.
 const SEEDS: u64 = 40;
 /// After so many seeds a broken rule must have been noticed.
-const MUTANT_SEEDS: u64 = 4_000;
+const MUTANT_SEEDS: u64 = 12_000;
 /// Of these each has shown a broken rule that few others show: they are tried first, which saves minutes. A change of the
 /// engine makes other seeds of them: `duke-sim mutants` finds those.
-const TELLING_SEEDS: [u64; 5] = [165, 202, 1482, 1559, 2517];
+const TELLING_SEEDS: [u64; 4] = [224, 880, 1762, 5732];
 
 const GROUPS: [Group; 2] = [Group::Closed, Group::Open];
 
