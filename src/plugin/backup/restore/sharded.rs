@@ -203,6 +203,36 @@ async fn until_ready(cluster: &Cluster, name: &str) -> anyhow::Result<String> {
 mod tests {
     use super::*;
 
+    #[tokio::test]
+    async fn a_loss_in_one_shard_requires_a_target() {
+        let lost = json!({"type": "DataLost", "status": "True", "lastTransitionTime": "2027-01-01T12:00:00Z"});
+        let shard = |name: &str, conditions| {
+            let shard = json!({"metadata": {"name": name}, "spec": {}, "status": {"conditions": conditions}});
+            serde_json::from_value(shard).unwrap()
+        };
+        let template = json!({"backup": {"store": {"claimName": "c"}}});
+        let parent =
+            json!({"metadata": {"name": "shop"}, "spec": {"shards": 2, "template": template}});
+        let source = Sharded {
+            parent: serde_json::from_value(parent).unwrap(),
+            shards: vec![shard("shop-0", json!([])), shard("shop-1", json!([lost]))],
+        };
+        let refusal = async |backup: Option<&str>| {
+            let (cluster, options) = (Err(anyhow!("no cluster")), RestoreOptions::default());
+            let arguments = RestoreArguments {
+                backup: backup.map(str::to_owned),
+                ..RestoreArguments::default()
+            };
+            let outcome = Box::pin(run(cluster, &source, &arguments, &options)).await;
+            outcome.unwrap_err().to_string()
+        };
+        assert!(refusal(None).await.starts_with("pipeline/shop-1 lost data"));
+        assert_eq!(
+            refusal(Some("20270101T110000Z-0123abcd")).await,
+            "no cluster"
+        );
+    }
+
     #[test]
     fn a_copy_has_the_shards_and_the_image_of_its_source_and_reads_the_common_prefix() {
         let name = "a".repeat(NAME_MAX);
