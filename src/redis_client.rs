@@ -279,15 +279,14 @@ async fn connect(
     credentials: &Credentials,
     config: &AsyncConnectionConfig,
 ) -> Result<RedisResult<MultiplexedConnection>, Error> {
-    let nobody = RedisConnectionInfo::default();
+    let login = RedisConnectionInfo::default().set_skip_set_lib_name();
     let Some(tls) = credentials.tls_of(address) else {
-        let client = client(address, nobody)?;
+        let client = client(address, login)?;
         return Ok(client
             .get_multiplexed_async_connection_with_config(config)
             .await);
     };
     let stream = secure(address, tls).await?;
-    let login = nobody.set_skip_set_lib_name();
     let opened = MultiplexedConnection::new_with_config(&login, stream, config.clone()).await;
     Ok(opened.map(|(connection, driver)| {
         // It ends with the connection.
@@ -315,7 +314,7 @@ fn client(address: SocketAddr, login: RedisConnectionInfo) -> Result<Client, Err
     let info = ConnectionAddr::Tcp(address.ip().to_string(), address.port())
         .into_connection_info()
         .map_err(|error| garbled(&error))?
-        .set_redis_settings(login.set_skip_set_lib_name());
+        .set_redis_settings(login);
     Client::open(info).map_err(|error| garbled(&error))
 }
 
