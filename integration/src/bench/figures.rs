@@ -70,6 +70,19 @@ impl Subject {
         let value = self.to_possible_value();
         value.map(|it| it.get_name().to_owned()).unwrap_or_default()
     }
+
+    const fn needs_cluster(self) -> bool {
+        matches!(
+            self,
+            Self::Idle
+                | Self::Failover
+                | Self::Clients
+                | Self::Tls
+                | Self::Promotion
+                | Self::ClusterClients
+                | Self::Resharding
+        )
+    }
 }
 
 impl Plan {
@@ -185,7 +198,7 @@ async fn measure(
     setup: &Setup,
     cluster: &mut Option<Cluster>,
 ) -> Result<Section> {
-    if subject > Subject::Resharding {
+    if !subject.needs_cluster() {
         stop(cluster).await?;
     }
     let mut pods = async || setup.empty_cluster(cluster).await;
