@@ -97,7 +97,7 @@ async fn the_only_pod_saves_everything_before_it_is_replaced() -> Result<()> {
 async fn the_only_server_that_comes_back_empty_is_not_called_ready() -> Result<()> {
     let bed = Bed::get().await?;
     let spec = json!({ "pipeline": { "replicas": 1 }, "duke": { "replicas": 1 } });
-    let group = Group::whole(&bed, "emptied", &spec).await?;
+    let group = Group::whole(&bed, "only-emptied", &spec).await?;
     let only = group.settled().await?.name;
     group.fill(SOME).await?;
     let _writer = group.writes_by_sentinel(100).await?;

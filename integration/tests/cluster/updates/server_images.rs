@@ -78,7 +78,7 @@ async fn every_server_loads_a_module_with_its_arguments() -> Result<()> {
 
     let bed = Bed::get().await?;
     let spec = json!({ "pipeline": { "storage": volumes("64Mi") } });
-    let group = Group::whole(&bed, "module", &spec).await?;
+    let group = Group::whole(&bed, "module-arguments", &spec).await?;
     group.fill(SOME).await?;
     // The volumes stand in for an image that contains the module.
     let path = "/data/example.so";
