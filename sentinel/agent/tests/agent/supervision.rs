@@ -22,6 +22,15 @@ fn is_there(pid: u32) -> bool {
     Path::new(&format!("/proc/{pid}")).exists()
 }
 
+/// Stops a master cleanly. Without Dukes there is no switchover, so it takes a second signal.
+fn stop_master(agent: &mut Process) {
+    wait_for("the server to stop", || {
+        agent.signal("TERM");
+        agent.log().contains("the server has stopped")
+    });
+    agent.ends_with(0);
+}
+
 /// Where these words are first in a log.
 fn place(log: &str, words: &str) -> usize {
     log.find(words)
@@ -426,12 +435,7 @@ fn the_note_says_where_a_promoted_server_began_and_where_it_stopped() {
     fill(&agent, 10);
     let [second, end] = position(&agent);
     assert_ne!(begin, end);
-    // Without Dukes nobody takes over: the second signal says that no time is left.
-    wait_for("it to end", || {
-        agent.signal("TERM");
-        agent.log().contains("the server has stopped")
-    });
-    agent.ends_with(0);
+    stop_master(&mut agent);
     let note = fs::read_to_string(agent.folder.join("lineage")).unwrap();
     let expected = format!("master snapshots {second}={end} {first}:{begin}");
     assert_eq!(note, expected);
@@ -535,12 +539,7 @@ fn a_server_starts_only_after_the_previous_pod_has_left_its_data_directory() {
     let new = successor("successor");
     fill(&old, 100);
     assert_eq!(new.children(), [0_u32; 0]);
-    // Without Dukes there is no switchover: the second signal stops the server.
-    wait_for("the old server to stop", || {
-        old.signal("TERM");
-        old.log().contains("the server has stopped")
-    });
-    old.ends_with(0);
+    stop_master(&mut old);
     wait_for("the old server's last writes", || {
         new.ask(&["DBSIZE"]) == Some(Frame::Integer(100))
     });
