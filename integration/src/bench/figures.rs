@@ -47,7 +47,7 @@ pub struct Plan {
 }
 
 /// A section of the page. Those that need a Kubernetes cluster come first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Subject {
     Idle,
     Failover,
