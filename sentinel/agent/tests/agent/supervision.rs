@@ -521,10 +521,10 @@ fn a_server_starts_only_after_the_previous_pod_has_left_its_data_directory() {
     .start();
     old.becomes(200, "master");
     let data = old.folder.display().to_string();
-    let successor = |name| {
+    let successor = |name: &str| {
         let pod = Pod {
             lines: &format!("dir {data}\n"),
-            options: &["--data", &data],
+            options: &["--data", &data, "--pre-stop", "hook"],
             ..Pod::named(name)
         };
         let agent = pod.launch();
@@ -532,9 +532,14 @@ fn a_server_starts_only_after_the_previous_pod_has_left_its_data_directory() {
         agent
     };
 
-    let mut deleted = successor("deleted-while-waiting");
-    deleted.signal("TERM");
-    deleted.ends_with(0);
+    for by_hook in [false, true] {
+        let mut deleted = successor(&format!("deleted-while-waiting-{by_hook}"));
+        if by_hook {
+            assert!(hook(&deleted).wait().unwrap().success());
+        }
+        deleted.signal("TERM");
+        deleted.ends_with(0);
+    }
 
     let new = successor("successor");
     fill(&old, 100);
