@@ -33,6 +33,7 @@ use tokio::{
 pub(crate) mod chart;
 mod fault;
 mod login;
+mod namespaces;
 mod policy;
 pub(crate) mod registry;
 pub(crate) mod shell;
@@ -57,6 +58,7 @@ pub(crate) struct Bed {
     _place: Place,
     /// Since when it does.
     since: Instant,
+    namespaces: namespaces::Reservations,
 }
 
 impl Drop for Bed {
@@ -135,6 +137,7 @@ impl Bed {
                 cluster: Cluster::open(&name).await?,
                 _place: place,
                 since: Instant::now(),
+                namespaces: namespaces::Reservations::default(),
             });
         }
         let mut settings = Settings::new(&name)?;
@@ -146,6 +149,7 @@ impl Bed {
             cluster,
             _place: place,
             since: Instant::now(),
+            namespaces: namespaces::Reservations::default(),
         };
         bed.install().await?;
         *ready = true;
@@ -176,6 +180,7 @@ impl Bed {
 
     /// A namespace of the test's own.
     pub(crate) async fn scene(&self, name: &str) -> Result<Scene> {
+        self.namespaces.reserve(name).await;
         Scene::open(&self.cluster, name).await
     }
 
