@@ -1,7 +1,10 @@
 //! What goes wrong with processes, without a word to Kubernetes.
 
-use anyhow::Result;
+use std::fs;
+
+use anyhow::{Context as _, Result};
 use integration::{cluster::operator, fault::Container, process::Identity, scene::Scene};
+use rustix::process::Signal;
 
 use super::Bed;
 
@@ -29,6 +32,25 @@ impl Bed {
     /// The main container of a pod. The first process of a data pod's is its agent.
     pub(crate) async fn container(&self, scene: &Scene, pod: &str) -> Result<Container> {
         self.cluster.container(&scene.namespace, pod).await
+    }
+
+    /// Freezes a data pod's containerd shim during `work`, so that the kubelet cannot stop the pod. Then kills its container.
+    pub(crate) async fn with_lingering_pod(
+        &self,
+        scene: &Scene,
+        pod: &str,
+        work: impl AsyncFnOnce() -> Result<()>,
+    ) -> Result<()> {
+        let container = self.container(scene, pod).await?;
+        let status = fs::read_to_string(format!("/proc/{}/status", container.first.pid))?;
+        let parent = status.lines().find_map(|line| line.strip_prefix("PPid:"));
+        let shim = parent.and_then(|pid| Identity::of(pid.trim().parse().ok()?));
+        let shim = shim.context("the container has no parent")?;
+        shim.signal(Signal::STOP)?;
+        let outcome = work().await;
+        let killed = container.kill();
+        shim.signal(Signal::CONT)?;
+        outcome.and(killed)
     }
 
     /// Removes all pods of the operator by force, and waits until another one works.

@@ -115,6 +115,44 @@ async fn writes_that_are_on_disks_outlive_all_servers_and_pods() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_force_deleted_master_that_keeps_running_costs_no_decision() -> Result<()> {
+    let bed = Bed::alone().await?;
+    let group = Group::whole(&bed, "lingering", &on_volumes("AckedDurable")).await?;
+    group.fill(SOME).await?;
+    let master = group.settled().await?.name;
+    have_caught_up(&group).await?;
+    let replica = group
+        .data()
+        .await?
+        .into_iter()
+        .find(|pod| pod.name != master);
+    let replica = replica.context("a replica")?.name;
+    // A full sync from the old master is still running when that master dies.
+    group.set(&master, ("rdb-key-save-delay", "60000")).await?;
+    // One witness is too few for a failover, so the group depends on the master's AOF.
+    let witness = bed.server(&group.scene, &replica).await?;
+    witness.signal(rustix::process::Signal::STOP)?;
+
+    bed.with_lingering_pod(&group.scene, &master, async || {
+        group.scene.delete_pod(&master, true).await?;
+        patiently("the new pod waits or syncs", SETTLE, async || {
+            let logs = ["logs", "-n", &group.scene.namespace, &master];
+            let log = bed.kubectl(&logs).await?;
+            let signs = ["still uses the data directory", "REPLICA sync: receiving"];
+            ensure!(signs.iter().any(|sign| log.contains(sign)), "{log}");
+            Ok(())
+        })
+        .await?;
+        // The agent records a full sync in the lineage file at its next poll.
+        bed.lease_is_renewed(2).await
+    })
+    .await?;
+    witness.signal(rustix::process::Signal::KILL)?;
+    group.has_kept(SOME).await?;
+    group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn confirmed_writes_outlive_all_pods_and_dukes_that_stop_in_good_order() -> Result<()> {
     let bed = Bed::get().await?;
     let group = Group::whole(&bed, "stopped", &on_volumes("Acked")).await?;
