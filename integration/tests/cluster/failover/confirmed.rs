@@ -130,8 +130,7 @@ async fn a_force_deleted_master_that_keeps_running_costs_no_decision() -> Result
     // A full sync from the old master is still running when that master dies.
     group.set(&master, ("rdb-key-save-delay", "60000")).await?;
     // One witness is too few for a failover, so the group depends on the master's AOF.
-    let witness = bed.server(&group.scene, &replica).await?;
-    witness.signal(rustix::process::Signal::STOP)?;
+    bed.freeze_server(&group.scene, &replica).await?;
 
     bed.with_lingering_pod(&group.scene, &master, async || {
         group.scene.delete_pod(&master, true).await?;
@@ -147,7 +146,7 @@ async fn a_force_deleted_master_that_keeps_running_costs_no_decision() -> Result
         bed.lease_is_renewed(2).await
     })
     .await?;
-    witness.signal(rustix::process::Signal::KILL)?;
+    bed.kill_server(&group.scene, &replica).await?;
     group.has_kept(SOME).await?;
     group.end().await
 }
