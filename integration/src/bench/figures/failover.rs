@@ -29,13 +29,7 @@ pub(super) async fn measure(
         "Sentinel lost",
         "Samples",
     ]);
-    let mut headline = Table::new(&[
-        "Event",
-        "Pipeline gap",
-        "Lost",
-        "Redis Sentinel gap",
-        "Lost",
-    ]);
+    let mut headline = Table::new(&["Event", "Gap", "Lost"]);
     let mut bars = Vec::new();
     for case in &cases {
         let sides = [&case.pipeline, &case.sentinel];
@@ -48,11 +42,8 @@ pub(super) async fn measure(
         table.add(&label(case), cells.chain([counts]));
         let medians = gaps.map(|it| median(&it));
         if case.megabytes == 0 {
-            let cells = medians.iter().zip(sides);
-            headline.add(
-                case.fault,
-                cells.flat_map(|(gap, side)| [format!("{gap} ms"), losses(side)]),
-            );
+            let [gap, _] = medians;
+            headline.add(case.fault, [format!("{gap} ms"), losses(&case.pipeline)]);
         }
         bars.push((label(case), medians));
     }
