@@ -60,8 +60,10 @@ mod pacing;
 mod pass;
 pub mod plan;
 pub mod report;
-pub mod resolve;
 pub(crate) mod shard_access;
+
+#[doc(inline)]
+pub use pipeline_model::controller::resolve;
 
 // Released paths of the modules that are now part of the Kubernetes layer.
 #[doc(hidden)]

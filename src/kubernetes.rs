@@ -3,15 +3,14 @@
 //! This layer sits below the controller and imports nothing from it. [`kind`] holds the table of
 //! the kinds that a Pipeline owns.
 
+pub(crate) use pipeline_model::kubernetes::{error, pod, resources};
+#[doc(inline)]
+pub use pipeline_model::kubernetes::{kind, ownership};
+
 pub mod backoff;
 pub mod cache;
 pub(crate) mod client;
 pub mod drift;
-pub(crate) mod error;
 pub(crate) mod event;
-pub mod kind;
-pub mod ownership;
-pub(crate) mod pod;
-pub(crate) mod resources;
 pub mod store;
 pub(crate) mod write;

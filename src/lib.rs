@@ -6,16 +6,19 @@
 //! operator works, `serve`, `metrics`, `telemetry` and `shutdown` are what every server needs. `plugin` is another
 //! program, for people at a terminal. Nothing here decides who is master.
 
-pub mod api;
-pub mod certificate;
+#[doc(inline)]
+pub use pipeline_model::{api, certificate, redis_client, render};
+#[doc(inline)]
+pub use pipeline_plugin::plugin;
+
+#[macro_use]
+mod literal;
+
 pub mod cli;
 pub mod controller;
 pub mod kubernetes;
 pub mod leadership;
 pub mod metrics;
-pub mod plugin;
-pub mod redis_client;
-pub mod render;
 pub mod run;
 pub mod serve;
 mod sharded;

@@ -6,7 +6,7 @@
 use std::{fs, path::Path, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use pipeline_operator::api::image::{OPERATOR, REDIS};
+use pipeline_model::api::image::{OPERATOR, REDIS};
 use tokio::process::Command;
 
 use crate::{

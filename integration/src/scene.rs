@@ -16,7 +16,7 @@ use kube::{
     core::GroupVersionKind,
     discovery,
 };
-use pipeline_operator::api::Pipeline;
+use pipeline_model::api::Pipeline;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;

@@ -43,8 +43,8 @@ pub use claim::ClaimFacts;
 #[cfg(test)]
 pub(crate) use claim::VolumeFacts;
 pub use kubelet::{Kubelet, ask as ask_kubelets};
-pub use pod::{Hindrance, MainContainer, Phase, PodFacts};
-pub(crate) use resize::ResizeFacts;
+pub(crate) use pipeline_model::controller::observe::ResizeFacts;
+pub use pipeline_model::controller::observe::{Answer, Hindrance, MainContainer, Phase, PodFacts};
 pub use switch::observe_urgently;
 
 pub(crate) mod gate;
@@ -57,39 +57,11 @@ pub mod warning;
 mod agent;
 mod claim;
 mod kubelet;
-mod pod;
 mod reach;
-mod resize;
 mod switch;
-mod trouble;
 
 /// How long a server may take for one answer.
 pub const ANSWER_LIMIT: Duration = Duration::from_secs(1);
-
-/// What came back from a server.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Answer<T> {
-    /// It answered.
-    Given(T),
-    /// It was asked and did not answer; the error says how.
-    Missing(Error),
-    /// It was not asked: no address, not running, or no credentials yet. Or its answer was not waited for.
-    NotAsked,
-}
-
-impl<T> Answer<T> {
-    fn is_timeout(&self) -> bool {
-        matches!(self, Self::Missing(Error::Silent { .. }))
-    }
-
-    /// The answer, if there is one.
-    pub fn given(&self) -> Option<&T> {
-        match self {
-            Self::Given(answer) => Some(answer),
-            Self::Missing(_) | Self::NotAsked => None,
-        }
-    }
-}
 
 /// One data pod.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -25,7 +25,7 @@ use tokio::{
 use self::{named_secret::NamedSecrets, terminated_pods::TerminatedPods};
 use super::{
     cache::{Cache, Change, by_label},
-    kind::{Kind, Object, ObjectId, Owned, owned_kinds},
+    kind::{Kind, Object, ObjectId, Owned},
     ownership::{Owner, Ownership},
 };
 use crate::api::{Pipeline, PipelineSpec, sharded::SLOT_MAP};
@@ -143,7 +143,7 @@ macro_rules! caches {
         }
     };
 }
-owned_kinds!(caches);
+pipeline_model::owned_kinds!(caches);
 
 /// The cache of an owned kind, whether its watch starts at once or on demand.
 trait OwnedCache<K: Owned> {

@@ -62,7 +62,7 @@ pub(crate) fn restore(
         }
         RestoreStage::Copying if all(has_data) => RestoreStage::Promoting,
         RestoreStage::Promoting if all(is_promoted) => RestoreStage::Done,
-        stage @ (RestoreStage::Copying | RestoreStage::Promoting | RestoreStage::Done) => stage,
+        RestoreStage::Copying | RestoreStage::Promoting | RestoreStage::Done | _ => restore.stage,
     };
     Some(restore)
 }
@@ -115,12 +115,11 @@ pub(crate) fn adapt(spec: &mut PipelineSpec, parent: &ShardedPipeline, now: Time
     let created = parent
         .creation_timestamp()
         .filter(|_| spec.bootstrap.is_some());
-    shard.backups = ShardBackups {
+    shard.backups = with_defaults!(ShardBackups {
         survey: stage == Some(RestoreStage::Surveying),
         hold_promotion: matches!(stage, Some(RestoreStage::Surveying | RestoreStage::Copying)),
         latest: created.map(|it| Time(it.0 + SignedDuration::from_secs(1))),
-        ..ShardBackups::default()
-    };
+    });
     if let Some(backup) = &mut spec.backup {
         backup.store = shard_store(&backup.store, shard.index);
         shard.backups.owner = parent.uid();

@@ -15,7 +15,7 @@ mod exports;
 mod signature;
 mod tests;
 
-const PACKAGES: [&str; 9] = [
+const PACKAGES: [&str; 11] = [
     "duke",
     "duke-agent",
     "duke-certificate",
@@ -23,8 +23,10 @@ const PACKAGES: [&str; 9] = [
     "duke-http",
     "duke-proof",
     "duke-resp",
+    "pipeline-model",
     "pipeline-mover-api",
     "pipeline-operator",
+    "pipeline-plugin",
 ];
 const RUSTDOC: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),

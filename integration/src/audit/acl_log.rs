@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
-use pipeline_operator::render::user::Identity;
+use pipeline_model::render::user::Identity;
 
 /// Lets the operator's user read the record, which nobody is rendered with.
 pub const ALLOW: [&str; 4] = ["ACL", "SETUSER", "operator", "+acl|log"];

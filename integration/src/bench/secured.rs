@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use kube::api::{Patch, PatchParams};
-use pipeline_operator::api::label;
+use pipeline_model::api::label;
 use serde_json::{Value, json};
 
 use super::{

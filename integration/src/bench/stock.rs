@@ -136,7 +136,7 @@ pub(super) fn stateful_set(
                 },
                 "containers": [{
                     "name": container,
-                    "image": pipeline_operator::api::image::REDIS,
+                    "image": pipeline_model::api::image::REDIS,
                     "imagePullPolicy": "IfNotPresent",
                     "command": ["sh", "-c"],
                     "args": [script.trim_start()],

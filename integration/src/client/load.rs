@@ -8,7 +8,7 @@ use std::{collections::HashSet, fmt::Write as _, time::Duration};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use futures::FutureExt as _;
-use pipeline_operator::api::MASTER_NAME;
+use pipeline_model::api::MASTER_NAME;
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use tokio::{

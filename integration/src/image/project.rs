@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use pipeline_operator::api::image::OPERATOR;
+use pipeline_model::api::image::OPERATOR;
 use serde::Deserialize;
 use tokio::{process::Command, sync::OnceCell};
 

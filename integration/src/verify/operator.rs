@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use futures::future::try_join_all;
-use pipeline_operator::{
+use pipeline_model::{
     api::{
         MASTER_NAME,
         gate::{GATE_PORT, GATE_TLS_PORT},

@@ -9,7 +9,7 @@ use std::{
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     JSONSchemaProps, JSONSchemaPropsOrArray,
 };
-use pipeline_operator::{
+use pipeline_model::{
     api::{Pipeline, condition::AddedReason, crd},
     controller::resolve::{Defaults, resolve},
 };
@@ -200,7 +200,7 @@ fn assert_explained(page: &str, words: &[String]) {
 
 #[test]
 fn every_condition_and_reason_is_explained() {
-    let file = "src/api/condition.rs";
+    let file = "src/model/src/api/condition.rs";
     let kinds = quoted(file, "impl ConditionType {", "\n}\n");
     let reasons = quoted(file, "Self::AsWanted =>", "\n}\n");
     let added = AddedReason::ALL.iter().map(|it| it.as_str().to_owned());
@@ -212,13 +212,17 @@ fn every_condition_and_reason_is_explained() {
 
 #[test]
 fn every_event_of_a_step_is_explained() {
-    let reasons = quoted("src/controller/report/event.rs", "OF_STEPS: [", "];");
+    let reasons = quoted("src/model/src/controller/event.rs", "OF_STEPS: [", "];");
     assert_explained("docs/conditions.md", &reasons);
 }
 
 #[test]
 fn every_label_and_annotation_is_explained() {
-    let mut names = quoted("src/api/label.rs", "use std", "/// The two halves");
+    let mut names = quoted(
+        "src/model/src/api/label.rs",
+        "use std",
+        "/// The two halves",
+    );
     names.retain(|name| name.contains('/'));
     assert_explained("docs/labels.md", &names);
 }

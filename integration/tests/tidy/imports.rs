@@ -35,7 +35,7 @@ type Module = Vec<String>;
 
 /// The module that a file is; nothing for tests, and outside of `src`.
 fn module(path: &str) -> Option<Module> {
-    let (home, inside) = path.strip_suffix(".rs")?.split_once("src/")?;
+    let (home, inside) = path.strip_suffix(".rs")?.rsplit_once("src/")?;
     let parts = inside.split('/').filter(|part| *part != "lib");
     let module: Module = [home].into_iter().chain(parts).map(str::to_owned).collect();
     (!module.iter().any(|part| part == "tests")).then_some(module)
@@ -115,7 +115,8 @@ fn circular(known: &BTreeMap<Module, String>) -> Vec<String> {
 /// The imports that lead from a lower one of [`LAYERS`] to a higher one.
 fn upward(known: &BTreeMap<Module, String>) -> Vec<String> {
     let rank = |layers: &[&str], module: &Module| {
-        let path = module.join("::") + "::";
+        // The operator and its model share one tree of module paths.
+        let path = module.join("::").replace("src/model/", "") + "::";
         layers
             .iter()
             .position(|layer| path.starts_with(&format!("::{layer}::")))

@@ -154,10 +154,10 @@ fn modules_are_named_after_what_they_hold() {
 #[test]
 fn the_pure_parts_of_the_operator_stay_pure() {
     let pure = [
-        "src/render",
-        "src/controller/resolve",
+        "src/model/src/render",
+        "src/model/src/controller",
         "src/controller/plan",
-        "src/api",
+        "src/model/src/api",
         "src/sharded/plan",
     ];
     let impure = ["kube::Client", "async fn", "::now(", "::now)", ".elapsed()"];

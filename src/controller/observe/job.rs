@@ -1,72 +1,9 @@
 //! Reads a Pipeline's backup Jobs from the cache.
 
-use jiff::Timestamp;
-use k8s_openapi::api::batch::v1::Job;
 use kube::ResourceExt as _;
+pub(crate) use pipeline_model::controller::observe::job::{BackupJob, JobState};
 
-use crate::{
-    api::{
-        Pipeline, label,
-        mover::{STORE, Task},
-    },
-    kubernetes::store::Caches,
-};
-
-/// A scheduled or requested backup.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct BackupJob {
-    pub(crate) name: String,
-    pub(crate) uid: String,
-    pub(crate) resource_version: String,
-    pub(crate) created: Timestamp,
-    /// The location of its store.
-    pub(crate) store: String,
-    /// The hash of its pod template.
-    pub(crate) revision: String,
-    pub(crate) state: JobState,
-}
-
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) enum JobState {
-    Active,
-    Succeeded,
-    Failed { at: Timestamp, message: String },
-}
-
-impl BackupJob {
-    pub(crate) fn of(job: &Job) -> Option<Self> {
-        Task::of(job.labels()).filter(|task| *task == Task::Backup)?;
-        let created = job.creation_timestamp()?.0;
-        let condition = |kind: &str| {
-            let mut all = job.status.as_ref()?.conditions.iter().flatten();
-            all.find(|it| it.type_ == kind && it.status == "True")
-        };
-        // A Job gets `Complete` or `Failed` only once none of its pods is terminating, which on a lost node is never.
-        let succeeded = condition("Complete").or_else(|| condition("SuccessCriteriaMet"));
-        let failed = condition("Failed").or_else(|| condition("FailureTarget"));
-        let state = match (succeeded, failed) {
-            (Some(_), _) => JobState::Succeeded,
-            (None, None) => JobState::Active,
-            (None, Some(failed)) => JobState::Failed {
-                at: (failed.last_transition_time.as_ref()).map_or(created, |it| it.0),
-                message: failed.message.clone().unwrap_or_default(),
-            },
-        };
-        Some(Self {
-            name: job.name_any(),
-            uid: job.uid()?,
-            resource_version: job.resource_version()?,
-            created,
-            store: job.annotations().get(STORE)?.clone(),
-            revision: job.annotations().get(label::MADE_FOR)?.clone(),
-            state,
-        })
-    }
-
-    pub(crate) fn is_active(&self) -> bool {
-        self.state == JobState::Active
-    }
-}
+use crate::{api::Pipeline, kubernetes::store::Caches};
 
 /// The Pipeline's Jobs, oldest first, without those of a former Pipeline of the same name.
 pub(super) fn read(caches: &Caches, namespace: &str, pipeline: &Pipeline) -> Vec<BackupJob> {
@@ -79,30 +16,4 @@ pub(super) fn read(caches: &Caches, namespace: &str, pipeline: &Pipeline) -> Vec
     jobs.retain(|job| Some(job.created) >= created);
     jobs.sort_by_key(|job| job.created);
     jobs
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn a_job_with_a_verdict_is_over_although_a_pod_is_still_terminating() {
-        for (condition, is_active) in [
-            ("SuccessCriteriaMet", false),
-            ("FailureTarget", false),
-            ("Suspended", true),
-        ] {
-            let job = json!({
-                "metadata": {
-                    "name": "a", "uid": "a", "resourceVersion": "1", "creationTimestamp": "2027-01-01T00:00:00Z",
-                    "labels": Task::Backup.labels("tea"), "annotations": { (STORE): "", (label::MADE_FOR): "" },
-                },
-                "status": { "terminating": 1, "conditions": [{ "type": condition, "status": "True" }] },
-            });
-            let job = BackupJob::of(&serde_json::from_value(job).unwrap()).unwrap();
-            assert_eq!(job.is_active(), is_active, "{condition}");
-        }
-    }
 }

@@ -4,60 +4,19 @@ use std::net::SocketAddr;
 
 use duke_http::StatusCode;
 use futures::future::join_all;
-use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
+pub(crate) use pipeline_model::controller::observe::mover::MoverPod;
 use pipeline_mover_api::{STATUS_PATH, STATUS_PORT};
-use serde::de::DeserializeOwned;
 
 use super::{ANSWER_LIMIT, Answer, MainContainer, Observation, PodFacts, job::BackupJob};
 use crate::{
-    api::{
-        FollowStage, PipelineStatus,
-        mover::{STORE, Task},
-        names::Names,
-    },
+    api::{FollowStage, PipelineStatus, mover::Task, names::Names},
     kubernetes::{
         kind::{Kind, ObjectId},
-        pod::main_status,
         store::Caches,
     },
     redis_client::Error,
 };
-
-/// A pod that runs `pipeline-mover`.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct MoverPod {
-    pub(crate) facts: PodFacts,
-    pub(crate) task: Task,
-    /// The UID of its Job or `ReplicaSet`.
-    pub(crate) owner: Option<String>,
-    /// The location of its store.
-    pub(crate) store: Option<String>,
-    /// Its status page or, for a backup, its termination message.
-    pub(crate) answer: Answer<String>,
-}
-
-impl MoverPod {
-    pub(crate) fn of(pod: &Pod) -> Option<Self> {
-        let task = Task::of(pod.labels())?;
-        let state = main_status(pod).and_then(|it| it.state.as_ref()?.terminated.as_ref());
-        let report = state.and_then(|it| it.message.clone());
-        Some(Self {
-            facts: PodFacts::of(pod)?,
-            task,
-            owner: pod.owner_references().first().map(|it| it.uid.clone()),
-            store: pod.annotations().get(STORE).cloned(),
-            answer: report
-                .filter(|_| task == Task::Backup)
-                .map_or(Answer::NotAsked, Answer::Given),
-        })
-    }
-
-    /// The parsed answer.
-    pub(crate) fn status<T: DeserializeOwned>(&self) -> Option<T> {
-        serde_json::from_str(self.answer.given()?).ok()
-    }
-}
 
 impl Observation {
     /// The newest pod of a task that has not ended and is not being deleted.

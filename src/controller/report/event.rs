@@ -20,21 +20,7 @@ use crate::{
     render::hash,
 };
 
-/// The reason of an event that tells why the master was not moved as a human had ordered.
-pub const SWITCHOVER_REFUSED: &str = "SwitchoverRefused";
-
-/// The reasons of events that tell of a step, and why it was taken.
-pub const OF_STEPS: [&str; 9] = [
-    "Adopted",
-    "ChoseMaster",
-    "DeletedObject",
-    "DeletedUser",
-    "MovingMaster",
-    "PutBack",
-    "ReplacedPod",
-    "Restarting",
-    "Scaling",
-];
+pub use pipeline_model::controller::event::{OF_STEPS, SWITCHOVER_REFUSED};
 
 /// Reasons that raise a warning although the group may be ready.
 const WARNINGS: [Reason; 7] = [

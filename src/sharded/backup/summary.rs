@@ -63,7 +63,7 @@ pub(crate) fn status(parent: &ShardedPipeline, shards: &[&Pipeline]) -> Option<S
         from: Time(from),
         to: (to < Timestamp::MAX).then_some(Time(to)),
     };
-    Some(ShardedBackup {
+    Some(with_defaults!(ShardedBackup {
         store,
         last_backup: shards
             .iter()
@@ -73,7 +73,7 @@ pub(crate) fn status(parent: &ShardedPipeline, shards: &[&Pipeline]) -> Option<S
             .flatten()
             .map(Time),
         recoverable: common.into_iter().flatten().map(range).collect(),
-    })
+    }))
 }
 
 /// The periods in which a shard does not prevent a restore, newest first.

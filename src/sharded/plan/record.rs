@@ -36,10 +36,12 @@ impl Record {
         Self {
             version: map.version,
             shards: map.shards,
-            step: step.map(|step| ShardStep {
-                slots: step.slots.clone(),
-                from: step.source,
-                to: step.target,
+            step: step.map(|step| {
+                with_defaults!(ShardStep {
+                    slots: step.slots.clone(),
+                    from: step.source,
+                    to: step.target,
+                })
             }),
         }
     }
@@ -60,26 +62,21 @@ impl Record {
     /// Makes it the map of `status`.
     pub(super) fn install(self, status: &mut ShardedPipelineStatus, now: &Time) {
         let shards = i32::try_from(self.shards.len()).unwrap_or_default();
-        status.resharding = self.step.map(|step| Resharding {
-            from: shards,
-            to: shards,
-            moved_slots: 0,
-            total_slots: 0,
-            started_at: now.clone(),
-            moved_at: None,
-            step: Some(MigrationStep {
-                source: step.from,
-                target: step.to,
-                slots: step.slots,
-                stage: StepStage::CuttingOver,
-                started_at: now.clone(),
-                attempts: 0,
-            }),
+        status.resharding = self.step.map(|step| {
+            let mut resharding = Resharding::new(shards, shards, now.clone());
+            resharding.step = Some(MigrationStep::new(
+                step.from,
+                step.to,
+                step.slots,
+                StepStage::CuttingOver,
+                now.clone(),
+            ));
+            resharding
         });
-        status.slot_map = Some(SlotMap {
+        status.slot_map = Some(with_defaults!(SlotMap {
             version: self.version.saturating_add(1),
             shards: self.shards,
-        });
+        }));
     }
 }
 

@@ -149,15 +149,7 @@ fn begin(seen: &Observation, plan: &mut Plan) {
         return;
     }
     let (from, to) = (count(map(&plan.status).len()), seen.desired_shards().into());
-    plan.status.resharding = Some(Resharding {
-        from,
-        to,
-        moved_slots: 0,
-        total_slots: 0,
-        started_at: Time(seen.now),
-        moved_at: None,
-        step: None,
-    });
+    plan.status.resharding = Some(Resharding::new(from, to, Time(seen.now)));
     let note = format!("Resharding from {from} to {to} shards");
     plan.notices.push(Notice::normal("ReshardingStarted", note));
 }
@@ -238,14 +230,13 @@ fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
         return Delay::new(Delay::WAITING, why);
     }
     resharding.step = moves.first().and_then(|next| {
-        Some(MigrationStep {
-            source: next.source,
-            target: next.target,
-            slots: layout::step(next, loads.get(&next.source)?),
-            stage: StepStage::Copying,
-            started_at: Time(seen.now),
-            attempts: 0,
-        })
+        Some(MigrationStep::new(
+            next.source,
+            next.target,
+            layout::step(next, loads.get(&next.source)?),
+            StepStage::Copying,
+            Time(seen.now),
+        ))
     });
     Delay::new(Delay::MOVING, "starting the next step".to_owned())
 }

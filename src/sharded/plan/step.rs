@@ -61,6 +61,7 @@ pub(super) fn advance(
         StepStage::Copying => stage.copy(is_desired, plan),
         StepStage::CuttingOver => stage.cut_over(plan),
         StepStage::Moved | StepStage::Saving => stage.secure(plan),
+        _ => None,
     };
     delay.unwrap_or_else(|| Delay::new(Delay::MOVING, format!("moving {}", stage.subject())))
 }
@@ -81,11 +82,9 @@ impl Stage<'_> {
     }
 
     fn at(&self, stage: StepStage) -> MigrationStep {
-        MigrationStep {
-            stage,
-            started_at: Time(self.seen.now),
-            ..self.step.clone()
-        }
+        let mut step = self.step.clone();
+        (step.stage, step.started_at) = (stage, Time(self.seen.now));
+        step
     }
 
     fn waiting(&self, what: &str) -> Delay {
@@ -187,10 +186,8 @@ impl Stage<'_> {
         let attempts = self.step.attempts;
         let pause = backoff::doubled(RETRY.0, attempts.saturating_sub(1).into(), RETRY.1);
         if attempts == 0 || self.age() >= pause {
-            let step = MigrationStep {
-                attempts: attempts.saturating_add(1),
-                ..self.at(StepStage::Copying)
-            };
+            let mut step = self.at(StepStage::Copying);
+            step.attempts = attempts.saturating_add(1);
             plan.commands.push(Command::Start(step.clone()));
             record(plan, step);
             return None;

@@ -8,7 +8,7 @@ use kube::{
     Api,
     api::{Patch, PatchParams},
 };
-use pipeline_operator::api::label;
+use pipeline_model::api::label;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

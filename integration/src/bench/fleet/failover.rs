@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use futures::{StreamExt as _, future::try_join_all};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, Resource, ResourceExt as _, api::DynamicObject, runtime::watcher};
-use pipeline_operator::api::{Pipeline, label};
+use pipeline_model::api::{Pipeline, label};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{

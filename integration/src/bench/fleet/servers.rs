@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use duke_resp::{Bytes, BytesMut, Frame, Protocol, RequestDecoder, RequestLimit, encode};
-use pipeline_operator::api::{
+use pipeline_model::api::{
     AGENT_PORT, CLUSTER_BUS_PORT, DUKE_PORT, MASTER_NAME, REDIS_PORT, ShardSpec, names::Names,
 };
 use tokio::{

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Secret};
 use kube::{Api, Client, api::ListParams};
-use pipeline_operator::api::{Pipeline, shard};
+use pipeline_model::api::{Pipeline, shard};
 use serde_json::json;
 
 use super::{

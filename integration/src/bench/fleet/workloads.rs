@@ -17,7 +17,7 @@ use kube::{
     api::{ApiResource, DynamicObject},
     runtime::{WatchStreamExt as _, watcher},
 };
-use pipeline_operator::{
+use pipeline_model::{
     api::{
         Pipeline, PipelineSpec, REDIS_PORT,
         access::ClientAccess,

@@ -11,7 +11,7 @@ use kube::{
     Api,
     api::{EvictParams, Patch, PatchParams},
 };
-use pipeline_operator::api::{MASTER_NAME, label};
+use pipeline_model::api::{MASTER_NAME, label};
 use serde_json::json;
 use tokio::process::Command;
 

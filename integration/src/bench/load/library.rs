@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use pipeline_operator::api::MASTER_NAME;
+use pipeline_model::api::MASTER_NAME;
 use tokio::time::{Instant, sleep};
 
 use super::{Event, Side, WARM_UP, deployment::Deployment, monitor::Monitor};

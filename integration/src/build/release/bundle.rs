@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, fs, path::Path, process::Stdio};
 
 use anyhow::{Context, Result, ensure};
-use pipeline_operator::api::{
+use pipeline_model::api::{
     crd, crd_yaml,
     image::{EXPORTER, REDIS, SHARDED},
 };

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use anyhow::{Context, Result, ensure};
-use pipeline_operator::api::image::OPERATOR;
+use pipeline_model::api::image::OPERATOR;
 
 /// The released files that name the image.
 const FILES: [&str; 4] = [

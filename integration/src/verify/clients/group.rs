@@ -13,7 +13,7 @@ use duke_testkit::{
     address::unique_ip,
     managed::{self, Duke},
 };
-use pipeline_operator::{api::DUKE_PORT, render::deployment::LINGER};
+use pipeline_model::{api::DUKE_PORT, render::deployment::LINGER};
 use redis::{FromRedisValue, Value};
 use tokio::time::Instant;
 

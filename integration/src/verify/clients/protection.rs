@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context, Result};
 use duke_testkit::managed::{OPERATOR_PASSWORD, Options};
 use jiff::Timestamp;
-use pipeline_operator::{
+use pipeline_model::{
     api::{REDIS_TLS_PORT, names::Names},
     certificate::Authority,
     redis_client::{Credentials, Tls},

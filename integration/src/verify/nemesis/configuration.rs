@@ -13,7 +13,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use pipeline_operator::{
+use pipeline_model::{
     api::{Durability, Pipeline, REDIS_PORT, access::ClientAccess, resolved::Resolved},
     controller::resolve::{DUKE_CONFIG, Defaults, SERVER_CONFIG, resolve},
     redis_client::Credentials,

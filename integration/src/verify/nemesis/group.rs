@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
-use pipeline_operator::{
+use pipeline_model::{
     api::{DUKE_PORT, MASTER_NAME, REDIS_PORT, gate::GATE_PORT},
     render::server_config::DATA_FOLDER,
 };

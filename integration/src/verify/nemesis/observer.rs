@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures::future::join_all;
-use pipeline_operator::{
+use pipeline_model::{
     api::{DUKE_PORT, REDIS_PORT},
     redis_client::node::Role,
 };

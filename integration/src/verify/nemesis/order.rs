@@ -4,7 +4,7 @@
 use std::{fs, io, path::Path, time::Duration};
 
 use anyhow::{Context, Result, bail};
-use pipeline_operator::{
+use pipeline_model::{
     api::{MASTER_NAME, REDIS_PORT},
     redis_client::duke,
 };

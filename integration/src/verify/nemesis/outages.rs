@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 use clap::Args;
-use pipeline_operator::api::Durability;
+use pipeline_model::api::Durability;
 
 use super::{
     checks, conclude, go_through,

@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use futures::{FutureExt as _, future::try_join_all};
-use pipeline_operator::api::{DUKE_PORT, Durability};
+use pipeline_model::api::{DUKE_PORT, Durability};
 use tokio::{
     process::Command,
     sync::Mutex,

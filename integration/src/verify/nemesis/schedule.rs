@@ -6,7 +6,7 @@ use std::{fmt, time::Duration};
 
 use anyhow::{Context, Result};
 use clap::Args;
-use pipeline_operator::api::Durability;
+use pipeline_model::api::Durability;
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
 mod scope;

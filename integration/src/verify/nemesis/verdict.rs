@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use pipeline_operator::api::Durability;
+use pipeline_model::api::Durability;
 use serde::{Deserialize, Serialize};
 
 use super::schedule::{Schedule, Scope};

@@ -3,7 +3,7 @@
 use std::{collections::HashMap, net::SocketAddr};
 
 use anyhow::{Context, Result, ensure};
-use pipeline_operator::{api::Slots, redis_client::duke::Seed};
+use pipeline_model::{api::Slots, redis_client::duke::Seed};
 use redis::{Value, from_redis_value};
 
 use super::{Addresses, Operator};

@@ -12,7 +12,7 @@ use integration::{
 };
 use jiff::Timestamp;
 use kube::ResourceExt as _;
-use pipeline_operator::api::{BackupStatus, label::ROTATE_PASSWORDS};
+use pipeline_model::api::{BackupStatus, label::ROTATE_PASSWORDS};
 use serde_json::{Value, json};
 use tokio::process::Command;
 

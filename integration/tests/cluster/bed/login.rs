@@ -8,7 +8,7 @@ use integration::{
 };
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
-use pipeline_operator::render::tls::SOCKET;
+use pipeline_model::render::tls::SOCKET;
 
 use super::{Bed, SETTLE};
 

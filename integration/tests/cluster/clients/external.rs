@@ -14,7 +14,7 @@ use kube::{
     Api, ResourceExt as _,
     api::{ListParams, Patch, PatchParams},
 };
-use pipeline_operator::api::{
+use pipeline_model::api::{
     ExternalEndpoint, PipelineStatus,
     condition::{self, ConditionType},
     label,

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use integration::{debian::package, place, process, scene::patiently};
-use pipeline_operator::api::label::SWITCHOVER_TO;
+use pipeline_model::api::label::SWITCHOVER_TO;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::{

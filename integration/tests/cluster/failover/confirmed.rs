@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::try_join_all;
 use integration::scene::{self, patiently};
 use kube::api::{Patch, PatchParams};
-use pipeline_operator::api::label::ACCEPT_DATA_LOSS;
+use pipeline_model::api::label::ACCEPT_DATA_LOSS;
 use serde_json::{Value, json};
 
 use crate::{

@@ -4,7 +4,7 @@ use std::{env, fs};
 
 use anyhow::{Result, ensure};
 use integration::{place, scene::patiently};
-use pipeline_operator::api::image::{OPERATOR, REDIS};
+use pipeline_model::api::image::{OPERATOR, REDIS};
 use tempfile::NamedTempFile;
 
 use crate::bed::{Bed, SETTLE};

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use anyhow::{Context, Result, ensure};
 use integration::{image, place, scene::patiently};
-use pipeline_operator::api::image::OPERATOR;
+use pipeline_model::api::image::OPERATOR;
 
 use crate::bed::{Bed, SETTLE};
 

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use integration::{place, process, scene::patiently};
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
-use pipeline_operator::render::tls::SOCKET;
+use pipeline_model::render::tls::SOCKET;
 use serde_json::{Value, json};
 use tokio::{process::Command, time::timeout};
 

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 use integration::scene::patiently;
-use pipeline_operator::certificate::Authority;
+use pipeline_model::certificate::Authority;
 use serde_json::{Value, json};
 
 use crate::{

@@ -20,7 +20,7 @@ use kube::{
     Api,
     api::{Patch, PatchParams},
 };
-use pipeline_operator::{api::access, render::tls::SOCKET};
+use pipeline_model::{api::access, render::tls::SOCKET};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use pipeline_operator::certificate::Authority;
+use pipeline_model::certificate::Authority;
 use serde_json::json;
 use tokio::time::Instant;
 

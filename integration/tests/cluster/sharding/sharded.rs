@@ -14,7 +14,7 @@ use kube::{
     Api,
     api::{Patch, PatchParams},
 };
-use pipeline_operator::render::tls::SOCKET;
+use pipeline_model::render::tls::SOCKET;
 use serde_json::{Value, json};
 
 use crate::bed::{Bed, SETTLE};

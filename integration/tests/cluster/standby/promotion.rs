@@ -8,7 +8,7 @@ use integration::{
 };
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
-use pipeline_operator::api::{FollowStage, PipelineStatus};
+use pipeline_model::api::{FollowStage, PipelineStatus};
 use serde_json::{Value, json};
 
 use crate::{

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use anyhow::{Result, ensure};
 use integration::verify::clients::{self, Client, Program, longest};
-use pipeline_operator::api::names::Names;
+use pipeline_model::api::names::Names;
 use tempfile::TempDir;
 use tokio::time::Instant;
 

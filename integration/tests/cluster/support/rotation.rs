@@ -8,7 +8,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use integration::{client::probe::Report, process::Identity, scene::patiently};
 use jiff::Timestamp;
-use pipeline_operator::{
+use pipeline_model::{
     api::names::Names,
     certificate::{Authority, Certificate},
 };

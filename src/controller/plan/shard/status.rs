@@ -18,7 +18,7 @@ pub(crate) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
         .shard
         .as_ref()
         .is_some_and(|it| it.update_pending);
-    status.shard = Some(Box::new(ShardStatus {
+    status.shard = Some(Box::new(with_defaults!(ShardStatus {
         identities: topology::identities(now),
         slots: master.map(|it| it.node.slots.clone()),
         duke_version: duke_version(now),
@@ -28,7 +28,7 @@ pub(crate) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
             || (was_pending && shard.may_update && !is_complete(now)),
         cluster_state: master.and_then(state).map(str::to_owned),
         restore_slot_map: restore_slot_map(now),
-    }));
+    })));
 }
 
 /// The oldest version of the slot map among the running Dukes, if all of them answer.

@@ -60,11 +60,11 @@ pub(super) fn identities(now: &Situation<'_>) -> Vec<ShardIdentity> {
                 .find(|it| runs && it.pod == *name && it.address == address)?
                 .id
         };
-        Some(ShardIdentity {
+        Some(with_defaults!(ShardIdentity {
             pod: name.clone(),
             id: id.clone(),
             address,
-        })
+        }))
     };
     now.seen.data.iter().filter_map(identity).collect()
 }

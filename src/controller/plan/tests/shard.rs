@@ -95,17 +95,18 @@ fn spec(scene: &mut Scene) -> &mut ShardSpec {
 }
 
 fn as_shard(mut scene: Scene) -> Scene {
-    let spec = ShardSpec {
+    let spec = with_defaults!(ShardSpec {
         parent: "shop".to_owned(),
         slots: "0-99".parse().unwrap(),
         version: 1,
-        ..ShardSpec::default()
-    };
+    });
     scene.wanted.shard = Some(Shard { spec });
-    let identity = |id: &str| ShardIdentity {
-        pod: id.to_owned(),
-        id: id.to_owned(),
-        address: String::new(),
+    let identity = |id: &str| {
+        with_defaults!(ShardIdentity {
+            pod: id.to_owned(),
+            id: id.to_owned(),
+            address: String::new(),
+        })
     };
     scene.seen.peers.shards = vec![Peer {
         name: "shop-s1".to_owned(),
@@ -139,11 +140,11 @@ fn restarted_with(report: &NodeReport) -> Scene {
 }
 
 fn open_step(scene: &mut Scene) {
-    spec(scene).step = Some(ShardStep {
+    spec(scene).step = Some(with_defaults!(ShardStep {
         slots: "90-99".parse().unwrap(),
         from: 0,
         to: 1,
-    });
+    }));
 }
 
 /// The cluster commands of the plan, as `name pod arguments`.

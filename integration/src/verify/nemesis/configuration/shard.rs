@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use pipeline_operator::api::{Slots, shard};
+use pipeline_model::api::{Slots, shard};
 use serde_json::{Value, json};
 
 use super::{NAME, inside};

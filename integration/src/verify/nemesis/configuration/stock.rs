@@ -3,7 +3,7 @@
 //! Each process keeps its rewritten configuration on its machine, beside the disk that may be lost.
 
 use anyhow::Result;
-use pipeline_operator::{
+use pipeline_model::{
     api::{DUKE_PORT, Durability, MASTER_NAME, REDIS_PORT},
     render::server_config::DATA_FOLDER,
 };

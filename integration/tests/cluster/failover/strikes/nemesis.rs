@@ -21,7 +21,7 @@ use integration::{
     cluster::diary::PodLogs,
     place, progress,
 };
-use pipeline_operator::api::Durability;
+use pipeline_model::api::Durability;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 

@@ -8,7 +8,7 @@ use integration::{
     process, progress,
     scene::{PodView, patiently, volumes},
 };
-use pipeline_operator::api::{image::OPERATOR, label::RESTARTED_AT};
+use pipeline_model::api::{image::OPERATOR, label::RESTARTED_AT};
 use serde_json::{Value, json};
 
 use crate::{

@@ -125,11 +125,11 @@ fn checked(store: &str, latest: Option<Timestamp>) -> (FollowStatus, Finding) {
     // The API stores whole seconds.
     let latest = latest.and_then(|it| Timestamp::from_second(it.as_second()).ok());
     let progress = FollowStatus {
-        backup_store: Some(BackupStoreStatus {
+        backup_store: Some(with_defaults!(BackupStoreStatus {
             store: store.to_owned(),
             is_source: false,
             latest: latest.map(Time),
-        }),
+        })),
         ..FollowStatus::default()
     };
     let message = "reading the store of spec.bootstrap".to_owned();
@@ -165,11 +165,11 @@ pub(super) fn hold(
 }
 
 fn as_source(link: &BackupLink) -> BackupStoreStatus {
-    BackupStoreStatus {
+    with_defaults!(BackupStoreStatus {
         store: link.store.clone(),
         is_source: true,
         latest: None,
-    }
+    })
 }
 
 /// The store's newest state, unless it is that of a Pipeline with another namespace or name.

@@ -5,7 +5,7 @@
 use std::{fmt, time::Duration};
 
 use integration::fault::Direction;
-use pipeline_operator::api::Durability;
+use pipeline_model::api::Durability;
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 
 use crate::{bed::IMAGES, support::blow::Blow};

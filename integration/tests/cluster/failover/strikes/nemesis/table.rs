@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Write as _};
 
 use anyhow::Result;
-use pipeline_operator::api::Durability;
+use pipeline_model::api::Durability;
 
 /// What rounds came to.
 #[derive(Clone, Copy, Debug, Default)]

@@ -6,7 +6,7 @@ use integration::{
     progress,
     scene::{patiently, volumes},
 };
-use pipeline_operator::api::BackupStatus;
+use pipeline_model::api::BackupStatus;
 use serde_json::json;
 
 use super::{Upgrade, under_release};

@@ -1,0 +1,126 @@
+//! The gate of `durability: Synchronous`: its ports, and the file with which the operator configures it in each agent.
+
+use serde::{Deserialize, Serialize};
+
+/// The gate's port in front of [`REDIS_PORT`](super::REDIS_PORT).
+pub const GATE_PORT: u16 = 6381;
+/// The gate's port in front of [`REDIS_TLS_PORT`](super::REDIS_TLS_PORT).
+pub const GATE_TLS_PORT: u16 = 6382;
+/// The Service ports, without TLS and with it, by which movers reach the servers themselves.
+pub(crate) const DIRECT_PORTS: [u16; 2] = [6383, 6384];
+/// The file's key in the data pods' ConfigMap. The gate is open while it exists.
+#[doc(hidden)]
+pub const KEY: &str = "gate";
+/// The type of the condition that says whether the promise holds.
+#[doc(hidden)]
+pub const CONDITION: &str = "Synchronous";
+/// The fewest data pods. With two, every restart would be an outage.
+pub(crate) const PODS_MIN: u16 = 3;
+
+const BUFFER_BYTES_MAX: u64 = 32 << 20;
+/// What one connection takes in the agent and the kernel.
+const CONNECTION_BYTES: u64 = 16 << 10;
+/// The servers' default of `maxclients`.
+const MAX_CLIENTS: u64 = 10_000;
+
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[doc(hidden)]
+pub enum Mode {
+    /// The gate passes replies without waiting.
+    Passing,
+    /// It holds them until replicas confirm.
+    Holding,
+    /// The master's agent also disconnects applications that bypass the gate.
+    Exclusive,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[doc(hidden)]
+pub struct GateFile {
+    pub mode: Mode,
+    port: u16,
+    tls_port: u16,
+    /// For as long as the Dukes have no count.
+    confirmations: usize,
+    #[serde(flatten)]
+    limits: Option<Limits>,
+}
+
+impl GateFile {
+    #[must_use]
+    pub fn new(mode: Mode, pods: usize, limits: Option<Limits>) -> Self {
+        Self {
+            mode,
+            port: GATE_PORT,
+            tls_port: GATE_TLS_PORT,
+            confirmations: confirmations(pods),
+            limits,
+        }
+    }
+}
+
+/// How many replicas confirm a write in a group of so many data pods.
+#[doc(hidden)]
+#[must_use]
+pub fn confirmations(pods: usize) -> usize {
+    (pods / 2).max(1)
+}
+
+/// The gate's share of a container's memory limit.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[doc(hidden)]
+pub struct Limits {
+    buffer_bytes: u64,
+    connections: u64,
+}
+
+impl Limits {
+    /// What `maxclients` connections need, but at most an eighth of the `limit`.
+    #[must_use]
+    pub fn within(limit: u64, max_clients: Option<&String>) -> Self {
+        let max_clients = max_clients
+            .and_then(|it| it.parse().ok())
+            .unwrap_or(MAX_CLIENTS);
+        let share = limit / 8;
+        let buffer_bytes = (share / 5).clamp(1, BUFFER_BYTES_MAX);
+        Self {
+            buffer_bytes,
+            connections: (share.saturating_sub(buffer_bytes) / CONNECTION_BYTES)
+                .min(max_clients)
+                .max(1),
+        }
+    }
+
+    #[must_use]
+    pub const fn bytes(self) -> u64 {
+        self.buffer_bytes + self.connections * CONNECTION_BYTES
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_gate_takes_at_most_an_eighth_of_the_limit() {
+        for (limit, buffer, connections) in [(256, 6, 1638), (1024, 25, 6553), (2048, 32, 10_000)] {
+            let limits = Limits::within(limit << 20, None);
+            assert_eq!(
+                (limits.buffer_bytes >> 20, limits.connections),
+                (buffer, connections)
+            );
+            assert!(limits.bytes() <= (limit << 20) / 8);
+        }
+    }
+
+    #[test]
+    fn the_file_is_read_back_with_and_without_limits() {
+        for limits in [None, Some(Limits::within(1 << 30, None))] {
+            let file = GateFile::new(Mode::Holding, 5, limits);
+            let text = serde_json::to_string(&file).unwrap();
+            assert_eq!(serde_json::from_str::<GateFile>(&text).unwrap(), file);
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Which images run when a Pipeline does not say so: the one place that names them.
+//!
+//! To move to a newer version, change it here; the README names this file.
+
+/// The data server of new groups. A patch release, because `IfNotPresent` never refreshes a tag.
+pub const REDIS: &str = "docker.io/library/redis:7.2.16";
+/// The data server of new sharded Pipelines, which need atomic slot migration.
+pub const SHARDED: &str = "docker.io/valkey/valkey:9.1.1";
+
+/// The data server of groups whose StatefulSet does not record a default image.
+pub const FORMER_REDIS: &str = "docker.io/library/redis:7.0";
+/// The user of the official server images.
+pub(crate) const SERVER_USER: i64 = 999;
+/// The metrics exporter beside a data server.
+pub const EXPORTER: &str = "docker.io/oliver006/redis_exporter:v1.69.0";
+/// The image that holds `/pipeline-operator`, `/duke` and `/duke-agent`.
+pub const OPERATOR: &str = "docker.io/pipelineoperator/pipelineoperator:0.1.0";
+/// The Dukes and the agents beside data servers; the operator's environment variable [`DUKE_VARIABLE`] overrides it.
+pub const DUKE: &str = OPERATOR;
+/// Names the image of Dukes and agents to use instead of [`DUKE`], for mirrors and own builds.
+pub const DUKE_VARIABLE: &str = "DUKE_IMAGE";
+
+/// The program that an image's data server is started with.
+///
+/// Judged by the last path component of the image's name, so that a registry or an organisation
+/// called `valkey` says nothing about what is in the image.
+#[must_use]
+pub fn server_program(image: &str) -> &'static str {
+    let last = image.rsplit('/').next().unwrap_or(image);
+    if last.contains("valkey") {
+        "valkey-server"
+    } else {
+        "redis-server"
+    }
+}
+
+/// Redis release series that no longer get security fixes.
+const END_OF_LIFE: [(u32, u32); 2] = [(7, 0), (8, 0)];
+
+fn tag(image: &str) -> Option<&str> {
+    let name = image.split('@').next()?.rsplit('/').next()?;
+    Some(name.split_once(':')?.1)
+}
+
+/// The major and minor version at the start of a version or tag.
+fn series(version: &str) -> Option<(u32, u32)> {
+    let mut parts = version.trim_start_matches('v').split(['.', '-']);
+    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
+}
+
+fn is_redis(image: &str) -> bool {
+    server_program(image) == "redis-server"
+}
+
+/// Whether the image may contain Redis 8.10 or later, which has the `BACKUP` command.
+pub(crate) fn may_have_backup(image: &str) -> bool {
+    let is_older = |series| ((7, 0)..(8, 10)).contains(&series);
+    is_redis(image) && !tag(image).and_then(series).is_some_and(is_older)
+}
+
+/// Whether a server release can migrate slots atomically, which shards need. An unknown version may.
+#[doc(hidden)]
+#[must_use]
+pub fn can_be_shard(is_valkey: bool, version: &str) -> bool {
+    let first = if is_valkey { (9, 0) } else { (8, 4) };
+    let major = version.trim_start_matches('v').split('-').next();
+    let newest = major.and_then(|it| Some((it.parse().ok()?, u32::MAX)));
+    series(version).or(newest).is_none_or(|it| it >= first)
+}
+
+/// Whether an image is an official one whose tag is too old for a shard. Other images may have versions of their own.
+pub(crate) fn is_too_old_for_shard(image: &str) -> bool {
+    let name = image.split('@').next().and_then(|it| it.rsplit('/').next());
+    name.and_then(|it| it.split_once(':'))
+        .is_some_and(|(name, tag)| {
+            ["redis", "valkey", "valkey-bundle"].contains(&name)
+                && !can_be_shard(name != "redis", tag)
+        })
+}
+
+/// Why a server image should be replaced, with the remedy: it is out of support, or its tag can
+/// resolve to different release series. `server_version` is what the running server reports.
+#[must_use]
+pub fn support_warning(image: &str, server_version: Option<&str>) -> Option<String> {
+    let tag = tag(image).unwrap_or("latest");
+    let running = series(server_version.unwrap_or(tag));
+    if let Some((major, minor)) = running.filter(|it| is_redis(image) && END_OF_LIFE.contains(it)) {
+        return Some(format!(
+            "Redis {major}.{minor} ({image}) no longer receives security fixes. Set \
+             spec.pipeline.image to a patch release of Redis {major}.2 or a later supported series"
+        ));
+    }
+    (series(tag).is_none() && !image.contains('@')).then(|| {
+        format!(
+            "The tag of {image} has no minor version, so nodes can pull versions that cannot \
+             replicate from each other. Set spec.pipeline.image to a patch release or a digest"
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unsupported_and_floating_images_get_a_warning() {
+        for (image, version, words) in [
+            (FORMER_REDIS, None, "Redis 7.0"),
+            ("mirror/redis@sha256:00", Some("8.0.6"), "Redis 8.0"),
+            ("redis:8-alpine", Some("8.8.0"), "no minor version"),
+            ("mirror:5000/redis", None, "no minor version"),
+            ("valkey/valkey:latest", None, "no minor version"),
+        ] {
+            let warning = support_warning(image, version).unwrap();
+            assert!(warning.contains(words), "{warning}");
+        }
+        for image in [REDIS, "valkey:8.0", "redis:8.2-alpine", "redis:8@sha256:00"] {
+            assert_eq!(support_warning(image, None), None);
+        }
+    }
+
+    #[test]
+    fn the_program_follows_the_last_path_component() {
+        assert_eq!(server_program(REDIS), "redis-server");
+        assert_eq!(
+            server_program("docker.io/valkey/valkey:8.1"),
+            "valkey-server"
+        );
+        assert_eq!(server_program("valkey"), "valkey-server");
+        assert_eq!(
+            server_program("valkey.example.com:5000/team/redis:7"),
+            "redis-server"
+        );
+        assert_eq!(
+            server_program("mirror/bitnami-valkey@sha256:00"),
+            "valkey-server"
+        );
+    }
+}

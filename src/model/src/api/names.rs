@@ -1,0 +1,306 @@
+//! The names of a Pipeline's objects: the only place that spells `pipeline-<NAME>` and
+//! `duke-<NAME>`.
+//!
+//! Promises that no two Pipelines of one namespace share a name, given that the API server refuses
+//! the endings in [`RESERVED_ENDINGS`], and that every name and label value is short enough when
+//! the Pipeline's is at most [`NAME_MAX`] characters.
+
+/// The volume of data pods with volume claims, unless the spec calls it otherwise.
+pub const DATA_VOLUME: &str = "data";
+/// The longest name a Pipeline may have.
+///
+/// The longest thing made from it is the label that a StatefulSet puts on its pods,
+/// `pipeline-<NAME>-<10 characters>`, which may have 63 characters.
+pub const NAME_MAX: usize = 40;
+
+/// Endings a Pipeline's name may not have: `a-pods` would own the Service `pipeline-a-pods`, which
+/// belongs to Pipeline `a`. No object of ours ends in `-master`, but those of former versions do.
+pub const RESERVED_ENDINGS: [&str; 3] = ["-master", "-replicas", "-pods"];
+
+/// The names of one Pipeline's objects.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Names {
+    pipeline: String,
+    /// The sharded Pipeline that this one is a shard of.
+    parent: Option<String>,
+    cluster_domain: Option<String>,
+    additional_services: Vec<String>,
+    external_hosts: Vec<String>,
+}
+
+impl Names {
+    /// The names for the Pipeline called `pipeline`.
+    #[must_use]
+    pub fn new(pipeline: &str) -> Self {
+        Self {
+            pipeline: pipeline.to_owned(),
+            parent: None,
+            cluster_domain: None,
+            additional_services: Vec::new(),
+            external_hosts: Vec::new(),
+        }
+    }
+
+    /// Adds the Services of a shard's parent to [`Self::own_hosts`], so that one certificate serves all shards.
+    pub(crate) fn with_parent(self, parent: Option<String>) -> Self {
+        Self { parent, ..self }
+    }
+
+    /// Adds a cluster domain and more Services to [`Self::hosts`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_dns(
+        self,
+        cluster_domain: Option<String>,
+        additional_services: Vec<String>,
+    ) -> Self {
+        Self {
+            cluster_domain: cluster_domain.filter(|domain| domain != "cluster.local"),
+            additional_services,
+            ..self
+        }
+    }
+
+    /// Adds the hosts of external Services to [`Self::hosts`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_external_hosts(mut self, hosts: Vec<String>) -> Self {
+        self.external_hosts = hosts;
+        self.external_hosts.sort();
+        self.external_hosts.dedup();
+        self
+    }
+
+    /// The hosts that were added to the standard ones, without wildcards.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn added_hosts(&self, namespace: &str) -> Vec<String> {
+        let standard = Self::new(&self.pipeline).hosts(namespace);
+        let mut hosts = self.hosts(namespace);
+        hosts.retain(|host| !standard.contains(host) && !host.starts_with('*'));
+        hosts
+    }
+
+    /// The Pipeline's own name.
+    #[must_use]
+    pub fn pipeline(&self) -> &str {
+        &self.pipeline
+    }
+
+    /// ConfigMap, StatefulSet, Service and disruption budget of the data pods.
+    #[must_use]
+    pub fn data(&self) -> String {
+        format!("pipeline-{}", self.pipeline)
+    }
+
+    /// ConfigMap, Deployment, Service and disruption budget of the Dukes.
+    #[must_use]
+    pub fn duke(&self) -> String {
+        format!("duke-{}", self.pipeline)
+    }
+
+    /// The Service that selects the replicas by their role label.
+    #[must_use]
+    pub fn replicas_service(&self) -> String {
+        format!("{}-replicas", self.data())
+    }
+
+    /// The headless Service that governs the StatefulSet.
+    #[must_use]
+    pub fn pods_service(&self) -> String {
+        format!("{}-pods", self.data())
+    }
+
+    /// The Secret with the system users' passwords.
+    #[must_use]
+    pub fn users_secret(&self) -> String {
+        format!("{}-users", self.data())
+    }
+
+    /// The Secret that tells clients the password that was made for them.
+    #[must_use]
+    pub fn auth_secret(&self) -> String {
+        format!("{}-auth", self.data())
+    }
+
+    /// The Secret that tells applications how to reach the group.
+    #[must_use]
+    pub fn binding_secret(&self) -> String {
+        format!("{}-binding", self.data())
+    }
+
+    /// The Secret with the certificate of the group's servers, which its pods mount.
+    #[must_use]
+    pub fn tls_secret(&self) -> String {
+        format!("{}-tls", self.data())
+    }
+
+    /// The Secret with the authority that the operator keeps for the group.
+    #[must_use]
+    pub fn ca_secret(&self) -> String {
+        format!("{}-ca", self.data())
+    }
+
+    /// The names by which clients and pods of the cluster reach the group's servers, each in all its
+    /// lengths: of the Services first, then of the pods, then of whoever is in a pod itself.
+    #[must_use]
+    pub fn hosts(&self, namespace: &str) -> Vec<String> {
+        let mut endings = vec![
+            String::new(),
+            format!(".{namespace}"),
+            format!(".{namespace}.svc"),
+            format!(".{namespace}.svc.cluster.local"),
+        ];
+        endings.extend(
+            self.cluster_domain
+                .iter()
+                .map(|domain| format!(".{namespace}.svc.{domain}")),
+        );
+        let services = [self.data(), self.replicas_service(), self.duke()];
+        let services = services.iter().chain(&self.additional_services);
+        let services = services.flat_map(|service| {
+            endings
+                .iter()
+                .map(move |ending| format!("{service}{ending}"))
+        });
+        let pods = endings.iter().skip(1);
+        let pods = pods.map(|ending| format!("*.{}{ending}", self.pods_service()));
+        let own = ["localhost", "127.0.0.1", "::1"].map(str::to_owned);
+        let external = self.external_hosts.iter().cloned();
+        services.chain(pods).chain(own).chain(external).collect()
+    }
+
+    /// Those of [`Self::hosts`] that no group of another namespace has. By one of them a certificate is known to be
+    /// this group's, although its authority may vouch for others, too.
+    #[must_use]
+    pub fn own_hosts(&self, namespace: &str) -> Vec<String> {
+        let services = [self.data(), self.replicas_service(), self.duke()];
+        let endings = ["svc", "svc.cluster.local"].map(|ending| format!("{namespace}.{ending}"));
+        let endings = endings.into_iter().chain([namespace.to_owned()]);
+        let endings: Vec<String> = endings.collect();
+        let hosts = services
+            .iter()
+            .flat_map(|service| endings.iter().map(move |end| format!("{service}.{end}")));
+        let parent = self.parent.as_deref().map(Self::new);
+        hosts
+            .chain(parent.iter().flat_map(|it| it.own_hosts(namespace)))
+            .collect()
+    }
+
+    /// The Secret into which cert-manager writes the group's certificate.
+    #[must_use]
+    pub fn issued_secret(&self) -> String {
+        format!("{}-issued", self.data())
+    }
+
+    /// The EndpointSlice of former versions that points to the master.
+    #[must_use]
+    pub fn redis_slice(&self) -> String {
+        format!("{}-redis", self.data())
+    }
+
+    /// The EndpointSlice that points to the Dukes.
+    #[must_use]
+    pub fn duke_slice(&self) -> String {
+        format!("{}-duke", self.data())
+    }
+
+    /// The EndpointSlice that points to the exporters of all data pods.
+    #[must_use]
+    pub fn metrics_slice(&self) -> String {
+        format!("{}-metrics", self.data())
+    }
+
+    /// The data pod of an ordinal.
+    #[must_use]
+    pub fn pod(&self, ordinal: u16) -> String {
+        format!("{}-{ordinal}", self.data())
+    }
+
+    /// The ordinal of a data pod, by its name; `None` when it is none of this Pipeline's.
+    #[must_use]
+    pub fn ordinal(&self, pod: &str) -> Option<u16> {
+        let digits = pod.strip_prefix(&self.data())?.strip_prefix('-')?;
+        let ordinal = digits.parse().ok()?;
+        (self.pod(ordinal) == pod).then_some(ordinal)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn services(pipeline: &str) -> BTreeSet<String> {
+        let names = Names::new(pipeline);
+        BTreeSet::from([
+            names.data(),
+            names.duke(),
+            names.replicas_service(),
+            names.pods_service(),
+        ])
+    }
+
+    #[test]
+    fn only_reserved_endings_make_services_collide() {
+        for ending in RESERVED_ENDINGS {
+            let collides = !services("shop").is_disjoint(&services(&format!("shop{ending}")));
+            assert_eq!(collides, ending != "-master", "{ending}");
+        }
+        for other in ["shop-redis", "shop-users", "shop-0", "shopmaster", "master"] {
+            assert!(services("shop").is_disjoint(&services(other)), "{other}");
+        }
+    }
+
+    #[test]
+    fn a_group_is_reached_by_services_pods_and_itself() {
+        let hosts = Names::new("shop").hosts("a");
+        for host in [
+            "pipeline-shop",
+            "duke-shop.a",
+            "pipeline-shop-replicas.a.svc",
+            "*.pipeline-shop-pods.a.svc.cluster.local",
+            "127.0.0.1",
+        ] {
+            assert!(hosts.iter().any(|known| known == host), "{host}");
+        }
+    }
+
+    #[test]
+    fn a_groups_own_names_say_its_namespace() {
+        let names = Names::new("shop");
+        let (all, own) = (names.hosts("a"), names.own_hosts("a"));
+        assert_eq!(own.len(), 9);
+        for host in &own {
+            assert!(
+                all.contains(host),
+                "{host} is in certificates that are made"
+            );
+            assert!(host.contains("-shop") && host.contains(".a"), "{host}");
+        }
+        assert!(names.own_hosts("b").iter().all(|host| !own.contains(host)));
+    }
+
+    #[test]
+    fn the_longest_name_leaves_room_for_every_suffix() {
+        let names = Names::new(&"n".repeat(NAME_MAX));
+        assert!(names.replicas_service().len() <= 63);
+        assert!(names.data().len() + "-1234567890".len() <= 63);
+    }
+
+    #[test]
+    fn an_ordinal_is_read_from_a_pods_name_only() {
+        let names = Names::new("shop");
+        assert_eq!(names.ordinal("pipeline-shop-12"), Some(12));
+        for pod in [
+            "pipeline-shop",
+            "pipeline-shop-",
+            "pipeline-shop-0-0",
+            "pipeline-shop-01",
+            "x",
+        ] {
+            assert_eq!(names.ordinal(pod), None, "{pod}");
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Reads Kubernetes quantities.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+
+/// A size in bytes. Zero means no size to Kubernetes, and yields `None`.
+#[must_use]
+pub fn bytes(quantity: &Quantity) -> Option<u64> {
+    let size = u64::try_from(milli(&quantity.0)? / 1_000).ok();
+    size.filter(|size| *size > 0)
+}
+
+/// The memory among a container's requests or limits, in bytes.
+#[must_use]
+pub fn memory(resources: Option<&BTreeMap<String, Quantity>>) -> Option<u64> {
+    bytes(resources?.get("memory")?)
+}
+
+/// A quantity in thousandths; `None` for what is none or does not fit.
+#[must_use]
+pub fn milli(text: &str) -> Option<i128> {
+    let split = text
+        .find(|c: char| !c.is_ascii_digit() && c != '.')
+        .unwrap_or(text.len());
+    let (number, suffix) = text.split_at(split);
+    let (numerator, denominator): (i128, i128) = match suffix {
+        "n" => (1, 1_000_000),
+        "u" => (1, 1_000),
+        "m" => (1, 1),
+        "" => (1_000, 1),
+        "k" => (1_000_000, 1),
+        "M" => (1_000_000_000, 1),
+        "G" => (1_000_000_000_000, 1),
+        "T" => (1_000_000_000_000_000, 1),
+        "P" => (1_000_000_000_000_000_000, 1),
+        "Ki" => (1_000 << 10, 1),
+        "Mi" => (1_000 << 20, 1),
+        "Gi" => (1_000 << 30, 1),
+        "Ti" => (1_000 << 40, 1),
+        "Pi" => (1_000 << 50, 1),
+        "E" => (10_i128.pow(21), 1),
+        "Ei" => (1_000 << 60, 1),
+        _ => {
+            let exponent: i32 = suffix.strip_prefix(['e', 'E'])?.parse().ok()?;
+            let power = 10_i128.checked_pow(exponent.unsigned_abs())?;
+            if exponent < 0 {
+                (1_000, power)
+            } else {
+                (power.checked_mul(1_000)?, 1)
+            }
+        }
+    };
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let scale = 10_i128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
+    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
+    digits
+        .checked_mul(numerator)?
+        .checked_div(denominator.checked_mul(scale)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_are_read_in_every_notation() {
+        for (text, size) in [
+            ("1.5Gi", Some(3 << 29)),
+            ("129M", Some(129_000_000)),
+            ("129e6", Some(129_000_000)),
+            ("2000m", Some(2)),
+            ("0", None),
+            ("1gb", None),
+            ("1e99", None),
+        ] {
+            assert_eq!(bytes(&Quantity(text.to_owned())), size, "{text}");
+        }
+    }
+}

@@ -1,0 +1,389 @@
+//! A Pipeline with every default filled in and every text parsed.
+//!
+//! What is rendered and planned is made from this and never from a spec, so later code cannot meet
+//! a bad one. `controller::resolve` is the only maker.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::{
+    api::{
+        core::v1::{
+            EmptyDirVolumeSource, EnvVar, NodeAffinity, PersistentVolumeClaimSpec, PodAffinity,
+            PodAntiAffinity, PodSpec, ResourceRequirements, Toleration,
+        },
+        networking::v1::NetworkPolicyPeer,
+    },
+    apimachinery::pkg::apis::meta::v1::OwnerReference,
+};
+
+use super::{
+    Durability, GROUP, Metadata, MonitoringSpec, ServicesSpec, VERSION,
+    directive::{self, Directive},
+    external::External,
+    names::Names,
+    spec::{PullPolicy, auth::Discovery},
+};
+
+/// A Pipeline that can be followed.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Resolved {
+    /// The Pipeline's name.
+    pub name: String,
+    /// Its namespace.
+    pub namespace: String,
+    /// Its identity.
+    pub uid: String,
+    /// The generation of the object that was resolved.
+    pub generation: Option<i64>,
+    /// What the user asked of its pods.
+    pub template_hashes: TemplateHashes,
+    /// When the user asked for a restart of all pods, in the user's spelling.
+    pub restarted_at: Option<String>,
+    /// The names of its objects.
+    pub names: Names,
+    /// Where the passwords of ordinary clients come from.
+    pub auth: Auth,
+    /// The users of applications beside `default`.
+    pub users: Vec<User>,
+    /// Whether a Secret tells applications how to reach the group.
+    pub binding: bool,
+    /// Further keys of that Secret, with texts in which `$(KEY)` stands for one of its own.
+    pub binding_template: BTreeMap<String, String>,
+    /// What Prometheus' operator is told.
+    pub monitoring: MonitoringSpec,
+    /// Who may connect to the pods; nothing if the network is left as it is.
+    pub network: Option<NetworkAccess>,
+    /// Access from outside the cluster.
+    #[doc(hidden)]
+    pub external: Option<External>,
+    /// The data pods.
+    pub data: Data,
+    /// The Dukes.
+    pub duke: Duke,
+    /// What may become of writes when their master is lost.
+    pub durability: Durability,
+    /// Whom Dukes tell where the master is.
+    pub discovery: Discovery,
+    /// Labels and annotations of every object and pod.
+    pub inherited: Metadata,
+    /// Settings of the Services, and additional Services.
+    pub services: ServicesSpec,
+    /// Which changes the operator may make, and how.
+    pub lifecycle: super::Lifecycle,
+    /// IP families of the Services. Empty for the cluster's default.
+    pub ip_families: Vec<String>,
+    /// IP family policy of the Services.
+    pub ip_family_policy: Option<String>,
+    /// The restore, standby or write fence that the spec asks for.
+    #[doc(hidden)]
+    pub follow: super::follow::Request,
+    /// The settings of the restore or link pod, while one is needed.
+    #[doc(hidden)]
+    pub follow_pods: Option<Box<MoverPods>>,
+    /// Its place in a cluster, if it is a shard.
+    #[doc(hidden)]
+    pub shard: Option<super::shard::Shard>,
+    /// Backups and the archive.
+    pub backup: Option<Box<Backup>>,
+}
+
+/// Where the passwords of ordinary clients come from.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Auth {
+    /// They need none.
+    Open,
+    /// One is made, and told in a Secret of ours.
+    Generated,
+    /// From a Secret of the user's.
+    Secret {
+        /// The Secret's name.
+        name: String,
+        /// The keys with passwords, at least one.
+        keys: Vec<String>,
+    },
+}
+
+/// Who may connect to the pods, beside the group itself.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NetworkAccess {
+    /// The pods of clients, in at least one way.
+    pub clients: Vec<NetworkPolicyPeer>,
+    /// Where the operator's pods are.
+    pub operator_namespace: String,
+}
+
+/// `spec.backup` with its defaults.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Backup {
+    #[doc(hidden)]
+    pub store: super::StoreSpec,
+    #[doc(hidden)]
+    pub schedule: String,
+    #[doc(hidden)]
+    pub time_zone: String,
+    #[doc(hidden)]
+    pub suspend: bool,
+    pub(crate) keep_days: u16,
+    /// The age that the newest backup reaches at most while the schedule is kept. `None` if that is unknown.
+    #[doc(hidden)]
+    pub age_max: Option<jiff::SignedDuration>,
+    /// The archiver's interval, if there is an archive.
+    #[doc(hidden)]
+    pub interval_seconds: Option<u16>,
+    #[doc(hidden)]
+    pub pods: MoverPods,
+}
+
+/// The settings of pods that run `pipeline-mover`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MoverPods {
+    #[doc(hidden)]
+    pub resources: ResourceRequirements,
+    #[doc(hidden)]
+    pub placement: Placement,
+    pub(crate) overrides: PodOverrides,
+}
+
+/// A user of an application.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct User {
+    /// As whom the application logs in.
+    pub name: String,
+    /// The Secret with its passwords.
+    pub secret: String,
+    /// The keys with passwords, at least one.
+    pub keys: Vec<String>,
+    /// What it may do, as ACL rules with a blank between two.
+    pub rights: String,
+}
+
+impl Resolved {
+    /// What makes an object go away with its Pipeline.
+    #[must_use]
+    pub fn owner(&self) -> OwnerReference {
+        OwnerReference {
+            api_version: format!("{GROUP}/{VERSION}"),
+            block_owner_deletion: Some(true),
+            controller: Some(true),
+            kind: "Pipeline".to_owned(),
+            name: self.name.clone(),
+            uid: self.uid.clone(),
+        }
+    }
+}
+
+/// What a user asked of pods, as hashes: a pod template stays in force while they stay the same.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct TemplateHashes {
+    /// Of the data pods.
+    pub data: String,
+    /// Of the Dukes.
+    pub duke: String,
+}
+
+/// The data pods, resolved.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Data {
+    /// How many there are, at least one.
+    pub replicas: u16,
+    /// What runs in the server's container.
+    pub container: Container,
+    /// The custom directives, in the order in which they were written.
+    pub custom: Vec<Directive>,
+    /// How `maxmemory` is derived, if the spec says so.
+    pub memory: Option<super::MemorySpec>,
+    /// The exporter's container, when there is one.
+    pub exporter: Option<Exporter>,
+    /// Whether its servers and Dukes speak TLS.
+    pub speaks_tls: bool,
+    /// The image of the agent beside the server.
+    pub agent_image: String,
+    /// Of the container that brings the agent's program, if the spec names any.
+    pub installer_resources: Option<ResourceRequirements>,
+    /// The ConfigMap with the shutdown script.
+    pub shutdown: Option<String>,
+    /// How long a pod may take to stop, in seconds.
+    pub grace_period: i64,
+    /// Where the data lies.
+    pub storage: Storage,
+    /// Where the pods may run.
+    pub placement: Placement,
+    /// The server image while the spec names none.
+    pub default_image: String,
+    /// Directories whose modules the agent has the server load.
+    pub module_folders: &'static [&'static str],
+    /// What is merged over the generated pod template.
+    pub overrides: PodOverrides,
+    /// Whether the pods have a disruption budget.
+    pub has_budget: bool,
+}
+
+impl Data {
+    /// The custom directives that a running server takes, each once, with its whole value: what to
+    /// `CONFIG SET`.
+    #[must_use]
+    pub fn live(&self) -> BTreeMap<String, String> {
+        let mut live = BTreeMap::<String, String>::new();
+        for Directive {
+            name,
+            value,
+            count: _,
+            line: _,
+        } in self.custom_of(false)
+        {
+            match live.get_mut(name) {
+                // As in a file, where `save ""` forgets the lines before it.
+                Some(present)
+                    if directive::value::CUMULATIVE.contains(&name.as_str())
+                        && !present.is_empty()
+                        && !value.is_empty() =>
+                {
+                    present.push(' ');
+                    present.push_str(value);
+                }
+                _ => {
+                    live.insert(name.clone(), value.clone());
+                }
+            }
+        }
+        if let Some(limits) = live.get_mut("client-output-buffer-limit") {
+            *limits = directive::value::all_classes(limits);
+        }
+        live
+    }
+
+    /// The custom directives that a server reads at its start only, as they were written.
+    #[must_use]
+    pub fn at_start(&self) -> Vec<&Directive> {
+        self.custom_of(true).collect()
+    }
+
+    /// Whether a server that is stopped in order finds its data again: it has a volume of its own,
+    /// and writes its data there.
+    #[must_use]
+    pub fn persists(&self) -> bool {
+        let has_volume = matches!(self.storage, Storage::Claim(_));
+        let live = self.live();
+        let logs = live
+            .get("appendonly")
+            .is_some_and(|value| value.eq_ignore_ascii_case("yes"));
+        has_volume && (logs || directive::takes_last_snapshot(&live))
+    }
+
+    fn custom_of(&self, at_start: bool) -> impl Iterator<Item = &Directive> {
+        self.custom
+            .iter()
+            .filter(move |directive| directive::needs_restart(&directive.name) == at_start)
+    }
+}
+
+/// The Dukes, resolved.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Duke {
+    /// How many there are, at least one.
+    pub replicas: u16,
+    /// How many must find the master down.
+    pub quorum: u16,
+    /// What runs in a Duke's container.
+    pub container: Container,
+    /// Whether it tells its metrics on a port.
+    pub tells_metrics: bool,
+    /// The exporter beside it.
+    pub exporter: Option<Exporter>,
+    /// What `SENTINEL SET` takes, by option, whole: defaults and custom settings.
+    pub settings: BTreeMap<&'static str, u64>,
+    /// Where the pods may run.
+    pub placement: Placement,
+    /// What is merged over the generated pod template.
+    pub overrides: PodOverrides,
+    /// Whether the pods have a disruption budget.
+    pub has_budget: bool,
+}
+
+/// A validated `podTemplate`. Its affinity and tolerations are in [`Placement`].
+#[derive(Clone, Debug, PartialEq)]
+pub struct PodOverrides {
+    /// Labels and annotations.
+    pub metadata: Metadata,
+    /// The partial pod spec, including pull secrets.
+    pub spec: Box<PodSpec>,
+    /// Whether the generated template sets user and group IDs.
+    pub fixed_ids: bool,
+}
+
+/// What runs in a container.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Container {
+    /// The image.
+    pub image: String,
+    /// When it is pulled.
+    pub pull_policy: PullPolicy,
+    /// The command, with its arguments.
+    pub command: Vec<String>,
+    /// Requests and limits.
+    pub resources: ResourceRequirements,
+}
+
+/// The metrics exporter, resolved.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Exporter {
+    /// What runs in its container; the command is the image's own.
+    pub container: Container,
+    /// Whether the kubelet probes it.
+    pub probes: bool,
+    /// Its arguments.
+    pub args: Vec<String>,
+    /// Additional environment variables.
+    pub env: Vec<EnvVar>,
+}
+
+/// Where the data of a pod lies.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Storage {
+    /// In a directory that goes with the pod.
+    EmptyDir(EmptyDirVolumeSource),
+    /// On a volume of the pod's own.
+    Claim(Box<Claim>),
+}
+
+/// A template for volume claims.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Claim {
+    /// The volume's name.
+    pub name: String,
+    /// The claims' labels, without ours.
+    pub labels: BTreeMap<String, String>,
+    /// The claims' annotations.
+    pub annotations: BTreeMap<String, String>,
+    /// What is claimed.
+    pub spec: PersistentVolumeClaimSpec,
+    /// Whether the volumes outlive the Pipeline.
+    pub keep: bool,
+}
+
+/// Where pods may run.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Placement {
+    /// Which nodes are fit.
+    pub node_affinity: Option<NodeAffinity>,
+    /// What to be near to.
+    pub pod_affinity: Option<PodAffinity>,
+    /// What to be far from, instead of our preference for nodes without a pod of the same kind.
+    pub pod_anti_affinity: Option<PodAntiAffinity>,
+    /// Whether two pods of the same kind may never share a node.
+    pub hard_anti_affinity: bool,
+    /// Which taints are tolerated.
+    pub tolerations: Vec<Toleration>,
+}
+
+/// What a group of so many data pods promises whose spec does not say.
+#[must_use]
+pub fn default_durability(pods: u16) -> Durability {
+    /// From so many data pods on a group may refuse writes when it is cut off: a replica can be spared then.
+    const BOUNDED_FROM: u16 = 3;
+    if pods >= BOUNDED_FROM {
+        Durability::Bounded
+    } else {
+        Durability::Async
+    }
+}

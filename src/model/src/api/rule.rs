@@ -1,0 +1,283 @@
+//! What the API server checks of a Pipeline by itself, in its expression language (CEL).
+//!
+//! Every message names the field and the remedy. The operator checks everything here again, and
+//! more, when it resolves a spec: an object may have been stored before a rule existed.
+
+use kube::core::{Message, Rule};
+
+pub use self::storage::{claim_is_fixed, claim_kind_is_fixed};
+use super::{
+    directive::{DUKE_SETTINGS, REFUSED, REFUSED_PREFIXES, value::SIZES},
+    names::{NAME_MAX, RESERVED_ENDINGS},
+};
+
+pub mod shard;
+pub(crate) mod storage;
+pub mod user;
+
+/// The most data pods of a Pipeline.
+pub const DATA_REPLICAS_MAX: i32 = 64;
+/// The most Dukes of a Pipeline. Each further one makes an election slower and none safer.
+pub const DUKE_REPLICAS_MAX: i32 = 9;
+/// The longest a pod may take to stop, in seconds.
+pub const GRACE_PERIOD_MAX: i64 = 3600;
+
+/// A rule of the whole object that speaks of its name: refusals name the field.
+fn of_name(rule: impl Into<String>) -> Rule {
+    Rule::new(rule).field_path(".metadata.name")
+}
+
+/// A name short enough for everything made from it.
+#[must_use]
+pub fn name_length() -> Rule {
+    of_name(format!("self.metadata.name.size() <= {NAME_MAX}")).message(Message::Message(format!(
+        "metadata.name: must be at most {NAME_MAX} characters, because pod and Service names \
+         include it"
+    )))
+}
+
+/// A name that can be part of a Service's.
+#[must_use]
+pub fn name_shape() -> Rule {
+    of_name("self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')").message(
+        "metadata.name: must contain only lower-case letters, digits and '-', because DNS names \
+         include it",
+    )
+}
+
+/// A name that leads to no object of another Pipeline.
+#[must_use]
+pub fn name_ending() -> Rule {
+    let test = RESERVED_ENDINGS.map(|ending| format!("!self.metadata.name.endsWith('{ending}')"));
+    of_name(test.join(" && ")).message(Message::Message(format!(
+        "metadata.name: must not end in {}, which could collide with another Pipeline's Services",
+        RESERVED_ENDINGS.join(", "),
+    )))
+}
+
+/// A Secret with a name, and at least one key to look for.
+#[must_use]
+pub fn password_secret() -> Rule {
+    Rule::new("self.name.size() > 0 && self.keys.size() > 0")
+        .message("name and keys must not be empty; omit keys to use 'password'")
+}
+
+/// A sensible number of data pods.
+#[must_use]
+pub fn data_replicas() -> Rule {
+    Rule::new(format!("self >= 1 && self <= {DATA_REPLICAS_MAX}")).message(Message::Message(
+        format!("spec.pipeline.replicas: must be between 1 and {DATA_REPLICAS_MAX}"),
+    ))
+}
+
+/// A certificate from one source.
+#[must_use]
+pub fn one_certificate() -> Rule {
+    Rule::new("!has(self.secretName) || !has(self.issuerRef)")
+        .message(Message::Message(format!("spec.tls: {TWO_CERTIFICATES}")))
+}
+
+/// What is wrong with two sources of one certificate, and what to do.
+pub const TWO_CERTIFICATES: &str = "secretName and issuerRef are mutually exclusive; remove one";
+
+/// Somebody confirms the master's writes.
+#[must_use]
+pub fn confirming_replicas() -> Rule {
+    Rule::new(
+        "!has(self.spec.durability) || !self.spec.durability.startsWith('Acked') || \
+         !has(self.spec.pipeline) || !has(self.spec.pipeline.replicas) || \
+         self.spec.pipeline.replicas >= 2",
+    )
+    .field_path(".spec.durability")
+    .message(Message::Message(format!(
+        "spec.durability: {NO_CONFIRMATION}"
+    )))
+}
+
+/// What is wrong with confirmed writes of a single data pod, and what to do.
+pub const NO_CONFIRMATION: &str = "needs a replica to acknowledge writes; set \
+    spec.pipeline.replicas to 2 or more, or choose Async";
+
+/// One pod can restart while another replica confirms writes.
+pub(crate) fn synchronous_replicas() -> Rule {
+    Rule::new(
+        "!has(self.spec.durability) || self.spec.durability != 'Synchronous' || \
+         !has(self.spec.pipeline) || !has(self.spec.pipeline.replicas) || \
+         self.spec.pipeline.replicas >= 3",
+    )
+    .field_path(".spec.durability")
+    .message(Message::Message(format!(
+        "spec.durability: {TOO_FEW_FOR_SYNCHRONOUS}"
+    )))
+}
+
+pub(crate) const TOO_FEW_FOR_SYNCHRONOUS: &str = "Synchronous needs three data pods, because with two every \
+    restart stops all replies; set spec.pipeline.replicas to 3 or more, or choose Acked";
+
+/// A sensible number of Dukes.
+#[must_use]
+pub fn duke_replicas() -> Rule {
+    Rule::new(format!(
+        "self >= 1 && self <= {DUKE_REPLICAS_MAX} && self != 2"
+    ))
+    .message(Message::Message(format!(
+        "spec.duke.replicas: must be 1 or between 3 and {DUKE_REPLICAS_MAX}; 2 Dukes cannot \
+         tolerate a failure"
+    )))
+}
+
+/// A quorum that can be reached.
+#[must_use]
+pub fn quorum() -> Rule {
+    Rule::new("!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.replicas)").message(
+        "spec.duke.quorum: must be between 1 and spec.duke.replicas; omit it to use a majority",
+    )
+}
+
+/// A grace period that ends.
+#[must_use]
+pub fn grace_period() -> Rule {
+    Rule::new(format!("self >= 1 && self <= {GRACE_PERIOD_MAX}")).message(Message::Message(
+        format!(
+            "spec.pipeline.terminationGracePeriodSeconds: must be between 1 and \
+             {GRACE_PERIOD_MAX}"
+        ),
+    ))
+}
+
+/// Clients are selected by something.
+#[must_use]
+pub fn client_pods() -> Rule {
+    Rule::new("has(self.podSelector) || has(self.namespaceSelector)").message(Message::Message(
+        format!("spec.networking.networkPolicy.clients: {NO_SELECTOR}"),
+    ))
+}
+
+/// What is wrong with clients that are selected by nothing, and what to do.
+pub const NO_SELECTOR: &str = "each item needs podSelector or namespaceSelector; {} selects all";
+
+/// One kind of storage.
+#[must_use]
+pub fn one_storage() -> Rule {
+    Rule::new("!(has(self.emptyDir) && has(self.persistentVolumeClaim))").message(
+        "spec.pipeline.storage: emptyDir and persistentVolumeClaim are mutually exclusive; \
+         remove one",
+    )
+}
+
+/// A claim says how much it claims.
+#[must_use]
+pub fn claim_size() -> Rule {
+    Rule::new(
+        "has(self.spec.resources) && has(self.spec.resources.requests) && 'storage' in \
+         self.spec.resources.requests",
+    )
+    .message(
+        "spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests.storage: required; \
+         set a volume size such as 1Gi",
+    )
+}
+
+/// Custom lines begin with a directive (or are empty, or comments) and are one line each.
+#[must_use]
+pub fn line_shape(section: &str) -> Rule {
+    Rule::new(
+        r"self.all(line, !line.matches(r'[\r\n]') && line.matches(r'^\s*($|#|[A-Za-z][-_A-Za-z0-9]*($|\s))'))",
+    )
+    .message(Message::Message(format!(
+        "spec.{section}.customConfig: each item must be one line: an unquoted directive name, \
+         then its values"
+    )))
+}
+
+/// Custom lines set no directive that would break the group.
+#[must_use]
+pub fn data_directives() -> Rule {
+    let exact = REFUSED.iter().map(|(name, _)| (*name).to_owned());
+    let begins = REFUSED_PREFIXES
+        .iter()
+        .map(|(prefix, _)| format!("{prefix}[-a-z0-9]*"));
+    let names: Vec<String> = exact.chain(begins).collect();
+    let refused = format!(r"line.matches(r'(?i)^\s*({})(\s|$)')", names.join("|"));
+    Rule::new(format!("!self.exists(line, {refused})")).message(Message::Expression(format!(
+        "'spec.pipeline.customConfig: remove ' + self.filter(line, {refused})[0] + ', which the \
+         operator sets itself or which would break the group'"
+    )))
+}
+
+/// Sizes in custom lines are spelled as the servers read them.
+#[must_use]
+pub fn data_sizes() -> Rule {
+    let foreign = format!(
+        r"line.matches(r'(?i)^\s*({})\s(.*\s)?[0-9.]+[KMGT]iB?(\s|$)')",
+        SIZES.join("|")
+    );
+    Rule::new(format!("!self.exists(line, {foreign})")).message(Message::Expression(format!(
+        "'spec.pipeline.customConfig: servers cannot read the size in ' + self.filter(line, \
+         {foreign})[0] + '; write kb for Ki, mb for Mi, gb for Gi, as in maxmemory 1gb'"
+    )))
+}
+
+/// Custom lines of a Duke make settings that it takes.
+#[must_use]
+pub fn duke_directives() -> Rule {
+    let names: Vec<&str> = DUKE_SETTINGS.iter().map(|(name, _)| *name).collect();
+    let taken = format!(r"(?i)^\s*($|#|({})\s+[0-9]+\s*$)", names.join("|"));
+    Rule::new(format!("self.all(line, line.matches(r'{taken}'))")).message(Message::Message(
+        format!(
+            "spec.duke.customConfig: each line must be 'option number', where option is one of \
+             {}",
+            names.join(", "),
+        ),
+    ))
+}
+
+/// The `config` map sets no directive that would break the group.
+pub(crate) fn config_directives() -> Rule {
+    let names: Vec<&str> = REFUSED.iter().map(|(name, _)| *name).collect();
+    let prefixes: Vec<&str> = REFUSED_PREFIXES.iter().map(|(prefix, _)| *prefix).collect();
+    let rule = format!(
+        "!self.exists(key, key in ['{}'] || key.startsWith('{}'))",
+        names.join("', '"),
+        prefixes.join("') || key.startsWith('")
+    );
+    Rule::new(rule).message(Message::Message(format!(
+        "must not set directives that the operator manages or that would break the group: {}, {}*",
+        names.join(", "),
+        prefixes.join("*, ")
+    )))
+}
+
+pub(crate) const HOST_NETWORK: &str =
+    "the host network is not supported, because each pod needs its own IP address; remove it";
+
+#[doc(hidden)]
+pub const SERVICE_NAME: &str =
+    "the prefixes pipeline- and duke- are reserved for generated Services; choose another name";
+
+pub(crate) fn service_name() -> Rule {
+    Rule::new("!self.startsWith('pipeline-') && !self.startsWith('duke-')").message(SERVICE_NAME)
+}
+
+pub(crate) const IP_FAMILIES: &str =
+    "two ipFamilies must differ, and need ipFamilyPolicy PreferDualStack or RequireDualStack";
+
+pub(crate) fn ip_families() -> Rule {
+    Rule::new(
+        "!has(self.ipFamilies) || self.ipFamilies.size() < 2 || \
+         (self.ipFamilies[0] != self.ipFamilies[1] && has(self.ipFamilyPolicy) && \
+         self.ipFamilyPolicy.endsWith('DualStack'))",
+    )
+    .message(IP_FAMILIES)
+}
+
+pub(crate) const STORAGE_SHORTHAND: &str =
+    "set only one of size, emptyDir and persistentVolumeClaim; storageClassName needs size";
+
+pub(crate) fn storage_shorthand() -> Rule {
+    Rule::new(
+        "has(self.size) ? !has(self.emptyDir) && !has(self.persistentVolumeClaim) : \
+         !has(self.storageClassName)",
+    )
+    .message(STORAGE_SHORTHAND)
+}

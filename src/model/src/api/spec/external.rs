@@ -1,0 +1,100 @@
+//! Access from outside the cluster.
+
+use std::collections::BTreeMap;
+
+use kube::{KubeSchema, core::Rule};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::is_default;
+
+pub(crate) const NEEDS_AUTH: &str = "requires authentication; set spec.auth, for example to {}";
+pub(crate) const NEEDS_HOST: &str =
+    "type NodePort requires host; set it to a DNS name or IP address that leads to the nodes";
+
+/// The placeholder for a Service's name in `host` and in annotation values.
+pub(crate) const SERVICE_PLACEHOLDER: &str = "{service}";
+
+/// A rule of the whole Pipeline.
+pub(super) fn auth_rule() -> Rule {
+    Rule::new(
+        "!has(self.spec.networking) || !has(self.spec.networking.external) || has(self.spec.auth)",
+    )
+    .field_path(".spec.networking.external")
+    .message(NEEDS_AUTH)
+}
+
+fn host_rule() -> Rule {
+    Rule::new("!has(self.type) || self.type != 'NodePort' || has(self.host)").message(NEEDS_HOST)
+}
+
+/// Services for clients outside the cluster.
+#[derive(Clone, Debug, Default, Deserialize, Eq, KubeSchema, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = host_rule())]
+pub struct ExternalSpec {
+    /// The Services' type. Defaults to `LoadBalancer`.
+    #[serde(default, rename = "type", skip_serializing_if = "is_default")]
+    pub type_: ExternalType,
+
+    /// What to expose. `Sentinel` creates a Service for the Dukes and one per data pod, and
+    /// restarts the Dukes one at a time. Defaults to `[Master]`.
+    #[schemars(length(min = 1, max = 3))]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub expose: Vec<Expose>,
+
+    /// The DNS name or IP address that clients use; `{service}` stands for each Service's name.
+    /// Required with `NodePort`. Defaults to the load balancer's address.
+    #[schemars(length(min = 1, max = 253))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+
+    /// Annotations of the Services. Values may contain `{service}`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
+
+    /// CIDRs that the load balancers and network policies admit. With network policies, include
+    /// the nodes unless `externalTrafficPolicy` is `Local`. Defaults to all addresses.
+    #[schemars(length(max = 64), inner(length(max = 49)))]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub source_ranges: Vec<String>,
+
+    /// The load balancer implementation. Kubernetes cannot change it on an existing Service.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub load_balancer_class: Option<String>,
+
+    /// `Cluster`, or with load balancers `Local`, which preserves client addresses. Defaults to
+    /// `Cluster`.
+    #[schemars(length(max = 7), regex(pattern = "^(Cluster|Local)$"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub external_traffic_policy: Option<String>,
+}
+
+impl ExternalSpec {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn exposes(&self, what: Expose) -> bool {
+        self.expose.contains(&what) || (self.expose.is_empty() && what == Expose::Master)
+    }
+}
+
+/// The type of the external Services.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+pub enum ExternalType {
+    /// One load balancer per Service.
+    #[default]
+    LoadBalancer,
+    /// A port on every node per Service.
+    NodePort,
+}
+
+/// A way for clients to connect.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+pub enum Expose {
+    /// One address that leads to the master.
+    Master,
+    /// One address that leads to the replicas that are in sync.
+    Replicas,
+    /// Sentinel discovery, with an address for each data pod.
+    Sentinel,
+}

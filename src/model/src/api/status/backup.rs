@@ -1,0 +1,101 @@
+//! What can be restored from a Pipeline's store.
+
+use jiff::{RoundMode, Timestamp, TimestampRound, Unit};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pipeline_mover_api::catalogue::{Flush, Range};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The newest entries of the store. Every list is ordered newest first.
+#[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BackupStatus {
+    /// The store that the lists describe.
+    pub store: String,
+
+    /// The last ten verified backups.
+    #[serde(default)]
+    pub backups: Vec<StoredBackup>,
+
+    /// Periods in which any time can be restored. Between two of them, the archive has a gap.
+    #[serde(default)]
+    pub recoverable: Vec<RecoverableRange>,
+
+    /// The last ten archived `FLUSHALL`, `FLUSHDB` and `SWAPDB` commands.
+    #[serde(default)]
+    pub flushes: Vec<ArchivedFlush>,
+}
+
+/// A verified backup.
+#[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StoredBackup {
+    /// The value for `spec.bootstrap.backup`.
+    pub id: String,
+    /// When the snapshot began.
+    pub time: Time,
+    /// Size of the RDB file.
+    pub size_bytes: i64,
+}
+
+/// A period without gaps.
+#[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+pub struct RecoverableRange {
+    /// The first recoverable time.
+    pub from: Time,
+    /// The last recoverable time. Absent if the range was still growing when last observed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<Time>,
+}
+
+/// A command that discarded or swapped a database.
+#[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+pub struct ArchivedFlush {
+    /// Name of the command.
+    pub command: String,
+    /// When it was archived.
+    pub time: Time,
+    /// The value for `spec.bootstrap.before`.
+    pub position: String,
+}
+
+impl StoredBackup {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(id: &str, time: Timestamp, bytes: u64) -> Self {
+        Self {
+            id: id.to_owned(),
+            time: whole_second(time, RoundMode::Floor),
+            size_bytes: bytes.try_into().unwrap_or(i64::MAX),
+        }
+    }
+}
+
+impl BackupStatus {
+    /// Records the archive's lists, which are ordered oldest first. The end of a growing range is
+    /// omitted, so that the status does not change every second.
+    #[doc(hidden)]
+    pub fn set_archive(&mut self, ranges: &[Range], flushes: &[Flush], is_growing: bool) {
+        // Rounded inwards: both ends must be valid restore targets.
+        let range = |(index, range): (usize, &Range)| RecoverableRange {
+            from: whole_second(range.from, RoundMode::Ceil),
+            to: (index > 0 || !is_growing).then(|| whole_second(range.to, RoundMode::Floor)),
+        };
+        let ranges = ranges.iter().rev().enumerate().map(range);
+        self.recoverable = ranges
+            .filter(|it| it.to.as_ref().is_none_or(|to| *to >= it.from))
+            .collect();
+        let flush = |flush: &Flush| ArchivedFlush {
+            command: flush.command.clone(),
+            time: whole_second(flush.time, RoundMode::Floor),
+            position: flush.position.to_string(),
+        };
+        self.flushes = flushes.iter().rev().map(flush).collect();
+    }
+}
+
+/// The API stores whole seconds. A finer time would differ from the stored status on every pass.
+fn whole_second(time: Timestamp, mode: RoundMode) -> Time {
+    let rounding = TimestampRound::new().smallest(Unit::Second).mode(mode);
+    Time(time.round(rounding).unwrap_or(time))
+}

@@ -1,0 +1,392 @@
+//! From what a user wrote to what can be followed: defaults filled in, texts parsed.
+//!
+//! Pure. Checks everything that the API server checks, and more, because an object may be older
+//! than a rule. Collects all problems of a spec before it gives up, each with its field and its
+//! remedy.
+
+use std::{collections::BTreeMap, fmt};
+
+use k8s_openapi::{
+    api::core::v1::ResourceRequirements, apimachinery::pkg::api::resource::Quantity,
+};
+use kube::ResourceExt as _;
+
+pub use self::{defaults::Defaults, duke::DUKE_CONFIG};
+pub use crate::api::resolved::{
+    Auth, Claim, Container, Data, Duke, Exporter, Placement, Resolved, Storage,
+};
+use crate::api::{
+    AuthSpec, DataSpec, Discovery, PasswordSecret, Pipeline, PipelineSpec, TlsSpec, image, label,
+    names::{NAME_MAX, Names, RESERVED_ENDINGS},
+    rights,
+    rule::{self, DATA_REPLICAS_MAX, GRACE_PERIOD_MAX},
+};
+
+/// How long a data pod may take to stop unless the spec says otherwise, in seconds.
+const GRACE_PERIOD: i64 = 30;
+/// Where a data server finds its configuration.
+pub const SERVER_CONFIG: &str = "/etc/pipeline/redis.conf";
+
+/// One thing that keeps a spec from being followed.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Problem {
+    /// The field's path from the object's root.
+    pub field: String,
+    /// What is wrong, and what to do.
+    pub message: String,
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.field, self.message)
+    }
+}
+
+/// Everything that keeps a spec from being followed.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("{}", .problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("; "))]
+pub struct Unresolvable {
+    /// At least one problem.
+    pub problems: Vec<Problem>,
+}
+
+/// Resolves a Pipeline.
+///
+/// # Errors
+/// All problems of the spec.
+pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unresolvable> {
+    let mut problems = Problems::default();
+    let PipelineSpec {
+        durability,
+        auth,
+        tls,
+        binding,
+        monitoring,
+        networking,
+        pipeline: data,
+        duke,
+        hard_anti_affinity: _,
+        node_affinity: _,
+        tolerations: _,
+        inherited_metadata,
+        bootstrap: _,
+        standby: _,
+        read_only: _,
+        services,
+        backup: _,
+        shard: _,
+        paused: _,
+        hibernated: _,
+        automatic_failover: _,
+    } = &pipeline.spec;
+    let common = common_placement(&pipeline.spec);
+    let (name, names) = (pipeline.name_any(), pipeline.names());
+    check_name(&name, &mut problems);
+    let restarted_at = pipeline.annotations().get(label::RESTARTED_AT).cloned();
+    if let Some(tls) = tls {
+        check_tls(tls, &names, &mut problems);
+    }
+    let mut data = Data {
+        speaks_tls: tls.is_some(),
+        ..resolve_data(data, &common, defaults, &mut problems)
+    };
+    let durability = durability::resolve(*durability, &mut data, &mut problems);
+    let mut resolved = Resolved {
+        backup: None,
+        name,
+        namespace: pipeline.metadata.namespace.clone().unwrap_or_default(),
+        uid: pipeline.metadata.uid.clone().unwrap_or_default(),
+        generation: pipeline.metadata.generation,
+        template_hashes: template_hashes::of(&pipeline.spec, restarted_at.as_deref()),
+        restarted_at,
+        auth: resolve_auth(auth.as_ref(), &mut problems),
+        users: user::resolve(auth.as_ref().map_or(&[], |auth| &auth.users), &mut problems),
+        binding: binding.enabled,
+        binding_template: binding::resolve(binding, &mut problems),
+        monitoring: monitoring.clone(),
+        external: external::resolve(pipeline, &mut problems),
+        network: network::resolve(networking, defaults, &mut problems),
+        names,
+        data,
+        duke: duke::resolve(duke, &common, defaults, &mut problems),
+        durability,
+        discovery: auth.as_ref().map_or(Discovery::Open, |auth| auth.discovery),
+        inherited: metadata::resolve("spec.inheritedMetadata", inherited_metadata, &mut problems),
+        services: service::resolve(services, &mut problems),
+        follow: crate::api::follow::Request::default(),
+        follow_pods: None,
+        shard: None,
+        lifecycle: crate::api::Lifecycle::default(),
+        ip_families: networking.ip_families.clone(),
+        ip_family_policy: Some(networking.ip_family_policy.clone()).filter(|it| !it.is_empty()),
+    };
+    resolve_dependent(pipeline, &mut resolved, &mut problems);
+    problems.into_result().map(|()| resolved)
+}
+
+fn common_placement(spec: &PipelineSpec) -> Placement {
+    Placement {
+        node_affinity: spec.node_affinity.clone(),
+        hard_anti_affinity: spec.hard_anti_affinity,
+        tolerations: spec.tolerations.clone(),
+        ..Placement::default()
+    }
+}
+
+/// Resolves and checks the fields that depend on other resolved fields.
+fn resolve_dependent(pipeline: &Pipeline, resolved: &mut Resolved, problems: &mut Problems) {
+    for user in &mut resolved.users {
+        user.rights = rights::without_backup(&user.rights, &resolved.data.container.image);
+    }
+    shard::resolve(pipeline, resolved, problems);
+    follow::resolve(pipeline, resolved, problems);
+    lifecycle::resolve(&pipeline.spec, resolved, problems);
+    durability::report_scripts_in_time(&mut resolved.data, &resolved.duke);
+    if resolved.duke.exporter.is_some() && resolved.discovery == Discovery::Password {
+        let why = "cannot authenticate with spec.auth.discovery: Password; disable it and scrape \
+            the Dukes' own metrics";
+        problems.add("spec.duke.exporter", why);
+    }
+    resolved.backup = backup::resolve(pipeline.spec.backup.as_deref(), resolved, problems);
+}
+
+/// The problems found so far.
+#[derive(Default)]
+struct Problems(Vec<Problem>);
+
+impl Problems {
+    fn into_result(self) -> Result<(), Unresolvable> {
+        if self.0.is_empty() {
+            Ok(())
+        } else {
+            Err(Unresolvable { problems: self.0 })
+        }
+    }
+
+    fn add(&mut self, field: impl Into<String>, message: impl Into<String>) {
+        self.0.push(Problem {
+            field: field.into(),
+            message: message.into(),
+        });
+    }
+
+    /// A number of things from `least` to `most`; `least` after a problem.
+    fn count(&mut self, field: &str, value: i32, least: i32, most: i32) -> u16 {
+        if value < least || value > most {
+            self.add(
+                field,
+                format!("must be between {least} and {most}, not {value}"),
+            );
+        }
+        u16::try_from(value.clamp(least, most)).unwrap_or(1)
+    }
+}
+
+fn check_name(name: &str, problems: &mut Problems) {
+    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    if name.len() > NAME_MAX {
+        problems.add(
+            "metadata.name",
+            format!("must be at most {NAME_MAX} characters"),
+        );
+    }
+    if name.is_empty() || !name.chars().all(is_plain) {
+        problems.add(
+            "metadata.name",
+            "must contain only lower-case letters, digits and '-'",
+        );
+    }
+    if let Some(ending) = RESERVED_ENDINGS
+        .iter()
+        .find(|ending| name.ends_with(*ending))
+    {
+        problems.add(
+            "metadata.name",
+            format!(
+                "must not end in {ending}, which could collide with another Pipeline's \
+                Services"
+            ),
+        );
+    }
+}
+
+fn resolve_auth(spec: Option<&AuthSpec>, problems: &mut Problems) -> Auth {
+    let Some(AuthSpec { secret, .. }) = spec else {
+        return Auth::Open;
+    };
+    let Some(PasswordSecret { name, keys }) = secret.clone() else {
+        return Auth::Generated;
+    };
+    if name.is_empty() || keys.is_empty() {
+        problems.add(
+            "spec.auth.secret",
+            "name and keys must not be empty; omit keys to use 'password'",
+        );
+    }
+    Auth::Secret { name, keys }
+}
+
+fn check_tls(spec: &TlsSpec, names: &Names, problems: &mut Problems) {
+    let TlsSpec {
+        secret_name,
+        issuer_ref,
+        client_auth: _,
+        plaintext: _,
+    } = spec;
+    if secret_name.is_some() && issuer_ref.is_some() {
+        problems.add("spec.tls", rule::TWO_CERTIFICATES);
+    }
+    if issuer_ref
+        .as_ref()
+        .is_some_and(|issuer| issuer.name.is_empty())
+    {
+        problems.add("spec.tls.issuerRef.name", "must not be empty");
+    }
+    if secret_name.as_ref().is_some_and(String::is_empty) {
+        problems.add(
+            "spec.tls.secretName",
+            "must not be empty; omit it to use a generated certificate",
+        );
+    }
+    let own = [names.tls_secret(), names.ca_secret()];
+    if let Some(name) = secret_name.as_ref().filter(|name| own.contains(name)) {
+        problems.add(
+            "spec.tls.secretName",
+            format!(
+                "{name} is the operator's own Secret; rename yours, or omit the field to use a \
+                 generated certificate"
+            ),
+        );
+    }
+}
+
+fn check_memory(memory: crate::api::MemorySpec, problems: &mut Problems) {
+    if let Some(percent) = memory.max_memory_percent {
+        problems.count("spec.pipeline.memory.maxMemoryPercent", percent, 0, 90);
+    }
+    if let Some(percent) = memory.clients_percent {
+        problems.count("spec.pipeline.memory.clientsPercent", percent, 0, 50);
+    }
+}
+
+fn resolve_data(
+    spec: &DataSpec,
+    common: &Placement,
+    defaults: &Defaults,
+    problems: &mut Problems,
+) -> Data {
+    let DataSpec {
+        replicas,
+        image,
+        image_pull_policy,
+        resources,
+        memory,
+        resize_policy: _,
+        master_update_strategy: _,
+        custom_config: _,
+        command,
+        installer_resources,
+        exporter,
+        shutdown_config_map,
+        termination_grace_period_seconds,
+        storage,
+        affinity: _,
+        tolerations: _,
+        hard_anti_affinity,
+        config: _,
+        modules: _,
+        image_pull_secrets: _,
+        disruption_budget,
+        pod_template: _,
+    } = spec;
+    let image = image
+        .clone()
+        .unwrap_or_else(|| defaults.redis_image.clone());
+    let command = server_command(command, &image, problems);
+    let pods = pod_template::Section::data(spec);
+    let grace_period = termination_grace_period_seconds.unwrap_or(GRACE_PERIOD);
+    if !(1..=GRACE_PERIOD_MAX).contains(&grace_period) {
+        problems.add(
+            "spec.pipeline.terminationGracePeriodSeconds",
+            format!("must be between 1 and {GRACE_PERIOD_MAX}, not {grace_period}"),
+        );
+    }
+    Data {
+        replicas: problems.count("spec.pipeline.replicas", *replicas, 1, DATA_REPLICAS_MAX),
+        container: Container {
+            image,
+            pull_policy: image_pull_policy.unwrap_or_default(),
+            command,
+            resources: resources.clone().unwrap_or_else(|| requests("50m", "64Mi")),
+        },
+        custom: config::resolve(spec, problems),
+        exporter: exporter::resolve("spec.pipeline", exporter.as_ref(), defaults, problems),
+        memory: memory.inspect(|memory| check_memory(*memory, problems)),
+        speaks_tls: false,
+        agent_image: defaults.duke_image.clone(),
+        installer_resources: installer_resources.clone(),
+        shutdown: shutdown_config_map.clone(),
+        grace_period,
+        storage: storage::resolve(storage.clone().unwrap_or_default(), problems),
+        placement: pods.placement(common, *hard_anti_affinity, problems),
+        overrides: pods.overrides(defaults, problems),
+        has_budget: disruption_budget.enabled,
+        default_image: defaults.redis_image.clone(),
+        module_folders: config::module_folders(spec, problems),
+    }
+}
+
+fn server_command(command: &[String], image: &str, problems: &mut Problems) -> Vec<String> {
+    if command
+        .iter()
+        .any(|word| word.eq_ignore_ascii_case("--appendonly"))
+    {
+        problems.add(
+            "spec.pipeline.command",
+            "with --appendonly, a server that has an RDB file but no AOF starts empty; set it in \
+             customConfig instead",
+        );
+    }
+    if command.is_empty() {
+        vec![
+            image::server_program(image).to_owned(),
+            SERVER_CONFIG.to_owned(),
+        ]
+    } else {
+        command.to_vec()
+    }
+}
+
+/// Small requests and no limits: enough to be scheduled fairly, too little to stand in the way.
+fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
+    ResourceRequirements {
+        requests: Some(BTreeMap::from([
+            ("cpu".to_owned(), Quantity(cpu.to_owned())),
+            ("memory".to_owned(), Quantity(memory.to_owned())),
+        ])),
+        ..ResourceRequirements::default()
+    }
+}
+
+mod backup;
+mod binding;
+mod config;
+mod defaults;
+mod duke;
+mod durability;
+mod exporter;
+mod external;
+mod follow;
+#[doc(hidden)]
+pub mod lifecycle;
+mod metadata;
+mod mover;
+mod network;
+mod pod_template;
+mod service;
+mod shard;
+mod storage;
+mod template_hashes;
+#[cfg(test)]
+mod tests;
+mod user;

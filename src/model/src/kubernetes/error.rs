@@ -1,0 +1,94 @@
+//! Classifies the errors of the API server. Pure.
+
+use kube::core::response::StatusCause;
+
+fn status_code(error: &kube::Error) -> Option<u16> {
+    if let kube::Error::Api(status) = error {
+        Some(status.code)
+    } else {
+        None
+    }
+}
+
+#[must_use]
+pub fn is_conflict(error: &kube::Error) -> bool {
+    status_code(error) == Some(409)
+}
+
+#[must_use]
+pub fn is_gone(error: &kube::Error) -> bool {
+    status_code(error) == Some(404)
+}
+
+/// Whether a pod is not evicted because another one was, or because its budget has only just been written.
+#[must_use]
+pub fn is_budget_spent(error: &kube::Error) -> bool {
+    let kube::Error::Api(status) = error else {
+        return false;
+    };
+    let causes = status.details.iter().flat_map(|details| &details.causes);
+    let names_budget = |cause: &StatusCause| cause.reason == "DisruptionBudget";
+    status.code == 429 && causes.into_iter().any(names_budget)
+}
+
+/// Whether a pod is evicted for nobody. The API server has no word for it but its message.
+#[must_use]
+pub fn has_two_budgets(error: &kube::Error) -> bool {
+    let kube::Error::Api(status) = error else {
+        return false;
+    };
+    status.code == 500 && status.message.contains("more than one PodDisruptionBudget")
+}
+
+/// Whether RBAC denied the request. Quotas and admission policies use the same code and reason, so only the message tells.
+#[must_use]
+pub fn is_denied_by_rbac(error: &kube::Error) -> bool {
+    matches!(error, kube::Error::Api(status) if status.code == 403 && status.message.contains("is forbidden: User "))
+}
+
+/// Whether there is no such kind: a missing object or namespace is named in the answer.
+#[must_use]
+pub fn is_unknown_kind(error: &kube::Error) -> bool {
+    let kube::Error::Api(status) = error else {
+        return false;
+    };
+    let details = status.details.as_ref();
+    status.code == 404 && details.is_none_or(|details| details.name.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use kube::core::Status;
+
+    use super::*;
+
+    #[test]
+    fn an_exceeded_quota_is_not_an_rbac_denial() {
+        let is_denied = |cause: &str| {
+            let status = Status::failure(
+                &format!("cronjobs.batch is forbidden: {cause}"),
+                "Forbidden",
+            );
+            is_denied_by_rbac(&kube::Error::Api(status.with_code(403).boxed()))
+        };
+        assert!(is_denied(
+            r#"User "operator" cannot create resource "cronjobs""#
+        ));
+        assert!(!is_denied("exceeded quota: jobs"));
+    }
+
+    #[test]
+    fn a_kind_that_is_not_there_is_told_from_an_object_that_is_not() {
+        let answer = |text: &str| {
+            let status: Status = serde_json::from_str(text).unwrap();
+            kube::Error::Api(status.boxed())
+        };
+        let object =
+            answer(r#"{ "code": 404, "details": { "name": "tea", "kind": "namespaces" } }"#);
+        assert!(!is_unknown_kind(&object));
+        for kind in [r#"{ "code": 404 }"#, r#"{ "code": 404, "details": {} }"#] {
+            assert!(is_unknown_kind(&answer(kind)));
+        }
+        assert!(!is_unknown_kind(&answer(r#"{ "code": 403 }"#)));
+    }
+}

@@ -1,0 +1,431 @@
+//! The operator's client to data nodes and Dukes.
+//!
+//! Everything here is I/O with a bound: a connection that cannot be opened and a question that is
+//! not answered in time are values ([`Error`]), never a hang. Decisions are made elsewhere, from
+//! what [`node`] and [`duke`] report. No secret leaves this module: [`Credentials`] does not print
+//! its password, and errors carry the server's words only.
+
+use std::{
+    collections::BTreeSet,
+    fmt,
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use redis::{
+    AsyncConnectionConfig, Client, Cmd, ConnectionAddr, FromRedisValue, IntoConnectionInfo,
+    RedisConnectionInfo, RedisError, RedisResult, aio::MultiplexedConnection, cmd,
+};
+use tokio::net::TcpStream;
+use tokio_rustls::client::TlsStream;
+
+#[doc(hidden)]
+pub mod cluster;
+pub mod duke;
+pub mod history;
+pub mod info;
+pub mod listen;
+pub mod node;
+pub mod tls;
+
+mod pool;
+mod subscription;
+
+pub use pool::Pool;
+pub use tls::Tls;
+
+/// Who the operator is at a data node or a Duke.
+#[derive(Clone, Default, Eq, PartialEq)]
+pub struct Credentials {
+    /// The ACL user.
+    pub user: String,
+    /// Its password, never printed.
+    pub password: String,
+    /// Another one that may still be the right one, while passwords are changed.
+    pub former: Option<String>,
+    /// The agents' passwords, by which tickets for their pages are made; never printed.
+    pub of_agents: Vec<String>,
+    /// How servers that speak TLS are reached, if any does.
+    pub tls: Option<Tls>,
+}
+
+impl Credentials {
+    /// How a server is reached that speaks TLS; nothing for others.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn tls_of(&self, server: SocketAddr) -> Option<&Tls> {
+        let tls = self.tls.as_ref();
+        tls.filter(|tls| tls.is_spoken_by(server))
+    }
+
+    /// The same for some servers only: what becomes of others changes nothing about it.
+    #[must_use]
+    pub fn only_for(&self, servers: &BTreeSet<SocketAddr>) -> Self {
+        let addresses = servers.iter().map(SocketAddr::ip).collect();
+        let tls = self.tls.clone().map(|tls| tls.only_for(&addresses));
+        Self {
+            tls,
+            ..self.clone()
+        }
+    }
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Credentials({})", self.user)
+    }
+}
+
+/// Why a question to a server has no answer.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+pub enum Error {
+    /// The server answered with an error; its own words.
+    #[error("{address} replied: {message}")]
+    Answered {
+        /// The server.
+        address: SocketAddr,
+        /// Its error text, code first.
+        message: String,
+    },
+    /// The server is not what was decided on any more, so it was left alone.
+    #[error("the operator did not change {address}: {message}")]
+    Changed {
+        /// The server.
+        address: SocketAddr,
+        /// What is different.
+        message: String,
+    },
+    /// The answer has a shape that the protocol does not have.
+    #[error("{address} sent a malformed reply: {message}")]
+    Garbled {
+        /// The server.
+        address: SocketAddr,
+        /// What is wrong with it.
+        message: String,
+    },
+    /// No connection, or it broke before the answer.
+    #[error("{address} is unreachable: {message}")]
+    Unreachable {
+        /// The server.
+        address: SocketAddr,
+        /// The operating system's words.
+        message: String,
+    },
+    /// Nothing came within the time allowed.
+    #[error("{address} did not respond within {} ms", .limit.as_millis())]
+    Silent {
+        /// The server.
+        address: SocketAddr,
+        /// The time allowed.
+        limit: Duration,
+    },
+}
+
+impl Error {
+    /// One word for logs, conditions and metric labels.
+    #[must_use]
+    pub fn reason(&self) -> &'static str {
+        match self {
+            Self::Answered { .. } => "Answered",
+            Self::Changed { .. } => "Changed",
+            Self::Garbled { .. } => "Garbled",
+            Self::Silent { .. } => "Silent",
+            Self::Unreachable { .. } => "Unreachable",
+        }
+    }
+
+    /// The server's error text if it answered with one.
+    #[must_use]
+    pub fn answer(&self) -> Option<&str> {
+        match self {
+            Self::Answered { message, .. } => Some(message),
+            Self::Changed { .. }
+            | Self::Garbled { .. }
+            | Self::Silent { .. }
+            | Self::Unreachable { .. } => None,
+        }
+    }
+
+    /// Whether the server refused the connection because it has reached `maxclients`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_max_clients(&self) -> bool {
+        self.answer()
+            .is_some_and(|words| words.starts_with("ERR max number of clients"))
+    }
+
+    /// Sorts a client library's error into one of ours.
+    fn from_redis(address: SocketAddr, limit: Duration, error: &RedisError) -> Self {
+        let message = error.to_string();
+        if error.is_timeout() {
+            return Self::Silent { address, limit };
+        }
+        if error.is_io_error() || error.is_connection_dropped() {
+            return Self::Unreachable { address, message };
+        }
+        match error.code() {
+            Some(code) => Self::Answered {
+                address,
+                message: format!("{code} {}", error.detail().unwrap_or_default()),
+            },
+            None => Self::Garbled { address, message },
+        }
+    }
+}
+
+/// One authenticated connection to a server; it ends with its last copy.
+///
+/// Each order takes one of its own. Questions take theirs from a [`Pool`].
+#[derive(Clone)]
+pub struct Connection {
+    /// Whether `CLIENT NO-EVICT` was sent.
+    is_exempt: Arc<AtomicBool>,
+    address: SocketAddr,
+    limit: Duration,
+    inner: MultiplexedConnection,
+}
+
+impl fmt::Debug for Connection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Connection({})", self.address)
+    }
+}
+
+impl Connection {
+    /// Connects and authenticates; `limit` bounds both together, and then each question.
+    ///
+    /// Logs in by a question of its own: the library would tell every refusal, also that of a server
+    /// which is full, as a wrong password.
+    ///
+    /// # Errors
+    /// Whatever keeps the server from accepting us.
+    pub async fn open(
+        address: SocketAddr,
+        credentials: &Credentials,
+        limit: Duration,
+    ) -> Result<Self, Error> {
+        let config = AsyncConnectionConfig::new()
+            .set_connection_timeout(Some(limit))
+            .set_response_timeout(None);
+        let opened = async {
+            let inner = connect(address, credentials, &config).await?;
+            let inner = inner.map_err(|error| Error::from_redis(address, limit, &error))?;
+            let connection = Self {
+                is_exempt: Arc::default(),
+                address,
+                limit,
+                inner,
+            };
+            connection.log_in(credentials).await?;
+            Ok(connection)
+        };
+        let in_time = tokio::time::timeout(limit, opened).await;
+        in_time.unwrap_or(Err(Error::Silent { address, limit }))
+    }
+
+    async fn log_in(&self, credentials: &Credentials) -> Result<(), Error> {
+        let login = |password: &str| cmd("AUTH").arg(&credentials.user).arg(password).to_owned();
+        let entered = self.ask::<()>(&login(&credentials.password)).await;
+        let refusal = entered.as_ref().err().and_then(Error::answer);
+        match &credentials.former {
+            // It may have been started with files of another time.
+            Some(former) if refusal.is_some_and(|words| words.starts_with("WRONGPASS")) => {
+                self.ask(&login(former)).await
+            }
+            Some(_) | None => entered,
+        }
+    }
+
+    /// Keeps a data server from closing this connection when clients exceed `maxmemory-clients`. Sends the command only once.
+    async fn exempt_from_eviction(&self) -> Result<(), Error> {
+        if self.is_exempt.swap(true, Ordering::Relaxed) {
+            return Ok(());
+        }
+        match self
+            .ask::<()>(cmd("CLIENT").arg("NO-EVICT").arg("ON"))
+            .await
+        {
+            Ok(()) | Err(Error::Answered { .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The server at the other end.
+    #[must_use]
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Asks one question and reads its answer as `T`. Questions that are asked at the same time travel together.
+    ///
+    /// # Errors
+    /// The server's error answer, silence, a broken connection, or an answer that is no `T`.
+    pub async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Error> {
+        let mut inner = self.inner.clone();
+        let asked = tokio::time::timeout(self.limit, command.query_async::<T>(&mut inner)).await;
+        match asked {
+            Ok(Ok(answer)) => Ok(answer),
+            Ok(Err(error)) => Err(Error::from_redis(self.address, self.limit, &error)),
+            Err(_elapsed) => Err(Error::Silent {
+                address: self.address,
+                limit: self.limit,
+            }),
+        }
+    }
+}
+
+/// Opens a connection in the way in which the server speaks, without a login.
+async fn connect(
+    address: SocketAddr,
+    credentials: &Credentials,
+    config: &AsyncConnectionConfig,
+) -> Result<RedisResult<MultiplexedConnection>, Error> {
+    let login = RedisConnectionInfo::default().set_skip_set_lib_name();
+    let Some(tls) = credentials.tls_of(address) else {
+        let client = client(address, login)?;
+        return Ok(client
+            .get_multiplexed_async_connection_with_config(config)
+            .await);
+    };
+    let stream = secure(address, tls).await?;
+    let opened = MultiplexedConnection::new_with_config(&login, stream, config.clone()).await;
+    Ok(opened.map(|(connection, driver)| {
+        // It ends with the connection.
+        tokio::spawn(driver);
+        connection
+    }))
+}
+
+/// A connection by TLS, before the first question.
+async fn secure(address: SocketAddr, tls: &Tls) -> Result<TlsStream<TcpStream>, Error> {
+    tls.connect(address)
+        .await
+        .map_err(|error| Error::Unreachable {
+            address,
+            message: error.to_string(),
+        })
+}
+
+/// A client for one address; nothing is sent before it is asked to connect.
+fn client(address: SocketAddr, login: RedisConnectionInfo) -> Result<Client, Error> {
+    let garbled = |error: &RedisError| Error::Garbled {
+        address,
+        message: error.to_string(),
+    };
+    let info = ConnectionAddr::Tcp(address.ip().to_string(), address.port())
+        .into_connection_info()
+        .map_err(|error| garbled(&error))?
+        .set_redis_settings(login);
+    Client::open(info).map_err(|error| garbled(&error))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    use super::*;
+
+    #[test]
+    fn credentials_print_no_password() {
+        let credentials = Credentials {
+            user: "operator".into(),
+            password: "hunter2".into(),
+            ..Credentials::default()
+        };
+        assert_eq!(format!("{credentials:?}"), "Credentials(operator)");
+    }
+
+    #[tokio::test]
+    async fn a_closed_port_is_unreachable_and_not_a_hang() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        drop(listener);
+        let credentials = Credentials {
+            user: "operator".into(),
+            password: "x".into(),
+            ..Credentials::default()
+        };
+        let error = Connection::open(address, &credentials, Duration::from_secs(5))
+            .await
+            .unwrap_err();
+        assert_eq!(error.reason(), "Unreachable");
+    }
+
+    #[tokio::test]
+    async fn what_a_server_answers_to_a_login_is_told_in_its_own_words() {
+        let credentials = Credentials {
+            user: "operator".into(),
+            password: "x".into(),
+            ..Credentials::default()
+        };
+        for words in [
+            "ERR max number of clients reached",
+            "WRONGPASS invalid username-password pair or user is disabled.",
+            "LOADING Redis is loading the dataset in memory",
+        ] {
+            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let address = listener.local_addr().unwrap();
+            let server = tokio::spawn(async move {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut question = [0_u8; 64];
+                let length = stream.read(&mut question).await.unwrap();
+                let answer = format!("-{words}\r\n");
+                stream.write_all(answer.as_bytes()).await.unwrap();
+                question[..length].to_vec()
+            });
+            let opened = Connection::open(address, &credentials, Duration::from_secs(5)).await;
+            assert_eq!(opened.unwrap_err().answer(), Some(words));
+            let question = b"*3\r\n$4\r\nAUTH\r\n$8\r\noperator\r\n$1\r\nx\r\n";
+            assert_eq!(server.await.unwrap(), question);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_server_that_does_not_know_the_present_password_is_told_the_other_one() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let server = tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut said = Vec::new();
+            for answer in [&b"-WRONGPASS invalid\r\n"[..], b"+OK\r\n"] {
+                let mut question = [0_u8; 64];
+                let length = stream.read(&mut question).await.unwrap();
+                said.push(String::from_utf8_lossy(&question[..length]).into_owned());
+                stream.write_all(answer).await.unwrap();
+            }
+            said
+        });
+        let credentials = Credentials {
+            user: "operator".into(),
+            password: "new".into(),
+            former: Some("old".into()),
+            ..Credentials::default()
+        };
+        let opened = Connection::open(address, &credentials, Duration::from_secs(5)).await;
+        assert!(opened.is_ok(), "{opened:?}");
+        let said = server.await.unwrap();
+        assert!(
+            said[0].contains("new") && said[1].contains("old"),
+            "{said:?}"
+        );
+    }
+
+    #[tokio::test]
+    async fn a_mute_server_is_silent() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let credentials = Credentials {
+            user: "operator".into(),
+            password: "x".into(),
+            ..Credentials::default()
+        };
+        let error = Connection::open(address, &credentials, Duration::from_millis(20))
+            .await
+            .unwrap_err();
+        assert_eq!(error.reason(), "Silent");
+    }
+}

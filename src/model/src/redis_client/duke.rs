@@ -1,0 +1,569 @@
+//! Questions and orders to one Duke: `DUKE STATUS`, `ROSTER`, `NODES`, `SEED`, `HANDOVER`, and
+//! Sentinel's `SET`.
+//!
+//! Reading is lenient where a newer Duke may say more (unknown keys are skipped) and strict where
+//! a wrong reading could move a master: an address that does not parse is an error.
+
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, SocketAddr},
+    time::Duration,
+};
+
+use duke_core::{
+    ExternalAddress,
+    settings::{CLIENT_PORTS, CONFIRMATIONS, Durability, Encryption, WITNESSES},
+};
+use redis::{Value, cmd, from_redis_value_ref};
+
+pub use self::known_node::KnownNode;
+use super::{Connection, Credentials, Error};
+
+mod known_node;
+mod legacy;
+#[doc(hidden)]
+pub mod slots;
+
+/// The name under which clients know the group's master.
+pub const MASTER_NAME: &str = "mymaster";
+
+/// Where a member's row says whether the Duke finds it `up` or `down`.
+const MEMBER_STATE: usize = 3;
+/// Where a member's row says why the Duke's login is refused there. Older Dukes' rows end before.
+const MEMBER_REFUSAL: usize = 5;
+
+/// A Duke as the whole group names it.
+#[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub struct Member {
+    /// Its run id, 40 hexadecimal digits.
+    pub id: String,
+    /// Where it listens.
+    pub address: SocketAddr,
+}
+
+/// Which list of Dukes a Duke holds, as it names it.
+#[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub struct Version {
+    /// Of the group, in which the list was made.
+    pub generation: u64,
+    /// Its number in that generation, 0 if there is none.
+    pub number: u64,
+    /// What tells it from another list of this number.
+    pub names: String,
+}
+
+/// A list of Dukes to be told.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Roster {
+    /// Of the group.
+    pub generation: u64,
+    /// Its number in that generation: one more than that of the list it was made from.
+    pub number: u64,
+    /// How many Dukes must agree that the master is down.
+    pub quorum: u32,
+    /// All of them.
+    pub members: Vec<Member>,
+}
+
+impl Roster {
+    /// Whether a Duke is on it.
+    #[must_use]
+    pub fn names(&self, report: &DukeReport) -> bool {
+        self.members.iter().any(|one| one.id == report.id)
+    }
+
+    /// Whether a Duke holds it.
+    #[must_use]
+    pub fn is_held_by(&self, report: &DukeReport) -> bool {
+        let Version {
+            generation, number, ..
+        } = report.version;
+        let same = |one: &Member| report.members.contains(one);
+        (generation, number, report.quorum) == (self.generation, self.number, self.quorum)
+            && report.members.len() == self.members.len()
+            && self.members.iter().all(same)
+    }
+}
+
+/// What `DUKE STATUS` says.
+#[derive(Clone, Debug, Eq, PartialEq, Default)]
+pub struct DukeReport {
+    /// The Duke's run id.
+    pub id: String,
+    /// Whether it knows the group's past and may vote.
+    pub memory: bool,
+    /// The generation of the group it knows, 0 if none.
+    pub generation: u64,
+    /// The highest epoch it has seen.
+    pub current_epoch: u64,
+    /// The epoch in which its master was made.
+    pub config_epoch: u64,
+    /// The master it knows.
+    pub master: Option<SocketAddr>,
+    /// Sentinel's flags of the master (`s_down`, `o_down`, `failover_in_progress`, …).
+    pub flags: Vec<String>,
+    /// Where a failover stands, `none` when there is none.
+    pub failover_state: String,
+    /// The list of Dukes by which it votes.
+    pub version: Version,
+    /// Whether it knows that this list is in force, so that the next one may follow.
+    pub in_force: bool,
+    /// The ids of the Dukes of which a majority is needed: of the list before, as long as this one is not known to be in
+    /// force. None before it was told, or if it does not know them.
+    pub electors: Vec<String>,
+    /// The list before and its Dukes, as long as this one is not known to be in force. Nothing if the Duke does not know
+    /// them, or is too old to say.
+    pub former: Option<(Version, Vec<Member>)>,
+    /// The number of its list of data nodes.
+    pub nodes_version: u64,
+    /// How many Dukes must agree that the master is down.
+    pub quorum: u32,
+    /// The Dukes it was told of, itself included.
+    pub members: Vec<Member>,
+    /// The addresses of those of them that it has lost.
+    pub lost_members: Vec<SocketAddr>,
+    /// The data nodes it was told of.
+    pub nodes: Vec<KnownNode>,
+    /// Why there is no master or no promotion now; empty if there is nothing to say, or if the Duke is too
+    /// old to say.
+    pub reason: String,
+    /// Members, by their run ids, where its login is refused, and in which words.
+    pub refused_by: BTreeMap<String, String>,
+    /// Sentinel settings as it has them (`down-after-milliseconds`, …).
+    pub settings: BTreeMap<String, String>,
+    /// The file of the certificate that it has read; empty if it speaks no TLS.
+    pub certificate: String,
+    /// What tells the passwords that it has read from others; empty if it is too old to say.
+    pub passwords: String,
+    /// How the master came about, if this Duke made it and has not been started anew since.
+    pub account: Option<Account>,
+    /// What the master before had written that the group has given up, if that came back with it.
+    pub given_up_bytes: Option<u64>,
+    /// The data nodes' external addresses; `None` if the Duke has no external port.
+    pub external: Option<BTreeMap<SocketAddr, ExternalAddress>>,
+}
+
+/// How a master came about.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Account {
+    /// What the Dukes had found of the one before; empty if it was well.
+    pub evidence: String,
+    /// How many milliseconds each stage took, by its name.
+    pub stages: BTreeMap<String, u64>,
+}
+
+impl DukeReport {
+    /// How many Dukes there are on its list, 0 before it was told.
+    #[must_use]
+    pub fn size(&self) -> u32 {
+        u32::try_from(self.members.len()).unwrap_or(u32::MAX)
+    }
+
+    /// Whether that Duke is on its list.
+    #[must_use]
+    pub fn lists(&self, duke: &Self) -> bool {
+        self.members.iter().any(|one| one.id == duke.id)
+    }
+
+    /// Whether a failover is under way at this Duke.
+    #[must_use]
+    pub fn is_failing_over(&self) -> bool {
+        self.flags.iter().any(|flag| flag == "failover_in_progress")
+            || !matches!(self.failover_state.as_str(), "" | "none" | "no_failover")
+    }
+
+    /// Whether it was elected to replace the master. Who only stands for that may do so in vain for ever.
+    #[must_use]
+    pub fn leads_failover(&self) -> bool {
+        self.is_failing_over() && !matches!(&self.failover_state[..], "none" | "wait_start")
+    }
+
+    /// Whether it could replace the failed master, but waits for a request.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaits_request(&self) -> bool {
+        self.flags.iter().any(|flag| flag == AWAITS_REQUEST)
+    }
+
+    /// Whether this Duke holds the master for dead, alone or with others.
+    #[must_use]
+    pub fn holds_master_down(&self) -> bool {
+        let is_down = |flag: &String| flag == "s_down" || flag == "o_down";
+        self.flags.iter().any(is_down)
+    }
+}
+
+/// The field, and our flag, of a Duke that waits for a request to fail over.
+#[doc(hidden)]
+pub const AWAITS_REQUEST: &str = "awaits-request";
+
+fn read_flags(flags: &str, awaits_request: &str, reason: &str) -> Vec<String> {
+    let awaits = match awaits_request {
+        "" => legacy::awaits_request(reason),
+        given => matches!(given, "1" | "yes"),
+    };
+    let flags = flags.split(',').chain(awaits.then_some(AWAITS_REQUEST));
+    flags.map(str::to_owned).collect()
+}
+
+/// An order to seed a group: all it has to know to have memory.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Seed {
+    /// The generation, one more than any before.
+    pub generation: u64,
+    /// The group's master.
+    pub master: SocketAddr,
+    /// The epoch in which it was chosen.
+    pub epoch: u64,
+}
+
+/// Asks a Duke for its status.
+///
+/// # Errors
+/// When the connection breaks, or the answer is late or no status.
+pub async fn fetch_report(connection: &Connection) -> Result<DukeReport, Error> {
+    let answer: Value = connection.ask(cmd("DUKE").arg("STATUS")).await?;
+    let address = connection.address();
+    read_status(&answer).map_err(|message| Error::Garbled { address, message })
+}
+
+/// Tells a Duke the whole list of Dukes.
+///
+/// # Errors
+/// When it cannot be reached, holds a newer one (`STALE`), or cannot take it yet (`EARLY`).
+pub async fn tell_roster(
+    address: SocketAddr,
+    credentials: &Credentials,
+    roster: &Roster,
+    limit: Duration,
+) -> Result<(), Error> {
+    let mut command = cmd("DUKE");
+    command.arg("ROSTER").arg(roster.generation);
+    command.arg(roster.number);
+    add_members(&mut command, roster.quorum, &roster.members);
+    let fallback = |duke: &DukeReport| legacy::members(duke, roster.quorum, &roster.members);
+    order_or(address, credentials, &command, fallback, limit).await
+}
+
+fn add_members(command: &mut redis::Cmd, quorum: u32, members: &[Member]) {
+    command.arg(quorum);
+    for member in members {
+        command.arg(format!("{}@{}", member.id, member.address));
+    }
+}
+
+/// Tells a Duke the whole list of data nodes of record.
+///
+/// # Errors
+/// When it cannot be reached or has a newer one (`STALE`).
+pub async fn tell_nodes(
+    address: SocketAddr,
+    credentials: &Credentials,
+    version: u64,
+    nodes: &[SocketAddr],
+    limit: Duration,
+) -> Result<(), Error> {
+    let mut command = cmd("DUKE");
+    command.arg("NODES").arg(version);
+    for node in nodes {
+        command.arg(node.to_string());
+    }
+    let fallback = |_: &DukeReport| vec![legacy::nodes(nodes)];
+    order_or(address, credentials, &command, fallback, limit).await
+}
+
+/// Replaces the addresses that a Duke returns on its external port.
+#[doc(hidden)]
+pub async fn tell_external(
+    address: SocketAddr,
+    credentials: &Credentials,
+    addresses: &BTreeMap<SocketAddr, ExternalAddress>,
+    limit: Duration,
+) -> Result<(), Error> {
+    let mut command = cmd("DUKE");
+    command.arg("EXTERNAL");
+    for (node, external) in addresses {
+        command.arg(node.to_string()).arg(external.to_string());
+    }
+    order(address, credentials, &command, limit).await
+}
+
+/// Gives a Duke memory of the group, which has these Dukes from now on.
+///
+/// # Errors
+/// When it cannot be reached, or knows something newer (`STALE`).
+pub async fn seed(
+    address: SocketAddr,
+    credentials: &Credentials,
+    seed: Seed,
+    (quorum, members): (u32, &[Member]),
+    limit: Duration,
+) -> Result<(), Error> {
+    let mut command = cmd("DUKE");
+    command
+        .arg("SEED")
+        .arg(seed.generation)
+        .arg(seed.master.ip().to_string())
+        .arg(seed.master.port())
+        .arg(seed.epoch);
+    let short = command.clone();
+    add_members(&mut command, quorum, members);
+    let fallback =
+        |duke: &DukeReport| [legacy::members(duke, quorum, members), vec![short]].concat();
+    order_or(address, credentials, &command, fallback, limit).await
+}
+
+/// Changes one Sentinel setting of a living Duke.
+///
+/// # Errors
+/// When it cannot be reached or refuses the value.
+pub async fn set(
+    address: SocketAddr,
+    credentials: &Credentials,
+    option: &str,
+    value: &str,
+    limit: Duration,
+) -> Result<(), Error> {
+    let mut command = cmd("SENTINEL");
+    command.arg("SET").arg(MASTER_NAME).arg(option).arg(value);
+    order(address, credentials, &command, limit).await
+}
+
+/// Asks a Duke to move the master away from a server: to a second one, or to whoever is best. Where another one than
+/// the first is master already, nothing happens.
+///
+/// A Duke of a version that does not know this order is asked for a failover instead, if anybody will do.
+///
+/// # Errors
+/// When it cannot be reached or cannot do it now (`NOGOODSLAVE`, `INPROG`, `NOMAJORITY`).
+pub async fn hand_over(
+    address: SocketAddr,
+    credentials: &Credentials,
+    (from, to): (SocketAddr, Option<SocketAddr>),
+    limit: Duration,
+) -> Result<(), Error> {
+    let mut command = cmd("DUKE");
+    command.arg("HANDOVER");
+    for node in [Some(from), to].into_iter().flatten() {
+        command.arg(node.ip().to_string()).arg(node.port());
+    }
+    let asked = order(address, credentials, &command, limit).await;
+    let refusal = asked.as_ref().err().and_then(Error::answer);
+    match refusal {
+        Some(text) if text.starts_with("NOTMASTER") => Ok(()),
+        Some(text) if text.contains("unknown subcommand") && to.is_none() => {
+            let mut command = cmd("SENTINEL");
+            command.arg("FAILOVER").arg(MASTER_NAME);
+            order(address, credentials, &command, limit).await
+        }
+        Some(_) | None => asked,
+    }
+}
+
+async fn order(
+    address: SocketAddr,
+    credentials: &Credentials,
+    command: &redis::Cmd,
+    limit: Duration,
+) -> Result<(), Error> {
+    let connection = Connection::open(address, credentials, limit).await?;
+    connection.ask::<()>(command).await
+}
+
+/// Sends `command`. If a [legacy] Duke rejects it, sends the commands of `fallback` instead.
+async fn order_or(
+    address: SocketAddr,
+    credentials: &Credentials,
+    command: &redis::Cmd,
+    fallback: impl FnOnce(&DukeReport) -> Vec<redis::Cmd>,
+    limit: Duration,
+) -> Result<(), Error> {
+    let connection = Connection::open(address, credentials, limit).await?;
+    let outcome = connection.ask::<()>(command).await;
+    let refusal = outcome.as_ref().err().and_then(Error::answer);
+    if refusal.is_some_and(|text| text.starts_with("ERR"))
+        && let Ok(duke) = fetch_report(&connection).await
+        && duke.is_legacy()
+    {
+        for command in fallback(&duke) {
+            connection.ask::<()>(&command).await?;
+        }
+        return Ok(());
+    }
+    outcome
+}
+
+/// Reads the flat key–value array of `DUKE STATUS`.
+fn read_fields(answer: &Value) -> Result<BTreeMap<String, &Value>, String> {
+    let Value::Array(items) = answer else {
+        return Err("the status is no array".to_owned());
+    };
+    let mut fields = BTreeMap::new();
+    for pair in items.chunks(2) {
+        let [key, value] = pair else {
+            return Err("the status has a key without a value".to_owned());
+        };
+        fields.insert(text(key)?, value);
+    }
+    Ok(fields)
+}
+
+fn read_status(answer: &Value) -> Result<DukeReport, String> {
+    let fields = read_fields(answer)?;
+    let word = |key: &str| {
+        fields
+            .get(key)
+            .map_or(Ok(String::new()), |value| text(value))
+    };
+    let number = |key: &str| word(key).map(|text| text.parse::<u64>().unwrap_or(0));
+    let master = match word("master-ip")?.as_str() {
+        "" => None,
+        ip => Some(address(ip, &word("master-port")?)?),
+    };
+    let settings = [
+        "down-after-milliseconds",
+        "failover-timeout",
+        "parallel-syncs",
+        "tls-auth-clients",
+        Encryption::OPTION,
+        Durability::OPTION,
+        WITNESSES,
+        CONFIRMATIONS,
+        CLIENT_PORTS,
+    ]
+    .into_iter()
+    .chain(
+        slots::FIELDS
+            .into_iter()
+            .filter(|it| fields.contains_key(*it)),
+    )
+    .map(|key| Ok((key.to_owned(), word(key)?)))
+    .collect::<Result<_, String>>()?;
+    let electors = fields.get("electors").copied();
+    let members = rows(fields.get("members").copied())?;
+    let former = read_members(&rows(fields.get("former-members").copied())?)?;
+    let former_version = version(&word("former-roster")?)?;
+    let report = DukeReport {
+        id: word("myid")?,
+        memory: word("memory")? == "yes",
+        generation: number("generation")?,
+        current_epoch: number("current-epoch")?,
+        config_epoch: number("config-epoch")?,
+        master,
+        flags: read_flags(&word("flags")?, &word(AWAITS_REQUEST)?, &word("reason")?),
+        failover_state: word("failover-state")?,
+        version: version(&word("roster")?)?,
+        in_force: word("roster-in-force")? == "yes",
+        nodes_version: number("nodes-version")?,
+        electors: electors.map_or(Ok(Vec::new()), |all| {
+            from_redis_value_ref(all).map_err(|error| format!("the electors: {error}"))
+        })?,
+        quorum: number("quorum").map(|quorum| u32::try_from(quorum).unwrap_or(0))?,
+        former: (!former.is_empty()).then_some((former_version, former)),
+        members: read_members(&members)?,
+        lost_members: members.iter().filter_map(|row| lost(row)).collect(),
+        reason: word("reason")?,
+        refused_by: members.iter().filter_map(|row| refusal(row)).collect(),
+        nodes: rows(fields.get("nodes").copied())?
+            .iter()
+            .map(|row| KnownNode::read(row))
+            .collect::<Result<_, _>>()?,
+        settings,
+        certificate: word("certificate")?,
+        passwords: word("passwords")?,
+        account: read_account(&word("made-because")?, fields.get("made-within").copied())?,
+        given_up_bytes: word("given-up-bytes")?.parse().ok(),
+        external: fields.get("external").copied().map(read_external),
+    };
+    if fields.contains_key("size") && !fields.contains_key("roster") {
+        return Ok(report.into_legacy());
+    }
+    Ok(report)
+}
+
+/// Skips unreadable rows, which the next plan then replaces.
+fn read_external(table: &Value) -> BTreeMap<SocketAddr, ExternalAddress> {
+    let entry = |row: Vec<String>| Some((row.first()?.parse().ok()?, row.get(1)?.parse().ok()?));
+    let rows = rows(Some(table)).unwrap_or_default();
+    rows.into_iter().filter_map(entry).collect()
+}
+
+/// How the master came about, if there are stages.
+fn read_account(evidence: &str, stages: Option<&Value>) -> Result<Option<Account>, String> {
+    let Some(stages) = stages else {
+        return Ok(None);
+    };
+    let stage = |row: &Vec<String>| {
+        let [name, ms] = row.as_slice() else {
+            return None;
+        };
+        Some((name.clone(), ms.parse().ok()?))
+    };
+    Ok(Some(Account {
+        evidence: evidence.to_owned(),
+        stages: rows(Some(stages))?.iter().filter_map(stage).collect(),
+    }))
+}
+
+/// Reads `generation.number.names`.
+fn version(text: &str) -> Result<Version, String> {
+    if text.is_empty() {
+        return Ok(Version::default());
+    }
+    let mut fields = text.splitn(3, '.');
+    let mut field = || fields.next().unwrap_or_default();
+    let (generation, number, names) = (field().parse(), field().parse(), field().to_owned());
+    match (generation, number) {
+        (Ok(generation), Ok(number)) => Ok(Version {
+            generation,
+            number,
+            names,
+        }),
+        _ => Err(format!("{text:?} names no list of Dukes")),
+    }
+}
+
+fn read_members(rows: &[Vec<String>]) -> Result<Vec<Member>, String> {
+    rows.iter().map(|row| read_member(row)).collect()
+}
+
+fn read_member(row: &[String]) -> Result<Member, String> {
+    let [id, ip, port, ..] = row else {
+        return Err("a member row is too short".to_owned());
+    };
+    Ok(Member {
+        id: id.clone(),
+        address: address(ip, port)?,
+    })
+}
+
+/// A member's address, if the Duke finds it down.
+fn lost(row: &[String]) -> Option<SocketAddr> {
+    let member = read_member(row).ok()?;
+    (row.get(MEMBER_STATE)? == "down").then_some(member.address)
+}
+
+/// A member's id and why it refuses the Duke's login, if it does and the Duke says so.
+fn refusal(row: &[String]) -> Option<(String, String)> {
+    let (id, refusal) = (row.first()?, row.get(MEMBER_REFUSAL)?);
+    (!refusal.is_empty()).then(|| (id.clone(), refusal.clone()))
+}
+
+fn rows(value: Option<&Value>) -> Result<Vec<Vec<String>>, String> {
+    value.map_or(Ok(Vec::new()), |table| {
+        from_redis_value_ref(table).map_err(|error| format!("a table of the status: {error}"))
+    })
+}
+
+fn text(value: &Value) -> Result<String, String> {
+    from_redis_value_ref(value).map_err(|error| format!("a cell of the status: {error}"))
+}
+
+fn address(ip: &str, port: &str) -> Result<SocketAddr, String> {
+    let ip: IpAddr = ip.parse().map_err(|_| format!("{ip:?} is no address"))?;
+    let port: u16 = port.parse().map_err(|_| format!("{port:?} is no port"))?;
+    Ok(SocketAddr::new(ip, port))
+}
+
+#[cfg(test)]
+mod tests;

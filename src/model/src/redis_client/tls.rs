@@ -1,0 +1,186 @@
+//! Connections by TLS: whom the operator believes, and which servers it asks in that way.
+//!
+//! A server has to show a certificate that one of the group's authorities vouches for and that names one
+//! of the group's hosts. It may have run out: nobody could give the server another one otherwise.
+
+use std::{
+    collections::BTreeSet,
+    fmt, io,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
+
+use duke_certificate::ServerVerifier;
+use rustls::{ClientConfig, crypto::ring, pki_types::ServerName, sign::SingleCertAndKey};
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+use crate::{
+    api::{REDIS_PORT, REDIS_TLS_PORT},
+    certificate::{self, Certificate, Fault},
+};
+
+/// How the servers of one group are reached by TLS.
+#[derive(Clone)]
+pub struct Tls {
+    /// Nothing while no certificate is known that servers might believe: those who speak TLS are not asked then.
+    identity: Option<Identity>,
+    /// The addresses of servers that speak no TLS yet. All others are asked by TLS, so that no password is told in
+    /// clear to one that was not known a moment ago.
+    plain: BTreeSet<IpAddr>,
+}
+
+/// Who the operator is, and whom it believes.
+#[derive(Clone)]
+struct Identity {
+    connector: TlsConnector,
+    /// What the connector was made from, to compare.
+    made_from: Arc<(Certificate, Vec<String>, Vec<String>)>,
+}
+
+impl fmt::Debug for Tls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tls")
+            .field("plain", &self.plain)
+            .finish_non_exhaustive()
+    }
+}
+
+impl PartialEq for Tls {
+    fn eq(&self, other: &Self) -> bool {
+        let made_from = |tls: &Self| {
+            let identity = tls.identity.as_ref();
+            identity.map(|identity| Arc::clone(&identity.made_from))
+        };
+        made_from(self) == made_from(other) && self.plain == other.plain
+    }
+}
+
+impl Eq for Tls {}
+
+impl Tls {
+    /// Believes servers of `hosts` for which `authorities` vouch, and shows them `certificate` if they ask. Those at
+    /// the addresses `plain` speak no TLS.
+    ///
+    /// # Errors
+    /// Texts that cannot be read.
+    pub fn new(
+        certificate: &Certificate,
+        authorities: &[String],
+        hosts: &[String],
+        plain: BTreeSet<IpAddr>,
+    ) -> Result<Self, Fault> {
+        let provider = Arc::new(ring::default_provider());
+        let trusted = Arc::new(certificate::trust(authorities)?);
+        let own = certificate::identity(certificate, &provider)?;
+        let names = hosts.iter().cloned().map(ServerName::try_from);
+        let names = names.filter_map(Result::ok).collect();
+        let verifier = ServerVerifier::new(trusted, &provider);
+        let verifier = verifier.with_names(names).at_any_time();
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier))
+            .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
+        let identity = Identity {
+            connector: TlsConnector::from(Arc::new(config)),
+            made_from: Arc::new((certificate.clone(), authorities.to_vec(), hosts.to_vec())),
+        };
+        Ok(Self {
+            identity: Some(identity),
+            plain,
+        })
+    }
+
+    /// The same with other servers that speak no TLS. Sessions with those that do are taken up again.
+    #[must_use]
+    pub fn beside(&self, plain: BTreeSet<IpAddr>) -> Self {
+        Self {
+            identity: self.identity.clone(),
+            plain,
+        }
+    }
+
+    /// Whether it was made from these, as [`Tls::new`] takes them.
+    #[must_use]
+    pub fn is_of(
+        &self,
+        certificate: &Certificate,
+        authorities: &[String],
+        hosts: &[String],
+    ) -> bool {
+        let made_from = self.identity.as_ref().map(|identity| &*identity.made_from);
+        made_from.is_some_and(|(own, trusted, names)| {
+            own == certificate && trusted == authorities && names == hosts
+        })
+    }
+
+    /// Reaches nobody but those at the addresses `plain`, who speak no TLS.
+    #[must_use]
+    pub fn without_certificate(plain: BTreeSet<IpAddr>) -> Self {
+        Self {
+            identity: None,
+            plain,
+        }
+    }
+
+    /// The same for some of the servers only.
+    #[must_use]
+    pub fn only_for(mut self, servers: &BTreeSet<IpAddr>) -> Self {
+        self.plain.retain(|server| servers.contains(server));
+        self
+    }
+
+    /// Whether a server is to be asked by TLS.
+    pub(super) fn is_spoken_by(&self, server: SocketAddr) -> bool {
+        !self.plain.contains(&server.ip())
+    }
+
+    /// Connects to a server that is known by this address.
+    #[doc(hidden)]
+    pub async fn connect(&self, server: SocketAddr) -> io::Result<TlsStream<TcpStream>> {
+        let identity = self.identity.as_ref();
+        let identity = identity.ok_or_else(|| {
+            io::Error::other("it requires TLS, and the operator has no certificate for the group")
+        })?;
+        let port = match server.port() {
+            REDIS_PORT => REDIS_TLS_PORT,
+            other => other,
+        };
+        let stream = TcpStream::connect((server.ip(), port)).await?;
+        stream.set_nodelay(true)?;
+        let name = ServerName::IpAddress(server.ip().into());
+        identity.connector.connect(name, stream).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::redis_client::{Connection, Credentials};
+
+    #[tokio::test]
+    async fn no_password_is_told_in_clear_to_whoever_might_speak_tls() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let address = listener.local_addr().unwrap();
+        let plain = BTreeSet::from([IpAddr::from([127, 0, 0, 2])]);
+        let credentials = Credentials {
+            user: "operator".into(),
+            password: "hunter2".into(),
+            tls: Some(Tls::without_certificate(plain)),
+            ..Credentials::default()
+        };
+        let refused = Connection::open(address, &credentials, Duration::from_secs(5)).await;
+        assert_eq!(refused.unwrap_err().reason(), "Unreachable");
+        let nobody = listener.accept().unwrap_err();
+        assert_eq!(nobody.kind(), io::ErrorKind::WouldBlock);
+        assert!(
+            credentials
+                .tls_of("127.0.0.2:6379".parse().unwrap())
+                .is_none()
+        );
+    }
+}

@@ -1,0 +1,208 @@
+//! The Services of a Pipeline.
+//!
+//! All of them select pods by labels, so that a pod that dies leaves them while no operator runs.
+//!
+//! `pipeline-<NAME>` selects the master by its role label, and has ports besides that lead to other
+//! pods. The target ports have names: where a selected pod has no port of that name, Kubernetes
+//! leaves this port out of the slices it makes. The ports of the Dukes and the exporters have
+//! targets that no pod has, so that they lead only where our own slices say ([`self::slice`]).
+
+use k8s_openapi::{
+    api::core::v1::{Service, ServicePort, ServiceSpec},
+    apimachinery::pkg::util::intstr::IntOrString,
+};
+use kube::ResourceExt as _;
+
+use super::{hash, metadata};
+use crate::api::{
+    DUKE_PORT, METRICS_PORT, REDIS_PORT, REDIS_TLS_PORT, ServiceOptions, ServiceTarget,
+    label::{self, Component},
+    resolved::Resolved,
+};
+
+#[doc(hidden)]
+pub mod external;
+pub mod slice;
+
+/// Name of the port of the data servers.
+pub const REDIS: &str = "redis";
+/// Name of the port on which the data servers speak TLS.
+pub const REDIS_TLS: &str = "redis-tls";
+/// Name of the port of the Dukes.
+pub const DUKE: &str = "duke";
+/// Name of the port of the exporters.
+pub const METRICS: &str = "metrics";
+
+/// The target of the Dukes' port of `pipeline-<NAME>`: a name that no container's port has.
+const NO_POD_DUKE: &str = "no-pod-duke";
+/// The same for the exporters' port: the master's pod has a port `metrics` and would be there twice.
+const NO_POD_METRICS: &str = "no-pod-metrics";
+
+/// The one address of the whole group.
+#[must_use]
+pub fn data(resolved: &Resolved) -> Service {
+    let to = |target: &str, port: ServicePort| ServicePort {
+        target_port: Some(IntOrString::String(target.to_owned())),
+        ..port
+    };
+    let mut ports = vec![
+        to(REDIS, port(REDIS, REDIS_PORT)),
+        to(NO_POD_DUKE, port(DUKE, DUKE_PORT)),
+    ];
+    if resolved.data.speaks_tls {
+        ports.push(to(REDIS_TLS, port(REDIS_TLS, REDIS_TLS_PORT)));
+    }
+    if resolved.data.exporter.is_some() {
+        ports.push(to(NO_POD_METRICS, port(METRICS, METRICS_PORT)));
+    }
+    let service = service(
+        resolved,
+        Component::Data,
+        resolved.names.data(),
+        ServiceSpec {
+            ports: Some(ports),
+            selector: Some(label::role_selector(
+                &resolved.name,
+                Component::Data,
+                label::ROLE_MASTER,
+            )),
+            ..ServiceSpec::default()
+        },
+    );
+    with_options(service, &resolved.services.master)
+}
+
+/// The replicas, by their role label. One that is not in sync is not ready, and left out.
+#[must_use]
+pub fn replicas(resolved: &Resolved) -> Service {
+    let name = resolved.names.replicas_service();
+    let service = by_role(resolved, Component::Data, name, label::ROLE_REPLICA);
+    with_options(service, &resolved.services.replicas)
+}
+
+/// The Dukes. Those without memory of their group are not ready and left out, as are those that the group has lost.
+#[must_use]
+pub fn duke(resolved: &Resolved) -> Service {
+    let name = resolved.names.duke();
+    let service = by_role(resolved, Component::Duke, name, label::ROLE_DUKE);
+    with_options(service, &resolved.services.discovery)
+}
+
+/// The additional and the external Services, with their hashes.
+///
+/// An external replicas Service never falls back to the master, because it may be exposed as a read-only route.
+pub(super) fn optional(resolved: &Resolved, pods: u16, reads_from_master: bool) -> Vec<Service> {
+    let additional = additional(resolved).map(|it| with_fallback(it, reads_from_master));
+    let all = additional.chain(external::services(resolved, pods));
+    all.map(hash::stamp).collect()
+}
+
+/// Makes a Service that selects the replicas select the master, while `reads_from_master`.
+pub(super) fn with_fallback(mut service: Service, reads_from_master: bool) -> Service {
+    let selector = service.spec.as_mut().and_then(|it| it.selector.as_mut());
+    let role = selector.and_then(|it| it.get_mut(label::ROLE));
+    if let Some(role) = role.filter(|it| reads_from_master && **it == label::ROLE_REPLICA) {
+        label::ROLE_MASTER.clone_into(role);
+    }
+    service
+}
+
+/// The Services of `spec.services.additional`.
+#[doc(hidden)]
+pub fn additional(resolved: &Resolved) -> impl Iterator<Item = Service> {
+    resolved.services.additional.iter().map(|service| {
+        let (component, role) = match service.target {
+            ServiceTarget::Master => (Component::Data, label::ROLE_MASTER),
+            ServiceTarget::Replicas => (Component::Data, label::ROLE_REPLICA),
+            ServiceTarget::Discovery => (Component::Duke, label::ROLE_DUKE),
+        };
+        by_role(resolved, component, service.name.clone(), role)
+    })
+}
+
+fn with_options(mut service: Service, options: &ServiceOptions) -> Service {
+    let ServiceOptions {
+        labels,
+        annotations,
+        traffic_distribution,
+    } = options.clone();
+    service.labels_mut().extend(labels);
+    if !annotations.is_empty() {
+        service.annotations_mut().extend(annotations);
+    }
+    if !traffic_distribution.is_empty() {
+        service.spec.get_or_insert_default().traffic_distribution = Some(traffic_distribution);
+    }
+    service
+}
+
+/// The data pods' own names, ready or not: a peer is found by its name before it is ready.
+#[must_use]
+pub fn pods(resolved: &Resolved) -> Service {
+    service(
+        resolved,
+        Component::Data,
+        resolved.names.pods_service(),
+        ServiceSpec {
+            cluster_ip: Some("None".to_owned()),
+            ports: Some(data_ports(resolved)),
+            publish_not_ready_addresses: Some(true),
+            selector: Some(label::selector(&resolved.name, Component::Data)),
+            ..ServiceSpec::default()
+        },
+    )
+}
+
+/// The ports of the data servers.
+fn data_ports(resolved: &Resolved) -> Vec<ServicePort> {
+    let tls = resolved
+        .data
+        .speaks_tls
+        .then(|| port(REDIS_TLS, REDIS_TLS_PORT));
+    std::iter::once(port(REDIS, REDIS_PORT))
+        .chain(tls)
+        .collect()
+}
+
+fn by_role(resolved: &Resolved, component: Component, name: String, role: &str) -> Service {
+    let ports = match component {
+        Component::Data => data_ports(resolved),
+        Component::Duke => vec![port(DUKE, DUKE_PORT)],
+    };
+    service(
+        resolved,
+        component,
+        name,
+        ServiceSpec {
+            ports: Some(ports),
+            selector: Some(label::role_selector(&resolved.name, component, role)),
+            ..ServiceSpec::default()
+        },
+    )
+}
+
+fn service(
+    resolved: &Resolved,
+    component: Component,
+    name: String,
+    mut spec: ServiceSpec,
+) -> Service {
+    spec.ip_families = Some(resolved.ip_families.clone()).filter(|all| !all.is_empty());
+    spec.ip_family_policy.clone_from(&resolved.ip_family_policy);
+    spec.type_.get_or_insert_with(|| "ClusterIP".to_owned());
+    Service {
+        metadata: metadata(resolved, component, name),
+        spec: Some(spec),
+        ..Service::default()
+    }
+}
+
+pub(super) fn port(name: &str, number: u16) -> ServicePort {
+    ServicePort {
+        name: Some(name.to_owned()),
+        port: i32::from(number),
+        protocol: Some("TCP".to_owned()),
+        target_port: Some(IntOrString::Int(i32::from(number))),
+        ..ServicePort::default()
+    }
+}

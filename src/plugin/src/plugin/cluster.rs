@@ -1,0 +1,272 @@
+//! What is read of the cluster: the Pipelines of one namespace, their pods, and the events about them.
+
+use std::net::IpAddr;
+
+use anyhow::{Context as _, anyhow, bail};
+use futures::{
+    StreamExt as _, TryStreamExt as _,
+    stream::{self, BoxStream},
+};
+use hyper_util::client::proxy::matcher::Matcher;
+use jiff::Timestamp;
+use k8s_openapi::{
+    NamespaceResourceScope,
+    api::core::v1::{Event, Pod, Secret},
+};
+use kube::{
+    Api, Client, Config, Resource, ResourceExt,
+    api::ListParams,
+    config::KubeConfigOptions,
+    core::PartialObjectMeta,
+    runtime::{WatchStreamExt as _, watcher},
+};
+
+use super::{
+    kubectl::{
+        Kubectl,
+        cli::{Login, Place},
+    },
+    screen::Overview,
+};
+use crate::{
+    api::{Pipeline, label, names::Names},
+    controller::event::SWITCHOVER_REFUSED,
+    render::tls::SOCKET,
+};
+
+/// The Pipelines of one namespace, and their pods.
+pub(super) struct Cluster {
+    pub(super) client: Client,
+    pub(super) pipelines: Api<Pipeline>,
+    pub(super) namespace: String,
+    pub(super) kubectl: Kubectl,
+    pub(super) pods: Api<Pod>,
+}
+
+impl Cluster {
+    /// Finds the cluster as kubectl does.
+    ///
+    /// # Errors
+    /// When there is no usable kubeconfig.
+    pub(super) async fn open(
+        namespace: Option<String>,
+        context: Option<String>,
+    ) -> anyhow::Result<Self> {
+        let mut config = if context.is_some() {
+            let options = KubeConfigOptions {
+                context: context.clone(),
+                ..KubeConfigOptions::default()
+            };
+            Config::from_kubeconfig(&options)
+                .await
+                .context("reading the kubeconfig")?
+        } else {
+            Config::infer()
+                .await
+                .context("finding the cluster; is there a kubeconfig?")?
+        };
+        if ignores_proxy(&config) {
+            config.proxy_url = None;
+        }
+        let namespace = namespace.unwrap_or_else(|| config.default_namespace.clone());
+        let client = Client::try_from(config).context("creating the Kubernetes client")?;
+        Ok(Self {
+            pipelines: Api::namespaced(client.clone(), &namespace),
+            pods: Api::namespaced(client.clone(), &namespace),
+            client,
+            kubectl: Kubectl {
+                context,
+                namespace: namespace.clone(),
+            },
+            namespace,
+        })
+    }
+
+    /// The names of all Pipelines.
+    pub(super) async fn names(&self) -> anyhow::Result<Vec<String>> {
+        let found = self.pipelines.list_metadata(&ListParams::default()).await;
+        let found = found.context("listing Pipelines")?;
+        Ok(found.iter().map(ResourceExt::name_any).collect())
+    }
+
+    /// The name that was given, or that of the only Pipeline there is.
+    pub(super) async fn name(&self, given: Option<String>) -> anyhow::Result<String> {
+        if let Some(name) = given {
+            return Ok(name);
+        }
+        match self.names().await?.as_slice() {
+            [name] => Ok(name.clone()),
+            [] => bail!(
+                "there is no Pipeline in namespace {}; select another namespace with -n",
+                self.namespace
+            ),
+            all => bail!(
+                "the namespace has several Pipelines; specify one of: {}",
+                all.join(", ")
+            ),
+        }
+    }
+
+    /// A Pipeline that is there.
+    pub(super) async fn get(&self, name: &str) -> anyhow::Result<Pipeline> {
+        let found = self.pipelines.get_opt(name).await;
+        let found = found.with_context(|| format!("reading pipeline/{name}"))?;
+        found.with_context(|| {
+            let namespace = &self.namespace;
+            format!("there is no Pipeline {name} in namespace {namespace}; select another namespace with -n")
+        })
+    }
+
+    /// The pods of a group, of both kinds.
+    pub(super) async fn pods(&self, name: &str) -> anyhow::Result<Vec<Pod>> {
+        let ours = ListParams::default().labels(&of_group(name));
+        let pods = self.pods.list(&ours).await.context("listing pods")?;
+        Ok(pods.items)
+    }
+
+    /// The events about a Pipeline, the newest first.
+    ///
+    /// # Errors
+    /// When they may not be read.
+    pub(super) async fn events(&self, pipeline: &Pipeline) -> Result<Vec<Event>, kube::Error> {
+        let uid = pipeline.uid().unwrap_or_default();
+        self.events_of(&format!("involvedObject.uid={uid}")).await
+    }
+
+    /// Why the operator did not move the master last, if that can be read.
+    pub(super) async fn last_refusal(&self, pipeline: &Pipeline) -> Option<String> {
+        let about = format!(
+            "involvedObject.uid={},reason={SWITCHOVER_REFUSED}",
+            pipeline.uid()?
+        );
+        let found = self.events_of(&about).await;
+        found.ok()?.into_iter().next()?.message
+    }
+
+    async fn events_of(&self, about: &str) -> Result<Vec<Event>, kube::Error> {
+        let events: Api<Event> = Api::namespaced(self.client.clone(), &self.namespace);
+        let found = events.list(&ListParams::default().fields(about)).await?;
+        let mut found = found.items;
+        found.sort_by_key(|event| std::cmp::Reverse(told_at(event)));
+        Ok(found)
+    }
+
+    /// The group as it is now.
+    pub(super) async fn overview(&self, name: &str) -> anyhow::Result<Overview> {
+        let (pipeline, pods) = (self.get(name).await?, self.pods(name).await?);
+        Ok(Overview::of(&pipeline, &pods))
+    }
+
+    /// Where the master is, and how applications log in there.
+    ///
+    /// # Errors
+    /// When nobody is master, or the password may not be read.
+    pub(super) async fn master(&self, name: &str) -> anyhow::Result<(Place, Login)> {
+        let pipeline = self.get(name).await?;
+        let master = pipeline.status.as_ref();
+        let master = master.and_then(|status| status.master.as_ref());
+        let master = master.with_context(|| {
+            format!("{name} has no master; for the cause, run: kubectl pipeline explain {name}")
+        })?;
+        let pod = self.pods.get(master).await;
+        let place = Place::read(&pod.with_context(|| format!("reading pod/{master}"))?)?;
+        let mut login = if pipeline.spec.auth.is_none() && pipeline.spec.tls.is_none() {
+            Login::default()
+        } else {
+            self.login(&pipeline, master).await?
+        };
+        login.is_sharded = pipeline.spec.shard.is_some();
+        Ok((place, login))
+    }
+
+    async fn login(&self, pipeline: &Pipeline, master: &str) -> anyhow::Result<Login> {
+        let secrets: Api<Secret> = Api::namespaced(self.client.clone(), &self.namespace);
+        let parent = pipeline.spec.shard.as_ref().map(|it| it.parent.clone());
+        let name = parent.unwrap_or_else(|| pipeline.name_any());
+        let secret = Names::new(&name).binding_secret();
+        let socket = pipeline.spec.tls.as_ref().map(|_| format!(" -s {SOCKET}"));
+        let by_hand = format!(
+            "type the password yourself: kubectl exec -it -n {} {master} -c pipeline -- redis-cli{} --user default --askpass",
+            self.namespace,
+            socket.unwrap_or_default()
+        );
+        match secrets.get_opt(&secret).await {
+            Ok(Some(found)) => Login::read(&found),
+            Ok(None) if !pipeline.spec.binding.enabled => bail!(
+                "the binding Secret with the credentials is disabled; set spec.binding.enabled, or {by_hand}"
+            ),
+            Ok(None) => bail!(
+                "Secret {secret} with the credentials was not found; run: kubectl pipeline explain {name}"
+            ),
+            Err(error) => Err(anyhow!(error)).with_context(|| {
+                format!(
+                    "reading Secret {secret}, which holds the password; request permission to get it, or {by_hand}"
+                )
+            }),
+        }
+    }
+
+    /// Objects without what is in them: enough to see that they change.
+    fn versions<K>(&self) -> Api<PartialObjectMeta<K>>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
+    {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    /// Tells whenever a Pipeline or one of its pods may have changed, and fails if they may not be watched.
+    pub(super) fn changes(&self, name: &str) -> BoxStream<'static, anyhow::Result<()>> {
+        let by_name = watcher::Config::default().fields(&format!("metadata.name={name}"));
+        let by_label = watcher::Config::default().labels(&of_group(name));
+        let pipeline = watcher(self.versions::<Pipeline>(), by_name);
+        let pods = watcher(self.versions::<Pod>(), by_label);
+        let changes = stream::select(
+            pipeline.default_backoff().map_ok(drop).boxed(),
+            pods.default_backoff().map_ok(drop).boxed(),
+        );
+        // What has changed at once is told once. A watch that was lost begins anew.
+        let changes = changes.ready_chunks(64).map(|changes| {
+            let mut lost = changes.into_iter().filter_map(Result::err);
+            lost.find(is_denied).map_or(Ok(()), |error| {
+                Err(error).context("you need permission to watch Pipelines and pods")
+            })
+        });
+        changes.boxed()
+    }
+}
+
+fn is_denied(error: &watcher::Error) -> bool {
+    let cause = match error {
+        watcher::Error::InitialListFailed(cause) | watcher::Error::WatchStartFailed(cause) => cause,
+        watcher::Error::WatchError(_)
+        | watcher::Error::WatchFailed(_)
+        | watcher::Error::NoResourceVersion => return false,
+    };
+    matches!(cause, kube::Error::Api(status) if status.code == 403)
+}
+
+/// Selects the pods of a Pipeline.
+pub(super) fn of_group(name: &str) -> String {
+    format!("{}={name}", label::PIPELINE)
+}
+
+/// When an event was told last. One that is told again keeps its beginning.
+pub(super) fn told_at(event: &Event) -> Option<Timestamp> {
+    let again = event.series.as_ref();
+    let again = again.and_then(|all| all.last_observed_time.as_ref());
+    let first = again.or(event.event_time.as_ref()).map(|at| at.0);
+    let old = event.last_timestamp.as_ref().map(|at| at.0);
+    first.max(old)
+}
+
+/// Whether the proxy that the environment names is not meant for this cluster, as kubectl reads `NO_PROXY`. One that the
+/// kubeconfig names is.
+fn ignores_proxy(config: &Config) -> bool {
+    let named = ["HTTPS_PROXY", "https_proxy"].map(|name| std::env::var(name).ok());
+    let mut named = named.into_iter().flatten();
+    let is_of_environment = named.any(|text| text.parse().ok() == config.proxy_url);
+    let host = config.cluster_url.host().unwrap_or_default();
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    let is_near = host == "localhost" || address.is_ok_and(|address| address.is_loopback());
+    is_of_environment && (is_near || Matcher::from_env().intercept(&config.cluster_url).is_none())
+}
