@@ -207,14 +207,34 @@ fn built_for(words: &[&str]) -> Vec<String> {
     lines.map(str::to_owned).collect()
 }
 
+/// The packages of the shipped programs.
+const PROGRAMS: [&str; 4] = [
+    "--package=duke",
+    "--package=duke-agent",
+    "--package=pipeline-mover",
+    "--package=pipeline-operator",
+];
+
 #[test]
 fn the_testbed_and_the_tests_share_one_build() {
     let for_tests = built_for(&["--workspace"]);
     let mut offenders = built_for(&["--package=integration", "--edges=normal,build"]);
+    let libraries = ["--package=pipeline-model", "--package=pipeline-plugin"];
+    for package in PROGRAMS.into_iter().chain(libraries) {
+        offenders.extend(built_for(&[package]));
+    }
     offenders.retain(|package| !for_tests.contains(package));
     assert_none(
         &offenders,
-        "give these the features in integration/Cargo.toml that they have in `cargo tree --workspace --format '{p} {f}'`, \
-         or `cargo verify` builds all that stands on them twice",
+        "give these the features in integration/features/Cargo.toml that they have in \
+         `cargo tree --workspace --format '{p} {f}'`, or their dependents are compiled twice",
     );
+}
+
+#[test]
+fn shipped_programs_have_no_test_features() {
+    let mut offenders = built_for(&[&PROGRAMS[..], &["--edges=normal,build"]].concat());
+    let banned = ["test-features", "test-util", "mutation"];
+    offenders.retain(|package| package.split([' ', ',']).any(|it| banned.contains(&it)));
+    assert_none(&offenders, "enable these only in [dev-dependencies]");
 }
