@@ -6,7 +6,6 @@ use std::{
     env, fs,
     io::{self, Write as _},
     os::unix::{fs::MetadataExt as _, process::CommandExt as _},
-    path::Path,
     process::{Command, ExitCode},
     sync::mpsc::{RecvTimeoutError, channel},
     thread::{self, Scope},
@@ -19,14 +18,14 @@ mod bootstrap;
 const ON_OUR_CLUSTER: &str = "\
 The demo shows a failover on a three-node Kubernetes cluster on this machine:
 
-  1. Compile the operator and download Kubernetes. The first run takes many minutes,
-     and longer without micromamba, because Kubernetes is then compiled too.
+  1. Compile the operator and its plugin, and download Kubernetes. The first run takes
+     several minutes, and longer without micromamba, because Kubernetes is then compiled too.
   2. Start the cluster, install the operator and create a Pipeline.
   3. Kill the master while a client writes.
 ";
 
 const ON_YOURS: &str = "\
-The demo compiles its program, installs the operator and a Pipeline in your cluster,
+The demo compiles its programs, installs the operator and a Pipeline in your cluster,
 and deletes the master's pod while a client writes.
 ";
 
@@ -59,7 +58,9 @@ fn main() -> io::Result<ExitCode> {
             if needs_cluster {
                 prepare(scope);
             }
-            cargo("build").status()
+            by_hand(bootstrap::development_build())
+                .args(["--quiet", "--bin=testbed"])
+                .status()
         }))
     });
     let status = loop {
@@ -77,7 +78,10 @@ fn main() -> io::Result<ExitCode> {
     let seconds = begun.elapsed().as_secs();
     writeln!(io::stderr(), "compiling: {seconds} s")?;
     let words = env::args_os().skip(1);
-    Err(cargo("run").args(["--", "demo"]).args(words).exec())
+    Err(by_hand(Command::new("cargo"))
+        .args(["testbed", "demo"])
+        .args(words)
+        .exec())
 }
 
 /// Whether Go can read the testbed's modules. The testbed would find out only after minutes of compiling.
@@ -89,25 +93,13 @@ fn has_go() -> bool {
     listed.is_ok_and(|output| output.status.success())
 }
 
-/// Starts the downloads and Duke's build. The testbed repeats these steps, so it reports their errors.
+/// Starts the downloads. The testbed repeats these steps, so it reports their errors.
 fn prepare<'scope>(scope: &'scope Scope<'scope, '_>) {
     scope.spawn(|| {
         bootstrap::conda(&bootstrap::kubernetes_packages())?;
         bootstrap::conda(&[bootstrap::COREDNS.to_owned()])?;
         bootstrap::conda(&[bootstrap::DEFAULT_SERVER.to_owned()])
     });
-    scope.spawn(|| {
-        let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-        let target = Path::new(&target).join("image");
-        by_hand(bootstrap::static_build(&target, bootstrap::STATIC_PROGRAMS)).output()
-    });
-}
-
-/// A cargo command for the testbed.
-fn cargo(verb: &str) -> Command {
-    let mut cargo = Command::new("cargo");
-    cargo.args([verb, "--quiet", "--package=integration", "--bin=testbed"]);
-    by_hand(cargo)
 }
 
 /// Removes the variables that cargo set for this program. Build scripts that read them would run again.

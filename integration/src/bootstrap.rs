@@ -16,12 +16,8 @@ pub(crate) const KUBERNETES: &str = "1.34.3";
 pub(crate) const COREDNS: &str = "coredns=1.8.4";
 /// The conda-forge package that stands in for the operator's default image.
 pub(crate) const DEFAULT_SERVER: &str = "redis-server=7.2.11";
-/// Naming the host's own target keeps the static linking flag away from proc-macros.
-pub(crate) const TARGET: &str = "x86_64-unknown-linux-gnu";
-/// The Cargo profile of programs that go into images.
-pub(crate) const PROFILE: &str = "testbed";
-/// The programs that are always optimised and statically linked.
-pub(crate) const STATIC_PROGRAMS: &[&str] = &["duke", "duke-agent"];
+/// The programs that a Pipeline with default settings runs.
+pub(crate) const DEMO_PROGRAMS: &[&str] = &["pipeline-operator", "duke", "duke-agent"];
 
 /// The conda-forge packages of [`KUBERNETES`].
 pub(crate) fn kubernetes_packages() -> Vec<String> {
@@ -75,21 +71,17 @@ pub(crate) fn conda(packages: &[String]) -> io::Result<PathBuf> {
     Ok(prefix)
 }
 
-/// The command that builds `packages` statically in the target directory `target`.
-pub(crate) fn static_build(target: &Path, packages: &[&str]) -> Command {
-    static_build_with(PROFILE, target, packages)
-}
-
-/// The same with any Cargo profile.
-pub(crate) fn static_build_with(profile: &str, target: &Path, packages: &[&str]) -> Command {
+/// The command that builds [`DEMO_PROGRAMS`] and the plugin with the features that the tests use.
+pub(crate) fn development_build() -> Command {
     let mut command = Command::new("cargo");
-    command
-        .env("RUSTFLAGS", "-C target-feature=+crt-static")
-        .env("CARGO_TARGET_DIR", target)
-        .args(["build", "--locked"])
-        .args(["--profile", profile, "--target", TARGET]);
-    for package in packages {
-        command.args(["--package", package]);
+    command.args([
+        "build",
+        "--locked",
+        "--package=integration",
+        "--bin=kubectl-pipeline",
+    ]);
+    for program in DEMO_PROGRAMS {
+        command.args(["--package", program, "--bin", program]);
     }
     command
 }

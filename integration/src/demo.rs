@@ -12,7 +12,7 @@ use tokio::process::Command;
 use crate::{
     client::run::Writer,
     cluster::{Cluster, Images, Settings},
-    place, process, progress,
+    image, place, process, progress,
     scene::eventually,
 };
 
@@ -37,6 +37,7 @@ enum Stage {
 /// # Errors
 /// When something on the way does not come about; the message says what.
 pub async fn run(name: &str, context: Option<&str>, record: Option<&Path>) -> Result<()> {
+    let programs = image::development_build(&[]).await?;
     if record.is_some() {
         progress::record();
     }
@@ -66,6 +67,10 @@ pub async fn run(name: &str, context: Option<&str>, record: Option<&Path>) -> Re
         fs::write(file, picture).with_context(|| format!("writing {}", file.display()))?;
     }
     stage.farewell();
+    progress::print(&format!(
+        "the plugin:   {} status {PIPELINE}",
+        programs.join("kubectl-pipeline").display()
+    ));
     Ok(())
 }
 

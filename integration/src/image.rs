@@ -23,7 +23,10 @@ pub mod released;
 pub use project::{
     Build, ensure as ensure_project, ensure_former, ensure_optimised, operator, programs,
 };
-pub(crate) use project::{ensure_release, ensure_without_mover, layer, release_programs};
+pub(crate) use project::{
+    OPTIMISED, development_build, ensure_optimised_sentinel, ensure_release, ensure_without_mover,
+    layer, release_programs, sentinel,
+};
 
 use archive::{Config, Layer};
 
@@ -50,8 +53,8 @@ const SHELL_PACKAGES: &[&str] = &[
     "util-linux",
 ];
 
-/// The one library of the mover's development build that conda-forge's servers do not load. It comes from the host, which links
-/// that build. Released movers are static.
+/// The one library of the development build that conda-forge's servers do not load. It comes from the host, which links
+/// that build. Released programs are static.
 const MOVER_LIBRARY: &str = "usr/lib/x86_64-linux-gnu/libgcc_s.so.1";
 
 /// A server without a shell or any other tool but its client, as hardened images are.

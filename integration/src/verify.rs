@@ -26,7 +26,6 @@ pub mod nemesis;
 mod operator;
 pub mod policy;
 pub mod shards;
-pub mod simulator;
 mod suite;
 pub mod switchovers;
 pub mod upstream;
@@ -38,7 +37,7 @@ use self::{
 };
 use crate::{
     cluster::{Cluster, ClusterName},
-    process, progress,
+    image, process, progress,
 };
 
 /// The cluster of the suites `cluster` and `stories-long`, as their tests call it.
@@ -251,6 +250,7 @@ async fn run_suite(
         // Where an error was made fills the output; what it says is enough.
         .env("RUST_LIB_BACKTRACE", "0")
         .envs(suite.environment.iter().copied())
+        .envs((suite.tier >= Tier::Full).then_some((image::OPTIMISED, "1")))
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         // Its own group, so that whatever it started ends with it when its time is up.
@@ -372,8 +372,14 @@ mod tests {
 
     #[test]
     fn a_tier_is_the_previous_one_plus_what_it_adds() -> Result<()> {
-        assert_eq!(selected("--quick")?, ["format", "lint", "unit"]);
-        assert_eq!(selected("")?, selected("--only format,lint,default")?);
+        assert_eq!(
+            selected("--quick")?,
+            ["format", "lint", "scenarios", "unit"]
+        );
+        assert_eq!(
+            selected("")?,
+            selected("--only format,lint,scenarios,default")?
+        );
         for (previous, tier) in [("", "full"), ("--full", "long")] {
             let mut both = [selected(previous)?, selected(&format!("--only {tier}"))?].concat();
             both.sort_unstable();

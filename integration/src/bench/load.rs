@@ -141,7 +141,11 @@ fn cells(rows: &[Row]) -> String {
 /// When a Pipeline does not return to `Ready` under load, or loses a write in a planned change.
 pub async fn run(name: &str, plan: &Plan) -> Result<()> {
     if std::env::var_os("TESTBED_REUSE").is_none() {
-        operator::install(&Cluster::up(&Settings::new(name)?).await?).await?;
+        let cluster = Cluster::up(&Settings::new(name)?).await?;
+        cluster
+            .load_images(&[crate::image::ensure_optimised_sentinel().await?])
+            .await?;
+        operator::install(&cluster).await?;
     }
     let cluster = Cluster::open(name).await?;
     progress::print(if plan.rounds.get() == 1 {

@@ -1,11 +1,10 @@
 //! The project's own image: `/pipeline-operator`, `/pipeline-mover`, `/duke` and `/duke-agent`.
 //!
-//! Duke and its agent are measured, so they are optimised and static, and built in a target folder of their own. The operator
-//! waits for servers all its life: unless it is to be measured, it is the one that cargo has built for the tests anyway.
-//! The mover is built with it. That build is dynamically linked, so the testbed's server images include its libraries.
+//! By default it holds the development build, which Cargo has compiled for the tests anyway. That build is dynamically linked, so
+//! the testbed's server images include its libraries. The full tier and benchmarks get an optimised, static Duke and agent.
 
 use std::{
-    fs,
+    env, fs,
     path::{Path, PathBuf},
 };
 
@@ -20,11 +19,21 @@ use super::{
     located,
 };
 use crate::{
-    bootstrap::{self, PROFILE, STATIC_PROGRAMS, TARGET},
+    bootstrap::{self, DEMO_PROGRAMS},
     build::source::Source,
     place, process, progress,
 };
 
+/// The environment variable that puts an optimised Duke and agent into the image.
+pub(crate) const OPTIMISED: &str = "TESTBED_OPTIMISED";
+/// Naming the host's own target keeps the static linking flag away from proc-macros.
+const TARGET: &str = "x86_64-unknown-linux-gnu";
+/// The Cargo profile of the static programs.
+const PROFILE: &str = "testbed";
+/// The oldest server images have the C library of Debian 12, glibc 2.36.
+const SERVER_GLIBC_MINOR: u32 = 36;
+
+const SENTINEL_PROGRAMS: &[&str] = &["duke", "duke-agent"];
 const OPERATOR_PROGRAM: &str = "pipeline-operator";
 const MOVER_PROGRAM: &str = "pipeline-mover";
 const PROGRAMS: &[&str] = &[OPERATOR_PROGRAM, MOVER_PROGRAM, "duke", "duke-agent"];
@@ -46,23 +55,57 @@ pub enum Build {
 /// # Errors
 /// When they do not compile.
 pub async fn ensure() -> Result<Archive> {
-    pack_development_build(&operator().await?, &[OPERATOR_PROGRAM, MOVER_PROGRAM]).await
+    pack_development_build(&operator().await?, PROGRAMS, needs_static().await?).await
+}
+
+/// Like [`ensure`], always with an optimised Duke and agent.
+pub(crate) async fn ensure_optimised_sentinel() -> Result<Archive> {
+    pack_development_build(&operator().await?, PROGRAMS, true).await
 }
 
 /// Like [`ensure`], without the mover, which a Pipeline with default settings does not run.
 pub(crate) async fn ensure_without_mover() -> Result<Archive> {
-    let names = [OPERATOR_PROGRAM];
-    pack_development_build(&development_build(&names).await?, &names).await
+    let folder = development_build(&[]).await?;
+    pack_development_build(&folder, DEMO_PROGRAMS, needs_static().await?).await
 }
 
-/// Makes the image from Duke, its agent, and the dynamically linked programs `names` in `folder`.
-async fn pack_development_build(folder: &Path, names: &[&str]) -> Result<Archive> {
-    let mut files = read(&programs().await?, STATIC_PROGRAMS)?;
+/// The directory of the Duke and agent that [`ensure`] puts into the image.
+pub(crate) async fn sentinel() -> Result<PathBuf> {
+    if needs_static().await? {
+        programs().await
+    } else {
+        operator().await
+    }
+}
+
+/// Whether Duke and the agent must be the optimised, static builds. The agent runs in the server's image, so it cannot be linked
+/// to a newer C library than that image has.
+async fn needs_static() -> Result<bool> {
+    let version = process::run(Command::new("getconf").arg("GNU_LIBC_VERSION")).await?;
+    let minor = version
+        .trim()
+        .split('.')
+        .nth(1)
+        .and_then(|it| it.parse::<u32>().ok());
+    Ok(env::var_os(OPTIMISED).is_some() || minor.is_none_or(|it| it > SERVER_GLIBC_MINOR))
+}
+
+/// Creates the image from the dynamically linked programs `names` in `folder`.
+async fn pack_development_build(
+    folder: &Path,
+    names: &[&str],
+    is_sentinel_static: bool,
+) -> Result<Archive> {
+    let mut files = Files::new();
     for &name in names {
+        if is_sentinel_static && SENTINEL_PROGRAMS.contains(&name) {
+            files.extend(read(&programs().await?, &[name])?);
+            continue;
+        }
         let program = folder.join(name);
         let stripped = tempfile::NamedTempFile::new()?;
         let mut strip = Command::new("strip");
-        strip.arg("--strip-debug").arg(&program);
+        strip.arg("--strip-all").arg(&program);
         process::run(strip.arg("-o").arg(stripped.path())).await?;
         files.push((name.to_owned(), fs::read(&stripped)?));
         let linked = process::run(Command::new("ldd").arg(&program)).await?;
@@ -90,7 +133,7 @@ pub(crate) async fn ensure_release() -> Result<Archive> {
 /// Builds the image's programs as the Dockerfile does, and returns their directory.
 pub(crate) async fn release_programs() -> Result<PathBuf> {
     let target = place::folder(place::target()?.join("image"))?;
-    let mut command = Command::from(bootstrap::static_build_with("release", &target, PROGRAMS));
+    let mut command = static_build("release", &target, PROGRAMS);
     process::by_hand(&mut command)
         .current_dir(place::workspace())
         .args(PROGRAMS.iter().flat_map(|name| ["--bin", name]));
@@ -170,35 +213,32 @@ fn read(folder: &Path, names: &[&str]) -> Result<Files> {
     names.iter().map(read).collect()
 }
 
-/// Builds Duke and its agent, once in a process: even a cargo that has nothing to do takes a second. Returns the folder they lie in.
+/// The directory of the optimised, static Duke and agent. Builds them once in a process, because even an idle Cargo takes a second.
 ///
 /// # Errors
 /// When they do not compile.
 pub async fn programs() -> Result<PathBuf> {
     static BUILT: OnceCell<PathBuf> = OnceCell::const_new();
-    let built = BUILT.get_or_try_init(|| compile_own(STATIC_PROGRAMS, Build::Quick));
+    let built = BUILT.get_or_try_init(|| compile_own(SENTINEL_PROGRAMS, Build::Quick));
     built.await.cloned()
 }
 
-/// The same for the operator, the mover and `kubectl-pipeline`.
+/// The directory of the development build, with all programs and `kubectl-pipeline`. Builds them once in a process.
 ///
 /// # Errors
 /// When they do not compile.
 pub async fn operator() -> Result<PathBuf> {
     static BUILT: OnceCell<PathBuf> = OnceCell::const_new();
-    let build = || development_build(&[OPERATOR_PROGRAM, MOVER_PROGRAM, "kubectl-pipeline"]);
+    let build = || development_build(&["--package", MOVER_PROGRAM, "--bin", MOVER_PROGRAM]);
     BUILT.get_or_try_init(build).await.cloned()
 }
 
-/// Builds the binaries `names` as the tests do, and returns their directory.
-async fn development_build(names: &[&str]) -> Result<PathBuf> {
-    let mut command = Command::new("cargo");
+/// Builds the demo's programs, with further arguments for Cargo, and returns their directory.
+pub(crate) async fn development_build(arguments: &[&str]) -> Result<PathBuf> {
+    let mut command = Command::from(bootstrap::development_build());
     process::by_hand(&mut command)
         .current_dir(place::workspace())
-        // With the testbed's package, libraries have the features that they are built with already.
-        .args(["build", "--locked", "--package", "integration"])
-        .args(["--package", OPERATOR_PROGRAM, "--package", MOVER_PROGRAM])
-        .args(names.iter().flat_map(|name| ["--bin", name]));
+        .args(arguments);
     progress::step("building the operator", process::run(&mut command)).await?;
     Ok(place::target()?.join("debug"))
 }
@@ -210,13 +250,29 @@ async fn compile_own(programs: &[&str], build: Build) -> Result<PathBuf> {
 
 /// Builds programs of the source tree in `folder`; returns the folder they lie in.
 async fn compile(folder: &Path, target: &Path, programs: &[&str], build: Build) -> Result<PathBuf> {
-    let mut command = Command::from(bootstrap::static_build(target, programs));
+    let mut command = static_build(PROFILE, target, programs);
     process::by_hand(&mut command).current_dir(folder);
     if build == Build::Optimised {
-        let setting = format!("profile.{PROFILE}.package.pipeline-operator.opt-level=1");
-        command.args(["--config", &setting]);
+        for package in ["pipeline-model", OPERATOR_PROGRAM] {
+            let setting = format!("profile.{PROFILE}.package.{package}.opt-level=1");
+            command.args(["--config", &setting]);
+        }
     }
     let what = format!("building {}", programs.join(", "));
     progress::step(&what, process::run(&mut command)).await?;
     Ok(target.join(TARGET).join(PROFILE))
+}
+
+/// The command that builds `packages` statically in the target directory `target`.
+fn static_build(profile: &str, target: &Path, packages: &[&str]) -> Command {
+    let mut command = Command::new("cargo");
+    command
+        .env("RUSTFLAGS", "-C target-feature=+crt-static")
+        .env("CARGO_TARGET_DIR", target)
+        .args(["build", "--locked"])
+        .args(["--profile", profile, "--target", TARGET]);
+    for package in packages {
+        command.args(["--package", package]);
+    }
+    command
 }

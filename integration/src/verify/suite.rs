@@ -237,20 +237,31 @@ pub(super) const SUITES: &[Suite] = &[
     tests(
         "unit",
         60,
-        "test --workspace --locked --no-fail-fast --lib \
+        "test --workspace --exclude duke-sim --locked --no-fail-fast --lib \
          --bin pipeline-mover --test tidy --test generated --test compatibility --",
     )
     .quick()
     .skip(EXHAUSTIVE_TESTS)
     .subset(),
-    tests("test", 60, "test --workspace --locked --no-fail-fast --").skip(EXHAUSTIVE_TESTS),
+    tests(
+        "test",
+        60,
+        "test --workspace --exclude duke-sim --locked --no-fail-fast --",
+    )
+    .skip(EXHAUSTIVE_TESTS),
     tests(
         "test-full",
         60,
-        "test --workspace --locked --no-fail-fast --",
+        "test --workspace --exclude duke-sim --locked --no-fail-fast --",
     )
     .only(EXHAUSTIVE_TESTS)
     .full(),
+    tests("scenarios", 30, "simulator-tests --")
+        .skip(EXHAUSTIVE_TESTS)
+        .quick(),
+    tests("scenarios-full", 60, "simulator-tests --")
+        .only(EXHAUSTIVE_TESTS)
+        .full(),
     check("document", 30, "doc --workspace --no-deps --locked --quiet")
         .with(&[("RUSTDOCFLAGS", "-D warnings")])
         .full(),
@@ -273,16 +284,11 @@ pub(super) const SUITES: &[Suite] = &[
         "build --release --package duke-sim --locked",
     )
     .full(),
-    tests(
-        "simulate",
-        30,
-        "testbed simulate swarm --from 2000000 --seeds 1500",
-    )
-    .aside(),
+    tests("simulate", 30, "simulate swarm --from 2000000 --seeds 1500").aside(),
     tests(
         "simulate-open",
         30,
-        "testbed simulate swarm --open --from 2000000 --seeds 500",
+        "simulate swarm --open --from 2000000 --seeds 500",
     )
     .aside(),
     simulate("simulate-full", 45, "swarm --from 2001500 --seeds 8500")
@@ -329,13 +335,9 @@ pub(super) const SUITES: &[Suite] = &[
         "enumerate --dukes 2,3 --nodes 2,3 --deviations 2 --points 100 --reach 10",
     )
     .long(),
-    tests(
-        "mishaps-long",
-        60,
-        "test --package duke-sim --locked --lib mishap::",
-    )
-    .long()
-    .with(&[("MISHAPS", "100000..120000")]),
+    tests("mishaps-long", 60, "simulator-tests --lib mishap::")
+        .long()
+        .with(&[("MISHAPS", "100000..120000")]),
     tests(
         "partitions-long",
         45,

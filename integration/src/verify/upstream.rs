@@ -76,7 +76,7 @@ struct Outcome {
 /// # Errors
 /// When something cannot be fetched, built or started.
 pub async fn run(plan: &Plan) -> Result<bool> {
-    let duke = image::programs().await?.join("duke");
+    let duke = image::sentinel().await?.join("duke");
     let mut runs = Vec::new();
     for stock in chosen(&plan.names)? {
         let unpacked = stock.ensure().await?;

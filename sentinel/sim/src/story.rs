@@ -1,7 +1,7 @@
 //! Stories of a group: scripts, with what came of them.
 //!
 //! Every file below `tests/stories` is a row of blocks: commands, a line `----`, and what happened. The world behind
-//! them is the swarm's, its oracle included, but nothing happens by chance. `UPDATE=1 cargo test -p duke-sim --lib story`
+//! them is the swarm's, its oracle included, but nothing happens by chance. `UPDATE=1 cargo simulator-tests --lib story`
 //! rewrites what happened, to be read before it is committed. With `STORY=WORD` only those are played that have it in their names.
 //!
 //! ```text
