@@ -1,4 +1,4 @@
-//! `cargo verify`: runs the suites of a tier one after the other, and the simulator while they wait for servers.
+//! `cargo verify`: runs the suites of a tier one after the other, and Clippy and the simulator while they wait for servers.
 //!
 //! Decides the order (cheap first), the budgets and what counts as a test; the suites themselves
 //! are ordinary commands that anybody can run alone. Touches nothing but its child processes.
@@ -28,6 +28,7 @@ pub mod policy;
 pub mod shards;
 mod suite;
 pub mod switchovers;
+mod test_list;
 pub mod upstream;
 
 pub use self::suite::default_cluster_tests;
@@ -231,7 +232,16 @@ pub async fn run(choice: &Choice) -> Result<bool> {
     main.complaints.print();
     outcome.and(removed)?;
     let total = main.total;
-    progress::say(&format!("{} passed, {} failed", total.passed, total.failed));
+    let skipped: Vec<_> = suites.iter().flat_map(|it| it.unavailable()).collect();
+    for (test, program) in &skipped {
+        progress::say(&format!("skipped {test}: it needs {program} on PATH"));
+    }
+    progress::say(&format!(
+        "{} passed, {} failed, {} skipped",
+        total.passed,
+        total.failed,
+        skipped.len()
+    ));
     Ok(total.failed == 0)
 }
 

@@ -1,7 +1,10 @@
 //! The one table of suites: what each runs, and how long it may take.
 
+use super::test_list::{Entry, entries};
+
 /// One suite: what runs, and how long it may take.
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(super) struct Suite {
     /// The name shown and accepted by `--only`.
     pub(super) name: &'static str,
@@ -24,6 +27,8 @@ pub(super) struct Suite {
     pub(super) is_aside: bool,
     /// The only tests to run, one filter per line.
     only: &'static str,
+    /// Whether it runs the entries of `only` that are marked `exclusive`, instead of the others.
+    is_exclusive: bool,
     /// The tests to skip, one filter per line.
     skip: &'static str,
 }
@@ -68,8 +73,7 @@ pub fn default_cluster_tests() -> impl Iterator<Item = &'static str> {
 }
 
 fn filters(list: &str) -> impl Iterator<Item = &str> {
-    list.lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+    entries(list).map(|entry| entry.name)
 }
 
 impl Suite {
@@ -112,6 +116,13 @@ impl Suite {
         Self { only, ..self }
     }
 
+    const fn exclusive(self) -> Self {
+        Self {
+            is_exclusive: true,
+            ..self
+        }
+    }
+
     const fn skip(self, skip: &'static str) -> Self {
         Self { skip, ..self }
     }
@@ -141,11 +152,22 @@ impl Suite {
         } else {
             "cargo"
         };
+        let skipped = filters(self.skip).chain(self.unavailable().map(|(test, _)| test));
         [program, self.runner, self.arguments]
             .into_iter()
             .flat_map(str::split_whitespace)
-            .chain(filters(self.only))
-            .chain(filters(self.skip).flat_map(|test| ["--skip", test]))
+            .chain(self.selected().map(|entry| entry.name))
+            .chain(skipped.flat_map(|test| ["--skip", test]))
+    }
+
+    fn selected(&self) -> impl Iterator<Item = Entry<'static>> {
+        entries(self.only).filter(|entry| entry.is_exclusive() == self.is_exclusive)
+    }
+
+    /// Its tests that cannot run on this machine, each with the program that is missing.
+    pub(super) fn unavailable(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        self.selected()
+            .filter_map(|entry| Some((entry.name, entry.missing_program()?)))
     }
 }
 
@@ -162,6 +184,7 @@ const fn check(name: &'static str, longest_minutes: u64, arguments: &'static str
         is_subset: false,
         is_aside: false,
         only: "",
+        is_exclusive: false,
         skip: "",
     }
 }
@@ -233,7 +256,7 @@ const fn bench(name: &'static str, longest_minutes: u64, arguments: &'static str
 pub(super) const SUITES: &[Suite] = &[
     check("packages", 20, "testbed packages"),
     check("format", 10, "fmt --all --check").quick(),
-    check("lint", 45, "lint").quick(),
+    check("lint", 45, "lint").quick().aside(),
     tests(
         "unit",
         60,
@@ -246,7 +269,8 @@ pub(super) const SUITES: &[Suite] = &[
     tests(
         "test",
         60,
-        "test --workspace --exclude duke-sim --locked --no-fail-fast --",
+        // Process tests mostly wait for servers.
+        "test --workspace --exclude duke-sim --locked --no-fail-fast -- --test-threads=4",
     )
     .skip(EXHAUSTIVE_TESTS),
     tests(
@@ -258,10 +282,12 @@ pub(super) const SUITES: &[Suite] = &[
     .full(),
     tests("scenarios", 30, "simulator-tests --")
         .skip(EXHAUSTIVE_TESTS)
-        .quick(),
+        .quick()
+        .aside(),
     tests("scenarios-full", 60, "simulator-tests --")
         .only(EXHAUSTIVE_TESTS)
-        .full(),
+        .full()
+        .aside(),
     check("document", 30, "doc --workspace --no-deps --locked --quiet")
         .with(&[("RUSTDOCFLAGS", "-D warnings")])
         .full(),
@@ -283,7 +309,8 @@ pub(super) const SUITES: &[Suite] = &[
         30,
         "build --release --package duke-sim --locked",
     )
-    .full(),
+    .full()
+    .aside(),
     tests("simulate", 30, "simulate swarm --from 2000000 --seeds 1500").aside(),
     tests(
         "simulate-open",
@@ -438,7 +465,10 @@ pub(super) const SUITES: &[Suite] = &[
     ),
     check("fleet", 120, "testbed fleet").long(),
     check("release", 90, "testbed release --twice").long(),
-    cluster("cluster", 60, "--test-threads=2 --exact").only(DEFAULT_CLUSTER_TESTS),
+    cluster("cluster", 60, "--test-threads=3 --exact").only(DEFAULT_CLUSTER_TESTS),
+    cluster("cluster-exclusive", 30, "--test-threads=1 --exact")
+        .only(DEFAULT_CLUSTER_TESTS)
+        .exclusive(),
     cluster("cluster-full", 180, "--test-threads=2 --exact")
         .skip(DEFAULT_CLUSTER_TESTS)
         .full(),
@@ -480,3 +510,29 @@ pub(super) const SUITES: &[Suite] = &[
     ),
     load_bench("bench-load", 180, ""),
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIST: &str = "# comment\na\nb exclusive\nc needs=no-such-program\nd needs=cargo";
+
+    fn command(suite: &Suite) -> String {
+        suite.words().collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn a_test_without_its_program_is_named_and_not_run() {
+        let suite = tests("example", 1, "test --").only(LIST);
+        assert_eq!(command(&suite), "cargo test -- a c d --skip c");
+        let unavailable: Vec<_> = suite.unavailable().collect();
+        assert_eq!(unavailable, [("c", "no-such-program")]);
+    }
+
+    #[test]
+    fn exclusive_tests_run_in_their_own_suite() {
+        let suite = tests("example", 1, "test --").only(LIST).exclusive();
+        assert_eq!(command(&suite), "cargo test -- b");
+        assert_eq!(suite.unavailable().count(), 0);
+    }
+}

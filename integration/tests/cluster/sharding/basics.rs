@@ -1,7 +1,7 @@
 //! The first steps with a sharded Pipeline, what admission refuses, and an operator without the CRD.
 
 use anyhow::{Context as _, Result, ensure};
-use integration::{cluster::operator, place, progress, scene::patiently};
+use integration::{cluster::operator, place, scene::patiently};
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
@@ -19,12 +19,10 @@ use crate::{
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_survives_a_killed_master_and_gains_a_shard() -> Result<()> {
-    if place::on_path("micromamba", "micromamba").is_err() {
-        progress::say(
-            "skipped: sharding needs Valkey 9, which the testbed installs with micromamba",
-        );
-        return Ok(());
-    }
+    ensure!(
+        place::on_path("micromamba", "micromamba").is_ok(),
+        "sharding needs Valkey 9: put micromamba on PATH, so that the testbed can install it"
+    );
     let programs = redis_py().await?;
     let bed = Bed::get().await?;
     let demo = Sharded::begin(&bed, "sharded", &small(2)).await?;
