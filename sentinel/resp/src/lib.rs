@@ -12,12 +12,18 @@
     )
 )]
 
+#[doc(hidden)]
+pub mod cluster_nodes;
 mod frame;
 mod front;
+#[doc(hidden)]
+pub mod glob;
 mod inline;
 mod number;
 mod reply;
 mod request;
+#[doc(hidden)]
+pub mod slots;
 
 pub use bytes::{Buf, Bytes, BytesMut};
 

@@ -1,12 +1,13 @@
 //! The hash slots of a server in Cluster mode, written as `0-5460,6000`, and whether it is migrating some.
 
+use duke_resp::cluster_nodes::{self, Node};
+use duke_resp::slots::{COUNT, parse_range};
 use pipeline_mover_api::Failure;
 
 use crate::client::{Client, Info};
 use crate::group::broken;
 
 pub(crate) const ALL_SLOTS: &str = "0-16383";
-const SLOT_COUNT: u32 = 16_384;
 /// Fields of Valkey's `INFO` and of Redis's `CLUSTER INFO` that are positive during a migration.
 const MIGRATION_FIELDS: [&str; 4] = [
     "mem_cluster_slot_import",
@@ -35,12 +36,13 @@ impl View {
         let cluster = Info::parse(&text(client, "INFO").await?);
         let info = client.info().await.map_err(broken)?;
         let nodes = text(client, "NODES").await?;
+        let nodes = cluster_nodes::parse(&nodes).unwrap_or_default();
         let is_active =
             |field: &&str| cluster.number(field).or_else(|| info.number(field)) > Some(0);
         Ok(Self {
             slots: own_slots(&nodes).ok_or_else(|| broken("it does not know its master"))?,
-            // Brackets mark a slot that is migrated key by key.
-            is_migrating: MIGRATION_FIELDS.iter().any(is_active) || nodes.contains(" ["),
+            is_migrating: MIGRATION_FIELDS.iter().any(is_active)
+                || nodes.iter().any(Node::is_migrating),
             info,
         })
     }
@@ -56,17 +58,10 @@ async fn text(client: &mut Client, subcommand: &str) -> Result<String, Failure> 
 }
 
 /// The slots of the server that wrote this reply to `CLUSTER NODES`, or of its master.
-fn own_slots(nodes: &str) -> Option<String> {
-    let rows: Vec<Vec<&str>> = nodes.lines().map(|it| it.split(' ').collect()).collect();
-    let own = rows
-        .iter()
-        .find(|row| row.get(2).is_some_and(|flags| flags.contains("myself")))?;
-    let master = match *own.get(3)? {
-        "-" => own,
-        id => rows.iter().find(|row| row.first() == Some(&id))?,
-    };
-    let ranges = master.get(8..)?.iter().filter(|it| !it.starts_with('['));
-    Some(ranges.copied().collect::<Vec<_>>().join(","))
+fn own_slots(nodes: &[Node<'_>]) -> Option<String> {
+    let own = nodes.iter().find(|node| node.has("myself"))?;
+    let id = own.master.unwrap_or(own.id);
+    Some(nodes.iter().find(|node| node.id == id)?.join_slots(","))
 }
 
 /// Whether every slot is in exactly one of the sets.
@@ -75,18 +70,14 @@ pub(crate) fn is_partition(sets: &[&str]) -> bool {
         .iter()
         .flat_map(|it| it.split(','))
         .filter(|it| !it.is_empty());
-    let ranges = words.map(|word| {
-        let (first, last) = word.split_once('-').unwrap_or((word, word));
-        first.parse::<u16>().ok().zip(last.parse::<u16>().ok())
-    });
-    let Some(mut ranges) = ranges.collect::<Option<Vec<_>>>() else {
+    let Some(mut ranges) = words.map(parse_range).collect::<Option<Vec<_>>>() else {
         return false;
     };
     ranges.sort_unstable();
     let end = ranges.iter().try_fold(0, |next, (first, last)| {
-        (u32::from(*first) == next).then_some(u32::from(*last) + 1)
+        (*first == next).then_some(*last + 1)
     });
-    end == Some(SLOT_COUNT)
+    end == Some(COUNT)
 }
 
 #[cfg(test)]
@@ -107,6 +98,7 @@ mod tests {
             ("myself", None),
         ] {
             let nodes = format!("{others}b 10.0.0.2:6379@16379 {own}\n");
+            let nodes = cluster_nodes::parse(&nodes).unwrap_or_default();
             assert_eq!(own_slots(&nodes).as_deref(), expected, "{own}");
         }
     }

@@ -6,10 +6,11 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 use std::{fs, iter};
 
+use duke_resp::slots::parse_range;
+
 use super::view::{Address, Node, PLACEHOLDER_BUS_PORT, View};
 use crate::settings::ShardVariables;
 
-const SLOT_COUNT: u16 = 16_384;
 /// No server listens there, as with `replicaof 127.0.0.1 1` in an unsharded group.
 const NOWHERE: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 1);
 
@@ -52,15 +53,10 @@ impl Placeholder {
 fn parse_slots(text: &str) -> Result<String, String> {
     let words = text.split(|it: char| it == ',' || it.is_whitespace());
     let ranges = words.filter(|it| !it.is_empty()).map(|word| {
-        let (first, last) = word.split_once('-').unwrap_or((word, word));
-        match (first.parse::<u16>(), last.parse::<u16>()) {
-            (Ok(first), Ok(last)) if first <= last && last < SLOT_COUNT => {
-                Ok(format!("{first}-{last}"))
-            }
-            _ => Err(format!(
-                "invalid slots {word:?}: expected a number or range within 0-16383"
-            )),
-        }
+        let range = parse_range(word).map(|(first, last)| format!("{first}-{last}"));
+        range.ok_or_else(|| {
+            format!("invalid slots {word:?}: expected a number or range within 0-16383")
+        })
     });
     Ok(ranges.collect::<Result<Vec<_>, _>>()?.join(" "))
 }

@@ -1,7 +1,9 @@
-//! Parses `CLUSTER NODES`. Pure.
+//! A server's view of the cluster, from `CLUSTER NODES`. Pure.
 
 use std::fmt;
 use std::net::IpAddr;
+
+use duke_resp::cluster_nodes;
 
 /// The bus port that marks a placeholder. No server listens there.
 pub(super) const PLACEHOLDER_BUS_PORT: u16 = 1;
@@ -40,27 +42,19 @@ impl View {
     /// Parses the reply of the server at `ip`, which may not know its own address.
     pub(super) fn parse(text: &str, ip: IpAddr) -> Option<Self> {
         let (mut myself, mut others) = (None, Vec::new());
-        for line in text.lines() {
-            let fields: Vec<&str> = line.split_whitespace().collect();
-            let [id, address, flags, master, _, _, epoch, link, slots @ ..] = fields.as_slice()
-            else {
-                return None;
-            };
-            let has = |flag: &str| flags.split(',').any(|it| it == flag);
-            // An open migration is listed in brackets.
-            let slots = slots.iter().copied().filter(|it| !it.starts_with('['));
+        for line in cluster_nodes::parse(text)? {
             let node = Node {
-                id: (*id).to_owned(),
-                address: Address::parse(address, has("myself").then_some(ip)),
-                is_master: has("master"),
-                is_reachable: *link == "connected" && !has("fail") && !has("fail?"),
-                master: (*master != "-").then(|| (*master).to_owned()),
-                epoch: epoch.parse().ok()?,
-                slots: slots.collect::<Vec<_>>().join(" "),
+                id: line.id.to_owned(),
+                address: Address::of(&line, line.has("myself").then_some(ip)),
+                is_master: line.has("master"),
+                is_reachable: line.is_connected && !line.has("fail") && !line.has("fail?"),
+                master: line.master.map(str::to_owned),
+                epoch: line.epoch,
+                slots: line.join_slots(" "),
             };
-            if has("myself") {
+            if line.has("myself") {
                 myself = Some(node);
-            } else if !has("handshake") {
+            } else if !line.has("handshake") {
                 others.push(node);
             }
         }
@@ -88,14 +82,11 @@ impl Node {
 }
 
 impl Address {
-    /// Parses `ip:port@bus-port[,hostname…]`, where an IPv6 address has no brackets.
-    fn parse(text: &str, ip: Option<IpAddr>) -> Option<Self> {
-        let (endpoint, bus_port) = text.split(',').next()?.split_once('@')?;
-        let (host, port) = endpoint.rsplit_once(':')?;
+    fn of(line: &cluster_nodes::Node<'_>, ip: Option<IpAddr>) -> Option<Self> {
         Some(Self {
-            ip: ip.or_else(|| host.parse().ok())?,
-            port: port.parse().ok()?,
-            bus_port: bus_port.parse().ok()?,
+            ip: ip.or_else(|| line.ip.parse().ok())?,
+            port: line.port,
+            bus_port: line.bus_port?,
         })
     }
 }

@@ -2,8 +2,8 @@
 
 use std::{fmt, str::FromStr};
 
-/// The number of hash slots in a cluster.
-const COUNT: u16 = 16_384;
+use duke_resp::slots::parse_range;
+
 /// The empty set in the state file, whose values are words.
 const NONE: &str = "-";
 
@@ -14,16 +14,12 @@ pub(crate) struct Slots(Vec<u16>);
 impl Slots {
     /// Reads words like `7` and `0-5460`, in any order.
     pub(crate) fn read(words: impl Iterator<Item = impl AsRef<str>>) -> Option<Self> {
-        let range = |word: &str| {
-            let (first, last) = word.split_once('-').unwrap_or((word, word));
-            let (first, last) = (first.parse::<u16>().ok()?, last.parse::<u16>().ok()?);
-            (first <= last && last < COUNT).then_some((first, last.saturating_add(1)))
-        };
-        let ranges = words.map(|word| range(word.as_ref()));
+        let ranges = words.map(|word| parse_range(word.as_ref()));
         let mut ranges: Vec<(u16, u16)> = ranges.collect::<Option<_>>()?;
         ranges.sort_unstable();
         let mut edges: Vec<u16> = Vec::new();
-        for (start, end) in ranges {
+        for (start, last_slot) in ranges {
+            let end = last_slot.saturating_add(1);
             match edges.last_mut() {
                 Some(last) if start <= *last => *last = end.max(*last),
                 Some(_) | None => edges.extend([start, end]),
@@ -160,6 +156,7 @@ impl Assignment {
 mod tests {
     use std::collections::BTreeSet;
 
+    use duke_resp::slots::COUNT;
     use proptest::prelude::*;
 
     use super::*;

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
+use duke_resp::cluster_nodes::Node;
 
 use super::{Options, Shard, TLS_PORT, password};
 use crate::address::{free_port, unique_ip};
@@ -61,33 +62,33 @@ pub struct Pod {
 pub struct Line(String);
 
 impl Line {
-    fn field(&self, index: usize) -> &str {
-        self.0.split(' ').nth(index).unwrap()
+    fn node(&self) -> Node<'_> {
+        Node::parse(&self.0).unwrap()
     }
 
     /// The node's ID.
     pub fn id(&self) -> &str {
-        self.field(0)
+        self.node().id
     }
 
     /// Whether it is a master.
     pub fn is_master(&self) -> bool {
-        self.field(2).contains("master")
+        self.node().has("master")
     }
 
     /// Whether a `MEET` is under way. The ID is temporary until then.
     pub(super) fn is_handshake(&self) -> bool {
-        self.field(2).contains("handshake")
+        self.node().has("handshake")
     }
 
     /// Its master's ID, or `-`.
     pub fn master(&self) -> &str {
-        self.field(3)
+        self.node().master.unwrap_or("-")
     }
 
     /// Its slots and ranges.
     pub fn slots(&self) -> String {
-        self.0.split(' ').skip(8).collect::<Vec<_>>().join(" ")
+        self.node().join_slots(" ")
     }
 }
 
@@ -155,7 +156,7 @@ impl Pod {
     /// The server's own line in that view.
     pub fn myself(&self) -> Result<Line> {
         let mut lines = self.nodes()?.into_iter();
-        let found = lines.find(|line| line.field(2).contains("myself"));
+        let found = lines.find(|line| line.node().has("myself"));
         found.context("the view has no line for the server itself")
     }
 

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use duke_resp::Frame;
+use duke_resp::slots::parse_range;
 
 use crate::poll::{until, until_ok};
 use crate::wire::{Wire, text, texts};
@@ -122,12 +123,12 @@ impl Client {
 
     /// A key in these slots that no other client uses.
     fn key_in(&mut self, slots: &str) -> Result<String> {
-        let (first, last) = slots.split_once('-').unwrap();
-        let range = first.parse::<u16>()?..=last.parse()?;
+        let (first, last) = parse_range(slots).unwrap();
+        let range = first..=last;
         loop {
             let key = format!("writer:{:?}", Instant::now());
             let slot = text(&self.ask(&["CLUSTER", "KEYSLOT", &key])?);
-            if range.contains(&slot.parse()?) {
+            if range.contains(&slot.parse::<u16>()?) {
                 return Ok(key);
             }
         }

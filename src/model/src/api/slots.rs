@@ -6,6 +6,7 @@ use std::{
     str::FromStr,
 };
 
+use duke_resp::slots::parse_range;
 use serde::{Deserialize, Serialize};
 
 /// A set of hash slots.
@@ -23,7 +24,7 @@ pub struct InvalidSlots(String);
 
 impl Slots {
     /// The number of slots in a cluster.
-    pub const COUNT: u16 = 16_384;
+    pub const COUNT: u16 = duke_resp::slots::COUNT;
 
     /// Every slot.
     #[must_use]
@@ -129,13 +130,7 @@ impl FromStr for Slots {
 
     /// Ranges are separated by commas, or by spaces as in `CLUSTER NODES`.
     fn from_str(text: &str) -> Result<Self, InvalidSlots> {
-        let range = |word: &str| {
-            let (first, last) = word.split_once('-').unwrap_or((word, word));
-            let range = first.parse::<u16>().ok().zip(last.parse::<u16>().ok());
-            range
-                .filter(|(first, last)| first <= last && *last < Self::COUNT)
-                .ok_or_else(|| InvalidSlots(word.to_owned()))
-        };
+        let range = |word: &str| parse_range(word).ok_or_else(|| InvalidSlots(word.to_owned()));
         let words = text.split([',', ' ']).filter(|word| !word.is_empty());
         Ok(Self::merged(words.map(range).collect::<Result<_, _>>()?))
     }

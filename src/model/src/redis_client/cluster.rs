@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use duke_resp::cluster_nodes::{self, Node};
 use redis::cmd;
 
 use super::{Connection, Error};
@@ -34,9 +35,10 @@ pub struct ClusterNode {
 impl View {
     /// Reads the reply to `CLUSTER NODES`.
     pub fn parse(text: &str) -> Option<Self> {
-        let lines = text.lines().filter(|line| !line.contains("handshake"));
+        let lines = cluster_nodes::parse(text)?;
+        let known = lines.iter().filter(|line| !line.has("handshake"));
         let view = Self {
-            nodes: lines.map(ClusterNode::parse).collect::<Option<_>>()?,
+            nodes: known.map(ClusterNode::read).collect::<Option<_>>()?,
         };
         view.myself().is_some().then_some(view)
     }
@@ -59,24 +61,17 @@ impl View {
 }
 
 impl ClusterNode {
-    fn parse(line: &str) -> Option<Self> {
-        let mut words = line.splitn(9, ' ');
-        let (id, address, flags) = (words.next()?, words.next()?, words.next()?);
-        let (master, epoch, state) = (words.next()?, words.nth(2)?, words.next()?);
-        // Open key-by-key migrations follow the slots, in brackets.
-        let slots = words.next().and_then(|rest| rest.split('[').next());
-        let has = |flag: &str| flags.split(',').any(|it| it == flag);
-        let ip = address.split('@').next()?.rsplit_once(':')?.0;
+    fn read(line: &Node<'_>) -> Option<Self> {
         Some(Self {
-            id: id.to_owned(),
-            ip: ip.parse().ok(),
-            is_myself: has("myself"),
-            is_master: has("master"),
-            is_failing: has("fail") || has("fail?") || has("noaddr"),
-            is_connected: state == "connected",
-            master: (master != "-").then(|| master.to_owned()),
-            epoch: epoch.parse().ok()?,
-            slots: slots.unwrap_or_default().parse().ok()?,
+            id: line.id.to_owned(),
+            ip: line.ip.parse().ok(),
+            is_myself: line.has("myself"),
+            is_master: line.has("master"),
+            is_failing: line.has("fail") || line.has("fail?") || line.has("noaddr"),
+            is_connected: line.is_connected,
+            master: line.master.map(str::to_owned),
+            epoch: line.epoch,
+            slots: line.join_slots(",").parse().ok()?,
         })
     }
 }

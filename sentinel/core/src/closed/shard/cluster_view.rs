@@ -1,9 +1,11 @@
 //! A server's view of the cluster, read from `CLUSTER NODES`.
 
+use duke_resp::cluster_nodes::{self, Node};
+
 use crate::group::slots::Slots;
 
-/// The end of a placeholder's address. A server starts as the replica of a placeholder, on whose bus port nothing listens.
-const PLACEHOLDER_BUS_PORT: &str = "@1";
+/// Marks a placeholder. A server starts as the replica of a placeholder, on whose bus port nothing listens.
+const PLACEHOLDER_BUS_PORT: u16 = 1;
 
 /// One line of `CLUSTER NODES`.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -26,65 +28,34 @@ pub(super) struct ClusterView {
     pub(super) assigned_slots: Slots,
 }
 
-/// The fields of a line that matter here.
-struct Line<'a> {
-    id: &'a str,
-    address: &'a str,
-    flags: &'a str,
-    master_id: &'a str,
-    ranges: &'a str,
-}
-
-impl<'a> Line<'a> {
-    /// Reads `id ip:port@bus[,hostname] flags master ping pong epoch link slots…`.
-    fn read(line: &'a str) -> Option<Self> {
-        let mut fields = line.splitn(9, ' ');
-        Some(Self {
-            id: fields.next()?,
-            address: fields.next()?.split(',').next()?,
-            flags: fields.next()?,
-            master_id: fields.next()?,
-            ranges: fields.nth(4).unwrap_or_default(),
-        })
-    }
-
-    fn has(&self, flag: &str) -> bool {
-        self.flags.split(',').any(|it| it == flag)
-    }
-
-    /// Its slots, without the bracketed notes on key-by-key migrations.
-    fn slot_words(&self) -> impl Iterator<Item = &'a str> {
-        let words = self.ranges.split_whitespace();
-        words.filter(|word| !word.starts_with('['))
-    }
-
-    fn node(&self) -> ClusterNode {
-        ClusterNode {
-            id: self.id.to_owned(),
-            master_id: (self.master_id != "-").then(|| self.master_id.to_owned()),
+impl ClusterNode {
+    fn new(line: &Node<'_>) -> Self {
+        Self {
+            id: line.id.to_owned(),
+            master_id: line.master.map(str::to_owned),
         }
     }
 }
 
 impl ClusterView {
     pub(super) fn read(text: &str) -> Option<Self> {
-        let lines: Vec<Line<'_>> = text.lines().map(Line::read).collect::<Option<_>>()?;
+        let lines = cluster_nodes::parse(text)?;
         let myself = lines.iter().find(|line| line.has("myself"))?;
         let is_master = myself.has("master");
         let head_id = if is_master {
-            myself.id
+            Some(myself.id)
         } else {
-            myself.master_id
+            myself.master
         };
-        let head = lines.iter().find(|line| line.id == head_id);
+        let head = lines.iter().find(|line| Some(line.id) == head_id);
         let others = lines.iter().filter(|line| line.id != myself.id);
         Some(Self {
-            myself: myself.node(),
-            others: others.map(Line::node).collect(),
+            myself: ClusterNode::new(myself),
+            others: others.map(ClusterNode::new).collect(),
             is_master,
-            is_unjoined: head.is_none_or(|head| head.address.ends_with(PLACEHOLDER_BUS_PORT)),
-            shard_slots: Slots::read(head.into_iter().flat_map(Line::slot_words))?,
-            assigned_slots: Slots::read(lines.iter().flat_map(Line::slot_words))?,
+            is_unjoined: head.is_none_or(|head| head.bus_port == Some(PLACEHOLDER_BUS_PORT)),
+            shard_slots: Slots::read(head.into_iter().flat_map(Node::slot_words))?,
+            assigned_slots: Slots::read(lines.iter().flat_map(Node::slot_words))?,
         })
     }
 
