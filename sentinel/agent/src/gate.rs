@@ -36,6 +36,7 @@ use self::worker::Worker;
 use crate::dukes::Dukes;
 use crate::link::kept::KeptLink;
 use crate::monitor::Monitor;
+use crate::relay::rounds;
 use crate::settings::Settings;
 use crate::status::Status;
 
@@ -115,8 +116,8 @@ impl Gate {
 
     /// The pod is stopping, and has to be done by `deadline`.
     pub(crate) fn stop_by(&self, deadline: Instant) {
-        let latest = Instant::now() + reign::LINGER_MAX;
-        self.stops_at.get_or_init(|| deadline.min(latest));
+        self.stops_at
+            .get_or_init(|| rounds::stop_time(Instant::now(), deadline));
         self.status.gate.note_stop();
     }
 

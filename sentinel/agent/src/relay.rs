@@ -23,6 +23,7 @@ mod address;
 mod greeting;
 mod late_clients;
 mod listener;
+pub(crate) mod rounds;
 pub(crate) mod service;
 mod switchover;
 pub(crate) mod tunnel;
@@ -41,6 +42,7 @@ use self::address::{Address, Claim};
 pub(crate) use self::greeting::is_own;
 pub(crate) use self::late_clients::{LateClients, application_users};
 use self::listener::Listener;
+use self::rounds::{ROUND, Rounds};
 use self::switchover::Preparation;
 use crate::dukes::Dukes;
 use crate::link::LinkError;
@@ -55,15 +57,6 @@ use crate::supervisor::Supervisor;
 pub(crate) const TIME: Duration = Duration::from_secs(2);
 /// The same, and a second for the operator, whose labels Kubernetes waits for. A dead server is not kept from starting for that.
 pub(crate) const TIME_LIVING: Duration = Duration::from_secs(3);
-/// How long clients that were sent away are given to come again, when the pod is being stopped. One that waits in a blocking
-/// command is sent away only after [`tunnel::LAST_ANSWER`].
-pub(crate) const ROUND: Duration = tunnel::LAST_ANSWER.saturating_add(Duration::from_millis(500));
-/// How long that goes on at most: for another operator to take over from one that died, and for proxies to follow.
-pub(crate) const LINGER_MAX: Duration = Duration::from_secs(15);
-/// How long the relay of a running server waits for the Service to route elsewhere.
-pub(crate) const SERVICE_TIMEOUT: Duration = Duration::from_mins(5);
-/// The interval between probes of the Service.
-pub(crate) const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// From one question for the master to the next, while connections are passed on or a successor is awaited.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// The first of these pauses after the server was deposed; each is twice the one before.
@@ -154,8 +147,8 @@ impl Relay {
 
     /// The pod is being stopped, and has to be done by the `deadline`: clients are passed on for as long as each [`ROUND`] has one.
     pub(crate) fn linger(&self, deadline: Instant) {
-        let latest = Instant::now() + LINGER_MAX;
-        self.lingers_until.get_or_init(|| deadline.min(latest));
+        self.lingers_until
+            .get_or_init(|| rounds::stop_time(Instant::now(), deadline));
     }
 
     /// Whether it stands in for a server that is being stopped.
@@ -276,25 +269,25 @@ impl Relay {
     async fn serve(&self, listener: &mut Listener, mut until: Instant) {
         tokio::select! {
             never = listener.serve(&self.metrics) => never,
-            _ = timeout(SERVICE_TIMEOUT, self.wait_for_service(&mut until)) => {}
+            () = self.wait_for_service(&mut until) => {}
         }
-        let (latest, mut round) = (Instant::now() + LINGER_MAX, ROUND);
+        let mut rounds = Rounds::new(Instant::now(), ROUND);
         loop {
             tokio::select! {
                 never = listener.serve(&self.metrics) => never,
                 () = sleep_until(until) => {}
             }
-            let (length, end) = match self.lingers_until.get() {
-                Some(end) => (ROUND, *end),
-                None if self.supervisor.has_server() => (round, latest),
-                None => return,
-            };
-            // Clients that read from this replica on purpose always return. Longer rounds disconnect them less often.
-            round = round.saturating_mul(2);
-            until = Instant::now() + length;
-            if until > end || !listener.end_round() {
+            let stops_at = self.lingers_until.get().copied();
+            if stops_at.is_none() && !self.supervisor.has_server() {
                 return;
             }
+            let Some(end) = rounds.next_end(Instant::now(), stops_at) else {
+                return;
+            };
+            if !listener.end_round() {
+                return;
+            }
+            until = end;
         }
     }
 
@@ -302,14 +295,15 @@ impl Relay {
     /// before then would only bring them back here.
     async fn wait_for_service(&self, until: &mut Instant) {
         let stays = || self.supervisor.has_server() && self.lingers_until.get().is_none();
-        while let Some(host) = self.service.as_deref().filter(|_| stays()) {
-            sleep(PROBE_INTERVAL).await;
-            if !(stays() && service::routes_to(host, self.address.announced).await) {
-                return;
-            }
-            // Proxies on other nodes may be slower than the one on this node.
-            *until = Instant::now() + TIME_LIVING;
-        }
+        // Proxies on other nodes may be slower than the one on this node.
+        let extend = || *until = Instant::now() + TIME_LIVING;
+        service::wait_while_routed(
+            self.service.as_deref(),
+            self.address.announced,
+            stays,
+            extend,
+        )
+        .await;
     }
 
     /// Listens in the server's place, for clients of `master` or of whoever is named by then.

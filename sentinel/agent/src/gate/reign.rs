@@ -7,14 +7,14 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::info;
 
 use super::Gate;
 use super::ledger::Mandate;
 use super::orders::{Detour, View};
-pub(super) use crate::relay::LINGER_MAX;
-use crate::relay::{PROBE_INTERVAL, ROUND, SERVICE_TIMEOUT, TIME_LIVING, service, tunnel};
+use crate::relay::rounds::{ROUND, Rounds};
+use crate::relay::{TIME_LIVING, service, tunnel};
 
 /// The interval between questions to the Dukes while all is well.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -165,32 +165,21 @@ impl Gate {
     /// Returns when the Service routes elsewhere and a round has passed without a new client.
     async fn run_rounds(&self, reign: u64) {
         let mut counted = self.status.gate.forwarded();
-        drop(timeout(SERVICE_TIMEOUT, self.wait_for_service()).await);
-        let is_stopping = || self.stops_at.get().is_some();
-        let mut length = if is_stopping() { ROUND } else { TIME_LIVING };
-        let latest = Instant::now() + LINGER_MAX;
+        let stays = || self.stops_at.get().is_none();
+        service::wait_while_routed(self.service.as_deref(), self.dukes.announced, stays, || ())
+            .await;
+        let mut rounds = Rounds::new(Instant::now(), TIME_LIVING * 2);
+        sleep(if stays() { TIME_LIVING } else { ROUND }).await;
         loop {
-            sleep(length).await;
-            // Clients that read from this replica on purpose always return. Longer rounds disconnect them less often.
-            length = if is_stopping() { ROUND } else { length * 2 };
-            let end = self.stops_at.get().map_or(latest, |at| latest.min(*at));
+            let stops_at = self.stops_at.get().map(|at| rounds.deadline().min(*at));
             let forwarded = self.status.gate.forwarded();
-            let goes_on = forwarded > counted && Instant::now() + length <= end;
-            let Some(master) = self.destination().filter(|_| goes_on) else {
+            let master = self.destination().filter(|_| forwarded > counted);
+            let Some((master, end)) = master.zip(rounds.next_end(Instant::now(), stops_at)) else {
                 return;
             };
             counted = forwarded;
             self.begin_round(reign, master);
-        }
-    }
-
-    async fn wait_for_service(&self) {
-        let stays = || self.stops_at.get().is_none();
-        while let Some(host) = self.service.as_deref().filter(|_| stays()) {
-            sleep(PROBE_INTERVAL).await;
-            if !(stays() && service::routes_to(host, self.dukes.announced).await) {
-                return;
-            }
+            sleep_until(end).await;
         }
     }
 }
