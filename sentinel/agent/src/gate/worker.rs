@@ -6,6 +6,7 @@ mod budget;
 mod pipe;
 mod session;
 mod shared;
+mod state;
 
 use std::collections::BTreeMap;
 use std::io;

@@ -128,11 +128,11 @@ async fn converse_with_peer(shared: &Shared, host: IpAddr) -> Result<Infallible,
     let (run_id, mut link) = login.await.map_err(io::Error::from)??;
     let (mut in_flight, mut fruitless) = (0, 0_u32);
     let (mut sent, mut heard) = (Instant::now(), Instant::now());
-    let mut early_barriers = shared.early_barriers.get();
+    let mut early_barriers = shared.early_barriers();
     let mut is_woken = true;
     loop {
         let is_early =
-            std::mem::replace(&mut early_barriers, shared.early_barriers.get()) != early_barriers;
+            std::mem::replace(&mut early_barriers, shared.early_barriers()) != early_barriers;
         let is_due = if in_flight == 0 {
             shared.awaits(host) || (is_early && fruitless == 0)
         } else {
