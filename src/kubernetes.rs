@@ -3,7 +3,7 @@
 //! This layer sits below the controller and imports nothing from it. [`kind`] holds the table of
 //! the kinds that a Pipeline owns.
 
-pub(crate) use pipeline_model::kubernetes::{error, pod, resources};
+pub(crate) use pipeline_model::kubernetes::{decode, error, pod, request, resources};
 #[doc(inline)]
 pub use pipeline_model::kubernetes::{kind, ownership};
 

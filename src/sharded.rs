@@ -12,13 +12,12 @@ use std::{
 
 use futures::{StreamExt as _, future::ready};
 use kube::{
-    Api, Client, Resource as _, ResourceExt as _,
+    Client, Resource as _, ResourceExt as _,
     core::{DeserializeGuard, ObjectMeta},
     runtime::{
         controller::{self, Action},
         events::{Recorder, Reporter},
         reflector::ObjectRef,
-        watcher,
     },
 };
 use tokio::sync::mpsc::{self, UnboundedSender};
@@ -33,6 +32,7 @@ use crate::{
     kubernetes::{
         backoff,
         cache::{Cache, Change, NamespacedName},
+        request::Api,
         store::Caches,
     },
     metrics::Metrics,
@@ -113,7 +113,7 @@ impl Controller {
             None => Api::all(setup.watches.clone()),
         };
         let (wake, woken) = mpsc::unbounded_channel();
-        let (parents, changes) = Cache::<Guarded>::watch(api, watcher::Config::default());
+        let (parents, changes) = Cache::<Guarded>::watch_all(api);
         let mut follow = waker(parents.clone(), wake.clone());
         let watch = tokio::spawn(changes.for_each(move |change| {
             follow(change);

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kube::{Api, Resource as _, api::ObjectMeta, runtime::controller::Action};
+use kube::{Resource as _, api::ObjectMeta, runtime::controller::Action};
 use tracing::debug;
 
 use super::{
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     api::{Durability, Pipeline, PipelineSpec, names::Names},
-    kubernetes::cache::NamespacedName,
+    kubernetes::{cache::NamespacedName, request::Api},
     redis_client::{Credentials, listen::Targets},
 };
 

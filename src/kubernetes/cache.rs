@@ -26,6 +26,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::sync::watch;
 
 use self::index::{Index, Owners};
+use super::{decode::Decode, request};
 use crate::api::label;
 
 mod index;
@@ -132,37 +133,42 @@ where
         config: watcher::Config,
         keep: fn(K) -> Option<K>,
     ) -> (Self, impl Stream<Item = Change<K>> + Send) {
-        Self::start(api, config, keep, Self::empty(None, by_label))
+        let events = watcher(api, paged(config)).boxed();
+        Self::start(events, keep, Self::empty(None, by_label))
+    }
+
+    /// Like [`Self::watch`] of all objects, with the kind's shared decoder.
+    pub(crate) fn watch_all(api: request::Api<K>) -> (Self, impl Stream<Item = Change<K>> + Send)
+    where
+        K: Decode,
+    {
+        let events = api.watch(paged(watcher::Config::default()));
+        Self::start(events, Some, Self::empty(None, by_label))
     }
 
     /// Like [`Self::watch_some`], stored compactly and indexed by Pipeline.
     pub(super) fn watch_indexed(
-        api: Api<K>,
+        api: request::Api<K>,
         config: watcher::Config,
         keep: fn(K) -> Option<K>,
         owners: Owners,
     ) -> (Self, impl Stream<Item = Change<K>> + Send)
     where
-        K: Serialize,
+        K: Decode + Serialize,
     {
-        Self::start(
-            api,
-            config,
-            keep,
-            Self::empty(Some(Index::new(owners)), owners),
-        )
+        let empty = Self::empty(Some(Index::new(owners)), owners);
+        Self::start(api.watch(paged(config)), keep, empty)
     }
 
     fn start(
-        api: Api<K>,
-        config: watcher::Config,
+        events: request::Watch<watcher::Event<K>>,
         keep: fn(K) -> Option<K>,
         (cache, mut writer): (Self, Writer<K>),
     ) -> (Self, impl Stream<Item = Change<K>> + Send) {
         let watched = cache.clone();
         let mut next_pause = Duration::ZERO;
         let mut refusal_logged: Option<Instant> = None;
-        let stream = watcher(api, config.timeout(WATCH_SECONDS).page_size(PAGE_SIZE))
+        let stream = events
             .backoff(WatchPauses)
             .filter_map(move |event| {
                 watched
@@ -271,7 +277,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
     #[cfg(test)]
     pub(super) fn indexed(objects: Vec<K>) -> Self
     where
-        K: Serialize + DeserializeOwned,
+        K: Decode + Serialize,
     {
         Self::listing(Some(Index::new(by_label)), objects)
     }
@@ -454,6 +460,10 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
     }
 }
 
+fn paged(config: watcher::Config) -> watcher::Config {
+    config.timeout(WATCH_SECONDS).page_size(PAGE_SIZE)
+}
+
 /// The Pipeline that an object names in its label, or else the `ShardedPipeline`.
 pub(super) fn by_label(meta: &ObjectMeta) -> Vec<&str> {
     let labels = meta.labels.as_ref();
@@ -558,8 +568,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_watch_of_an_api_server_that_has_vanished_is_made_anew_within_a_minute() {
         let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Silence>>();
-        let api = Api::<ConfigMap>::all(Client::new(service, "tea"));
-        let (_cache, stream) = Cache::watch(api, watcher::Config::default());
+        let api = request::Api::<ConfigMap>::all(Client::new(service, "tea"));
+        let (_cache, stream) = Cache::watch_all(api);
         tokio::spawn(stream.for_each(|_| std::future::ready(())));
         let list = r#"{ "metadata": { "resourceVersion": "1" }, "items": [] }"#;
         let list = futures::stream::iter([Ok(Frame::data(list.into()))]);
@@ -574,8 +584,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_watch_is_made_anew_within_seconds_after_an_outage_of_any_length() {
         let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
-        let api = Api::<ConfigMap>::all(Client::new(service, "tea"));
-        let (_cache, stream) = Cache::watch(api, watcher::Config::default());
+        let api = request::Api::<ConfigMap>::all(Client::new(service, "tea"));
+        let (_cache, stream) = Cache::watch_all(api);
         tokio::spawn(stream.for_each(|_| std::future::ready(())));
         let list = br#"{ "metadata": { "resourceVersion": "1" }, "items": [] }"#;
         let (_, respond) = handle.next_request().await.unwrap();
@@ -599,8 +609,8 @@ mod tests {
 
     async fn assert_backs_off(code: u16) {
         let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
-        let api = Api::<ConfigMap>::all(Client::new(service, "tea"));
-        let (_cache, stream) = Cache::watch(api, watcher::Config::default());
+        let api = request::Api::<ConfigMap>::all(Client::new(service, "tea"));
+        let (_cache, stream) = Cache::watch_all(api);
         tokio::spawn(stream.for_each(|_| std::future::ready(())));
         let status = Status::failure("refused", "Refused").with_code(code);
         let mut waited = Duration::ZERO;

@@ -10,7 +10,7 @@ use futures::{FutureExt as _, Stream, StreamExt as _, future::try_join_all};
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{
-    Api, Client, Resource,
+    Client, Resource,
     core::{DeserializeGuard, ObjectMeta, PartialObjectMeta},
     runtime::{
         reflector::{ObjectRef, store::WriterDropped},
@@ -25,8 +25,10 @@ use tokio::{
 use self::{named_secret::NamedSecrets, terminated_pods::TerminatedPods};
 use super::{
     cache::{Cache, Change, by_label},
+    decode::Decode,
     kind::{Kind, Object, ObjectId, Owned},
     ownership::{Owner, Ownership},
+    request::Api,
 };
 use crate::api::{Pipeline, PipelineSpec, sharded::SLOT_MAP};
 
@@ -86,18 +88,21 @@ macro_rules! caches {
             /// Caches without watches; `list` returns the objects of a resource as a JSON array.
             #[cfg(test)]
             pub(crate) fn of(client: Client, list: impl Fn(&str) -> Vec<u8>) -> Self {
-                use serde_json::from_slice;
+                fn decoded<K: Decode>(json: &[u8]) -> Vec<K> {
+                    let items: Vec<serde_json::Value> = serde_json::from_slice(json).unwrap();
+                    items.iter().map(|item| K::decode_value(item).unwrap()).collect()
+                }
                 let (wake, _) = tokio::sync::mpsc::unbounded_channel();
                 Self {
-                    pipelines: Cache::of(from_slice(&list("pipeline")).unwrap()),
-                    pods: Cache::indexed(from_slice(&list("pods")).unwrap()),
+                    pipelines: Cache::of(decoded(&list("pipeline"))),
+                    pods: Cache::indexed(decoded(&list("pods"))),
                     claims: Cache::of(Vec::new()),
-                    full_claims: Cache::indexed(from_slice(&list("persistentvolumeclaims")).unwrap()),
+                    full_claims: Cache::indexed(decoded(&list("persistentvolumeclaims"))),
                     ended: TerminatedPods::default(),
                     named_secrets: NamedSecrets::new(client, wake),
                     $($field: {
                         let listed = list(&Kind::$kind.resource().plural);
-                        Cache::<$type>::indexed(from_slice(&listed).unwrap()).into()
+                        Cache::<$type>::indexed(decoded(&listed)).into()
                     },)*
                 }
             }
@@ -152,7 +157,7 @@ trait OwnedCache<K: Owned> {
     fn cache(&self) -> &Cache<K>;
 }
 
-impl<K: Owned> OwnedCache<K> for Cache<K> {
+impl<K: Decode + Owned> OwnedCache<K> for Cache<K> {
     fn start(source: &Source<'_>, pipelines: &Cache<Guarded>) -> Self {
         source.owned(pipelines)
     }
@@ -162,7 +167,7 @@ impl<K: Owned> OwnedCache<K> for Cache<K> {
     }
 }
 
-impl<K: Owned> OwnedCache<K> for OnDemand<K> {
+impl<K: Decode + Owned> OwnedCache<K> for OnDemand<K> {
     fn start(source: &Source<'_>, pipelines: &Cache<Guarded>) -> Self {
         source.owned_on_demand(pipelines)
     }
@@ -246,7 +251,7 @@ impl Source<'_> {
 
     /// Starts the watch of the Pipelines.
     fn pipelines(&self) -> Cache<Guarded> {
-        let (pipelines, stream) = Cache::<Guarded>::watch(self.api(), watcher::Config::default());
+        let (pipelines, stream) = Cache::<Guarded>::watch_all(self.api());
         let (wake, all) = (self.wake.clone(), pipelines.clone());
         let mut known = HashMap::new();
         self.spawn(stream.for_each(move |change| {
@@ -283,7 +288,7 @@ impl Source<'_> {
     }
 
     /// A cache of owned objects, and the watch that fills it as long as it is followed.
-    fn owned_by_label<K: Owned>(
+    fn owned_by_label<K: Decode + Owned>(
         &self,
     ) -> (Cache<K>, impl Stream<Item = Change<K>> + Send + use<K>) {
         let config = watcher::Config::default().labels(OWNED);
@@ -291,14 +296,14 @@ impl Source<'_> {
     }
 
     /// Starts one watch of owned objects.
-    fn owned<K: Owned>(&self, pipelines: &Cache<Guarded>) -> Cache<K> {
+    fn owned<K: Decode + Owned>(&self, pipelines: &Cache<Guarded>) -> Cache<K> {
         let (cache, stream) = self.owned_by_label();
         self.follow(&cache, stream, pipelines);
         cache
     }
 
     /// The same of a kind that the cluster may not have: then the API server is not asked for any before somebody wants them.
-    fn owned_on_demand<K: Owned>(&self, pipelines: &Cache<Guarded>) -> OnDemand<K> {
+    fn owned_on_demand<K: Decode + Owned>(&self, pipelines: &Cache<Guarded>) -> OnDemand<K> {
         let (cache, stream) = self.owned_by_label();
         let demand = OnDemand::new(cache);
         let mut is_wanted = demand.is_wanted.subscribe();

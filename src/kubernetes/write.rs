@@ -7,7 +7,7 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{self as meta, ObjectMeta},
 };
 use kube::{
-    Api, Client, Resource as _,
+    Client, Resource as _,
     api::{
         DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions,
         PropagationPolicy,
@@ -21,6 +21,7 @@ use super::{
     error::{has_two_budgets, is_conflict, is_gone},
     kind::{Kind, Object, ObjectId},
     ownership::{Owner, Ownership},
+    request::Api,
     store::Caches,
 };
 use crate::api::FIELD_MANAGER;

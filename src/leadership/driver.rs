@@ -9,7 +9,7 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta},
 };
 use kube::{
-    Api, Client,
+    Client,
     api::PostParams,
     runtime::{WatchStreamExt as _, watcher},
 };
@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::{Election, LeaseAction, LeaseTiming, Record};
+use crate::kubernetes::request::Api;
 
 /// How long one request about the lease may take; two fit between a renewal and giving up.
 const REQUEST_LIMIT: Duration = Duration::from_secs(2);
@@ -111,7 +112,7 @@ impl Leader {
     /// Services follow only when somebody leads. It is a hint to look early, and nothing is decided by it.
     fn releases(&self) -> impl Stream<Item = ()> + use<> {
         let config = watcher::Config::default().fields(&format!("metadata.name={}", self.name));
-        let changes = watcher(self.watched.clone(), config).default_backoff();
+        let changes = self.watched.clone().watch(config).default_backoff();
         changes.applied_objects().filter_map(|change| {
             let lease = change.inspect_err(|error| warn!(%error, "failed to watch the lease"));
             let is_free = lease.is_ok_and(|lease| Record::from(lease).holder.is_empty());

@@ -3,7 +3,7 @@
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{
-    Api, Client, Resource as _, ResourceExt as _,
+    Client, Resource as _, ResourceExt as _,
     api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions},
     core::DeserializeGuard,
     runtime::events::{EventType, Recorder},
@@ -30,6 +30,7 @@ use crate::{
         error::{is_conflict, is_gone},
         event::{self, EventSink},
         ownership::Owner,
+        request::Api,
         store::Caches,
         write::{Creation, NEVER, Writer},
     },

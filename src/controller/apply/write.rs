@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use kube::{
-    Api, ResourceExt as _,
+    ResourceExt as _,
     api::{Patch, PatchParams, PostParams},
     core::DeserializeGuard,
 };
@@ -19,6 +19,7 @@ use crate::{
         drift::baseline::Deviations,
         error::is_unknown_kind,
         kind::{Kind, Object, ObjectId},
+        request::Api,
         write::{Creation, Writer},
     },
 };

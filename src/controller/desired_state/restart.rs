@@ -10,7 +10,7 @@ use kube::{ResourceExt as _, api::ObjectMeta};
 
 use crate::{
     api::{Pipeline, label},
-    kubernetes::store::Caches,
+    kubernetes::{decode::Decode as _, store::Caches},
 };
 
 /// The Pipeline with the latest restart request that it or its workloads have.
@@ -44,7 +44,7 @@ pub(super) fn with_latest_request<'a>(
 fn applied(workload: &ObjectMeta) -> Option<String> {
     let text = workload.annotations.as_ref()?.get(label::TEMPLATE);
     let text = text.filter(|it| it.contains(label::RESTARTED_AT))?;
-    let template: PodTemplateSpec = serde_json::from_str(text).ok()?;
+    let template = PodTemplateSpec::decode(text.as_bytes()).ok()?;
     template.metadata?.annotations?.remove(label::RESTARTED_AT)
 }
 

@@ -8,9 +8,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures::future::join_all;
 use k8s_openapi::api::{coordination::v1::Lease, core::v1::Node};
-use kube::{Api, Client};
+use kube::Client;
 
 use super::ANSWER_LIMIT;
+use crate::kubernetes::request::Api;
 
 /// Where kubelets keep their Leases.
 const LEASES: &str = "kube-node-lease";
@@ -91,9 +92,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::kubernetes::decode::Decode;
 
     fn node(ready: &str, taint: &str) -> Node {
-        serde_json::from_value(json!({
+        Decode::decode_value(&json!({
             "spec": { "taints": [{ "key": taint, "effect": "NoExecute" }] },
             "status": { "conditions": [{ "type": "Ready", "status": ready }] },
         }))
@@ -101,7 +103,7 @@ mod tests {
     }
 
     fn lease() -> Lease {
-        serde_json::from_value(json!({ "spec": { "renewTime": "2026-11-28T09:00:00.123456Z" } }))
+        Decode::decode_value(&json!({ "spec": { "renewTime": "2026-11-28T09:00:00.123456Z" } }))
             .unwrap()
     }
 

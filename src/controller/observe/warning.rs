@@ -12,11 +12,11 @@ use std::{
 use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
-use kube::{Api, Client, api::ListParams};
+use kube::{Client, api::ListParams};
 use tracing::debug;
 
 use super::{Observation, Phase, PodFacts};
-use crate::api::names::Names;
+use crate::{api::names::Names, kubernetes::request::Api};
 
 /// How long something may be under way before its events are looked at.
 const GRACE: Duration = Duration::from_secs(3);

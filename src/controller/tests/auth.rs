@@ -9,7 +9,7 @@ use super::{PIPELINE, SECRET, api::Api, caches, cluster, key, operator, settle};
 use crate::{
     api::{access::ClientAccess, rights},
     controller::Context,
-    kubernetes::store::named_secret::Reading,
+    kubernetes::{decode::Decode as _, store::named_secret::Reading},
     render::{ApplicationUser, client, user::access_in_force},
 };
 
@@ -19,14 +19,14 @@ const STATEFUL_SET: &str = "/apis/apps/v1/namespaces/tea/statefulsets/pipeline-o
 
 /// A key of a Secret of ours.
 pub(super) fn held(api: &Api, path: &str, key: &str) -> String {
-    let secret: Secret = serde_json::from_value(api.objects()[path].clone()).unwrap();
+    let secret = Secret::decode_value(&api.objects()[path]).unwrap();
     let data = secret.data.unwrap_or_default();
     String::from_utf8(data[key].0.clone()).unwrap()
 }
 
 /// Who may log in at servers that start now.
 fn in_file(api: &Api) -> ClientAccess {
-    let secret: Secret = serde_json::from_value(api.objects()[SECRET].clone()).unwrap();
+    let secret = Secret::decode_value(&api.objects()[SECRET]).unwrap();
     access_in_force(&secret).unwrap()
 }
 

@@ -15,9 +15,10 @@ use flate2::{
     bufread::{DeflateDecoder, DeflateEncoder},
 };
 use kube::{Resource, api::ObjectMeta, runtime::watcher::Event};
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
 
 use super::{NamespacedName, key};
+use crate::kubernetes::decode::Decode;
 
 /// How many objects of a kind are kept decoded.
 const DECODED_MAX: usize = 128;
@@ -70,7 +71,7 @@ pub(super) struct Index<K> {
 impl<K: Resource> Index<K> {
     pub(super) fn new(owners: Owners) -> Self
     where
-        K: Serialize + DeserializeOwned,
+        K: Decode + Serialize,
     {
         Self {
             entries: BTreeMap::new(),
@@ -79,7 +80,7 @@ impl<K: Resource> Index<K> {
             unlisted: BTreeSet::new(),
             owners,
             encode: serde_json::to_vec,
-            decode: |json| serde_json::from_slice(json),
+            decode: K::decode,
         }
     }
 

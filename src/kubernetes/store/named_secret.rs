@@ -13,7 +13,7 @@ use std::{
 use futures::{StreamExt as _, future::join_all};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{
-    Api, Client,
+    Client,
     runtime::{WatchStreamExt as _, reflector::ObjectRef, watcher},
 };
 use tokio::{
@@ -22,7 +22,10 @@ use tokio::{
 };
 
 use super::{Guarded, tell};
-use crate::kubernetes::cache::{NamespacedName, answer, is_refusal};
+use crate::kubernetes::{
+    cache::{NamespacedName, answer, is_refusal},
+    request::Api,
+};
 
 /// How long a pass waits for a Secret that was never read; a change wakes the next pass anyway.
 const FIRST_READING: Duration = Duration::from_secs(1);
@@ -151,7 +154,7 @@ impl NamedSecrets {
     fn watch(&self, pipeline: &NamespacedName, name: &str) -> Watched {
         let (namespace, owner) = pipeline;
         let secrets: Api<Secret> = Api::namespaced(self.client.clone(), namespace);
-        let news = watcher::watch_object(secrets, name).default_backoff();
+        let news = secrets.watch_object(name).default_backoff();
         let (sender, reading) = watch::channel(Reading::Unread);
         let (wake, owner) = (
             self.wake.clone(),

@@ -57,10 +57,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::kubernetes::decode::Decode;
 
     fn pod(uid: &str, deleted: bool, state: &str) -> Pod {
         let at = deleted.then_some("2026-11-28T09:00:00Z");
-        serde_json::from_value(json!({
+        Decode::decode_value(&json!({
             "metadata": {
                 "uid": uid,
                 "deletionTimestamp": at,

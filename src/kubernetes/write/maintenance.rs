@@ -2,14 +2,14 @@
 
 use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::PersistentVolumeClaim};
 use kube::{
-    Api, ResourceExt as _,
+    ResourceExt as _,
     api::{DeleteParams, Patch, PostParams},
     core::Status,
 };
 use serde_json::json;
 
 use super::{Writer, exactly, managed, this_very};
-use crate::kubernetes::{error::is_conflict, resources::Resources};
+use crate::kubernetes::{error::is_conflict, request::Api, resources::Resources};
 
 impl Writer<'_> {
     /// Changes the CPU and memory of a running pod.
@@ -53,7 +53,7 @@ impl Writer<'_> {
         version: &str,
     ) -> kube::Result<()> {
         let deleted = self.claims().delete(name, &exactly(uid, version)).await?;
-        if let Some(terminating) = deleted.left() {
+        if let Some(terminating) = deleted {
             self.caches.full_claims.remember_changed(terminating);
         }
         Ok(())
@@ -78,7 +78,7 @@ impl Writer<'_> {
             ..DeleteParams::orphan()
         };
         let deleted = api.delete(&successor.name_any(), &parameters).await?;
-        if let Some(terminating) = deleted.left() {
+        if let Some(terminating) = deleted {
             self.caches.stateful_sets.remember_changed(terminating);
         }
         Ok(())

@@ -46,6 +46,8 @@ pub mod spec;
     reason = "the derive of KubeSchema repeats the type inside a function"
 )]
 pub mod status;
+#[doc(hidden)]
+pub mod yaml;
 
 pub use crd::crd_yaml;
 pub use shard::{ShardIdentity, ShardSpec, ShardStatus, ShardStep};

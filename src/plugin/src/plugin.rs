@@ -28,6 +28,7 @@ use self::{
     report::Report,
     screen::Overview,
 };
+use crate::api::yaml;
 
 pub use self::{arguments::Arguments, command_line::command};
 
@@ -355,7 +356,7 @@ fn written(value: &impl Serialize, format: Format) -> anyhow::Result<String> {
         Format::Json => serde_json::to_string_pretty(value)
             .map(|text| text + "\n")
             .context("writing JSON"),
-        Format::Yaml => serde_saphyr::to_string(value).context("writing YAML"),
+        Format::Yaml => yaml::to_string(value).context("writing YAML"),
     }
 }
 

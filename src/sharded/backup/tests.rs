@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::kubernetes::decode::Decode;
 
 const MAP: [&str; 2] = ["0-99", "100-16383"];
 
@@ -20,8 +21,8 @@ fn backup(restores_itself: bool) -> Value {
 
 fn parent(template: &Value, status: &Value) -> ShardedPipeline {
     let metadata = json!({"name": "shop", "uid": "parent", "creationTimestamp": time(0)});
-    serde_json::from_value(
-        json!({"metadata": metadata, "spec": {"template": template}, "status": status}),
+    Decode::decode_value(
+        &json!({"metadata": metadata, "spec": {"template": template}, "status": status}),
     )
     .unwrap()
 }
@@ -33,7 +34,7 @@ fn shard(index: usize, template: &Value, mut status: Value) -> Pipeline {
     status["observedGeneration"] = json!(1);
     let metadata =
         json!({"name": format!("shop-s{index}"), "generation": 1, "creationTimestamp": time(20)});
-    serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
+    Decode::decode_value(&json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
 }
 
 fn in_stage(stage: &str) -> Value {

@@ -5,6 +5,7 @@ use k8s_openapi::ByteString;
 use serde_json::json;
 
 use super::*;
+use crate::kubernetes::decode::Decode as _;
 
 fn now() -> Timestamp {
     "2026-12-19T18:00:00Z".parse().unwrap()
@@ -258,7 +259,7 @@ fn it_is_seen_when_the_certificate_in_force_has_expired() {
 
 #[test]
 fn pods_that_speak_tls_keep_it_when_its_secret_is_lost() {
-    let pod: Pod = serde_json::from_value(json!({
+    let pod = Pod::decode_value(&json!({
         "metadata": { "name": "pipeline-oolong-0", "uid": "u0" },
         "spec": { "containers": [], "volumes": [{ "name": tls::VOLUME }] },
         "status": { "phase": "Running", "podIP": "10.0.0.1" },

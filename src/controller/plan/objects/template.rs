@@ -24,6 +24,7 @@ use crate::{
     api::label::{HASH, MADE_FOR, RESTARTED_AT, TEMPLATE},
     controller::observe::Observation,
     kubernetes::{
+        decode::Decode as _,
         drift,
         kind::{Kind, Object},
     },
@@ -96,7 +97,8 @@ enum InForce {
 }
 
 fn in_force(live: &Object) -> InForce {
-    let written = annotation(live, TEMPLATE).and_then(|text| serde_json::from_str(text).ok());
+    let written =
+        annotation(live, TEMPLATE).and_then(|text| PodTemplateSpec::decode(text.as_bytes()).ok());
     match written {
         Some(rendered) => InForce::Rendered(rendered),
         None => InForce::Found(template(live).cloned().unwrap_or_default()),

@@ -23,7 +23,10 @@ use crate::{
             step::{Step, maintenance::Task},
         },
     },
-    kubernetes::resources::{RESIZABLE, Resources},
+    kubernetes::{
+        decode::Decode as _,
+        resources::{RESIZABLE, Resources},
+    },
     render::hash,
 };
 
@@ -40,7 +43,7 @@ fn rendered(set: &StatefulSet) -> Option<&String> {
 }
 
 fn shape(set: &StatefulSet) -> Option<String> {
-    let mut template: PodTemplateSpec = serde_json::from_str(rendered(set)?).ok()?;
+    let mut template = PodTemplateSpec::decode(rendered(set)?.as_bytes()).ok()?;
     let containers = template.spec.as_mut()?.containers.iter_mut();
     for resources in containers.filter_map(|it| it.resources.as_mut()) {
         let values = resources.limits.iter_mut().chain(&mut resources.requests);

@@ -21,7 +21,7 @@ use crate::{
         },
         report::event,
     },
-    kubernetes::kind::Object,
+    kubernetes::{decode::Decode as _, kind::Object},
     redis_client::Error,
 };
 
@@ -51,7 +51,7 @@ fn cron_job(scene: &mut Scene, revision: &str, scheduled: Option<Timestamp>) {
         "spec": { "schedule": "@daily", "jobTemplate": { "metadata": { "annotations": { (label::MADE_FOR): revision } } } },
         "status": { "lastScheduleTime": scheduled },
     });
-    let object = Object::from(serde_json::from_value::<CronJob>(written).unwrap());
+    let object = Object::from(CronJob::decode_value(&written).unwrap());
     scene.seen.live.insert(object.id(), object);
 }
 

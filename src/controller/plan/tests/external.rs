@@ -9,7 +9,7 @@ use super::scene::Scene;
 use crate::{
     api::{Phase, condition::ConditionType, label},
     controller::plan::{Plan, step::Action},
-    kubernetes::kind::Object,
+    kubernetes::{decode::Decode as _, kind::Object},
 };
 
 fn add_service(scene: &mut Scene, name: &str, pod: &str, address: Option<&str>) {
@@ -22,7 +22,7 @@ fn add_service(scene: &mut Scene, name: &str, pod: &str, address: Option<&str>) 
         },
         "status": { "loadBalancer": { "ingress": [{ "ip": address }] } },
     });
-    let object = Object::from(serde_json::from_value::<Service>(service).unwrap());
+    let object = Object::from(Service::decode_value(&service).unwrap());
     scene.seen.live.insert(object.id(), object);
     scene.wanted.external.push(name.to_owned());
 }

@@ -17,6 +17,7 @@ use crate::{
         },
         resolve::{Defaults, resolve},
     },
+    kubernetes::decode::Decode,
     redis_client::node::{NodeReport, Product},
     render::server_config::Files,
 };
@@ -298,7 +299,7 @@ fn full_syncs_are_tuned_only_where_storage_and_spec_allow_it() {
         ("1Gi", custom, [false, true]),
     ] {
         spec["resources"] = json!({ "limits": { "memory": limit } });
-        let parsed = serde_json::from_value(json!({ "pipeline": spec })).unwrap();
+        let parsed = Decode::decode_value(&json!({ "pipeline": spec })).unwrap();
         let mut pipeline = Pipeline::new("tea", parsed);
         pipeline.metadata.namespace = Some("market".to_owned());
         pipeline.metadata.uid = Some("7a1e".to_owned());

@@ -125,7 +125,7 @@ pub fn crds_yaml() -> String {
 }
 
 fn yaml(definition: &CustomResourceDefinition) -> String {
-    match serde_saphyr::to_string(definition) {
+    match super::yaml::to_string(definition) {
         Ok(text) => text,
         Err(error) => unreachable!("the definition is plain data: {error}"),
     }

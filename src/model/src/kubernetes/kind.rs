@@ -14,6 +14,7 @@ use kube::{Resource, core::ApiResource};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
+use super::decode::Decode as _;
 use crate::api::label;
 
 /// Passes the table to the macro `$generate`.
@@ -132,7 +133,7 @@ macro_rules! kinds_and_objects {
             #[doc(hidden)]
             pub fn parse(self, json: &[u8]) -> Result<Object, serde_json::Error> {
                 match self {
-                    $(Self::$kind => serde_json::from_slice::<$type>(json).map(Object::from),)*
+                    $(Self::$kind => <$type>::decode(json).map(Object::from),)*
                 }
             }
         }

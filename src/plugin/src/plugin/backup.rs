@@ -6,7 +6,7 @@ use k8s_openapi::api::{
     core::v1::Pod,
 };
 use kube::{
-    Api, ResourceExt as _,
+    ResourceExt as _,
     api::{ListParams, PostParams},
 };
 use pipeline_mover_api::backup::{Completed, Report};
@@ -27,6 +27,7 @@ use crate::{
         job::{BackupJob, JobState},
         mover::MoverPod,
     },
+    kubernetes::request::Api,
     render,
 };
 

@@ -4,20 +4,16 @@ use std::net::IpAddr;
 
 use anyhow::{Context as _, anyhow, bail};
 use futures::{
-    StreamExt as _, TryStreamExt as _,
+    StreamExt as _,
     stream::{self, BoxStream},
 };
 use hyper_util::client::proxy::matcher::Matcher;
 use jiff::Timestamp;
-use k8s_openapi::{
-    NamespaceResourceScope,
-    api::core::v1::{Event, Pod, Secret},
-};
+use k8s_openapi::api::core::v1::{Event, Pod, Secret};
 use kube::{
-    Api, Client, Config, Resource, ResourceExt,
+    Client, Config, ResourceExt,
     api::ListParams,
     config::KubeConfigOptions,
-    core::PartialObjectMeta,
     runtime::{WatchStreamExt as _, watcher},
 };
 
@@ -31,6 +27,7 @@ use super::{
 use crate::{
     api::{Pipeline, label, names::Names},
     controller::event::SWITCHOVER_REFUSED,
+    kubernetes::request::Api,
     render::tls::SOCKET,
 };
 
@@ -206,24 +203,13 @@ impl Cluster {
         }
     }
 
-    /// Objects without what is in them: enough to see that they change.
-    fn versions<K>(&self) -> Api<PartialObjectMeta<K>>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
-    {
-        Api::namespaced(self.client.clone(), &self.namespace)
-    }
-
     /// Tells whenever a Pipeline or one of its pods may have changed, and fails if they may not be watched.
     pub(super) fn changes(&self, name: &str) -> BoxStream<'static, anyhow::Result<()>> {
         let by_name = watcher::Config::default().fields(&format!("metadata.name={name}"));
         let by_label = watcher::Config::default().labels(&of_group(name));
-        let pipeline = watcher(self.versions::<Pipeline>(), by_name);
-        let pods = watcher(self.versions::<Pod>(), by_label);
-        let changes = stream::select(
-            pipeline.default_backoff().map_ok(drop).boxed(),
-            pods.default_backoff().map_ok(drop).boxed(),
-        );
+        let pipeline = self.pipelines.changes(&by_name);
+        let pods = self.pods.changes(&by_label);
+        let changes = stream::select(pipeline.default_backoff(), pods.default_backoff());
         // What has changed at once is told once. A watch that was lost begins anew.
         let changes = changes.ready_chunks(64).map(|changes| {
             let mut lost = changes.into_iter().filter_map(Result::err);

@@ -11,7 +11,7 @@ use kube::ResourceExt as _;
 use serde_json::Value;
 
 use self::{conversion::Conversion, omission::Omissions};
-use crate::api::Pipeline;
+use crate::api::{Pipeline, yaml};
 
 pub(super) use self::{
     input::{BYTES_MAX, decode, documents},
@@ -58,7 +58,7 @@ impl Import {
         for pipeline in &self.pipelines {
             let written = serde_json::to_value(pipeline).context("writing a Pipeline")?;
             let written = without_nulls(written);
-            texts.push(serde_saphyr::to_string(&written).context("writing YAML")?);
+            texts.push(yaml::to_string(&written).context("writing YAML")?);
         }
         Ok(texts.join("---\n"))
     }

@@ -11,13 +11,16 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Resource, ResourceExt as _};
 use serde::{
     Deserialize, Deserializer,
-    de::{DeserializeOwned, MapAccess, SeqAccess, Visitor},
+    de::{MapAccess, SeqAccess, Visitor},
 };
 use serde_json::{Value, json};
 use serde_saphyr::Spanned;
 
 use super::import;
-use crate::api::{GROUP, Pipeline, VERSION, crd, sharded::ShardedPipeline};
+use crate::{
+    api::{GROUP, Pipeline, VERSION, crd, sharded::ShardedPipeline},
+    kubernetes::decode::Decode,
+};
 
 /// The text of a file, or of standard input for `-` or none.
 pub(super) fn read_text(file: Option<&Path>) -> anyhow::Result<String> {
@@ -98,7 +101,7 @@ pub(super) fn parse(
     parse_kind(text, name, namespace)
 }
 
-fn parse_kind<K: DeserializeOwned + Resource<DynamicType = ()>>(
+fn parse_kind<K: Decode + Resource<DynamicType = ()>>(
     text: &str,
     name: Option<&str>,
     namespace: Option<&str>,
@@ -138,7 +141,7 @@ fn parse_kind<K: DeserializeOwned + Resource<DynamicType = ()>>(
         };
         bail!(mistakes.iter().map(describe).collect::<Vec<_>>().join("; "));
     }
-    let pipeline = K::deserialize(object).context("the Pipeline is invalid")?;
+    let pipeline = K::decode_value(object).context("the Pipeline is invalid")?;
     ensure!(
         pipeline.meta().name.is_some(),
         "the Pipeline has no metadata.name"
@@ -187,7 +190,7 @@ fn mistakes(object: &Value) -> Vec<Mistake> {
     let mut definition = json!(definition.spec.versions.first());
     let spec = definition["schema"]["openAPIV3Schema"]["properties"]["spec"].take();
     // The CRD has no schema for metadata, but its type drops what it does not know.
-    let metadata = ObjectMeta::deserialize(&object["metadata"]).ok();
+    let metadata = ObjectMeta::decode_value(&object["metadata"]).ok();
     let metadata = metadata.map(|known| {
         let written = object["metadata"].as_object().into_iter().flatten();
         let known = json!(known);

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
+use futures::{TryStreamExt as _, future::ready};
 use jiff::{Timestamp, Unit};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
-    Api, ResourceExt,
+    ResourceExt,
     api::{Patch, PatchParams},
-    runtime::wait::await_condition,
 };
 use serde_json::json;
 
@@ -21,6 +21,7 @@ use crate::{
         names::Names,
     },
     controller::observe::PodFacts,
+    kubernetes::request::Api,
     render::user::rotation::WITH_CLIENTS,
 };
 
@@ -151,13 +152,12 @@ async fn order(
         "annotations": { (annotation): value },
     } });
     annotate(pipelines, &name, &patch).await?;
-    let is_answered = |found: Option<&Pipeline>| {
-        found.is_none_or(|it| !it.annotations().contains_key(annotation))
-    };
-    let answered = Box::pin(await_condition(pipelines.clone(), &name, is_answered));
+    let is_pending = |it: &Pipeline| it.annotations().contains_key(annotation);
+    let versions = pipelines.clone().watch_object(&name);
+    let mut answers = versions.try_filter(|found| ready(!found.as_ref().is_some_and(is_pending)));
     let why = tokio::select! {
-        answered = answered => match answered {
-            Ok(answered) => return Ok(answered),
+        answered = answers.try_next() => match answered {
+            Ok(answered) => return Ok(answered.flatten()),
             Err(error) => format!("pipeline/{name} could not be watched ({error})"),
         },
         () = tokio::time::sleep(ANSWER_PATIENCE) => "the operator did not finish within a minute".to_owned(),
@@ -312,7 +312,7 @@ mod tests {
                 answer.send_response(Response::builder().status(code).body(body).unwrap());
             }
         });
-        let pipelines = Api::default_namespaced(kube::Client::new(service, "tea"));
+        let pipelines = Api::namespaced(kube::Client::new(service, "tea"), "tea");
         let given = accept_data_loss(&pipelines, &ordered, "pipeline-tea-1").await;
         let said = given.unwrap_err().to_string();
         assert!(said.contains("the request was withdrawn"), "{said}");

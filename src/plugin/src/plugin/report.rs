@@ -18,7 +18,7 @@ use k8s_openapi::api::{
     core::v1::{Event, PersistentVolumeClaim, Pod, Secret},
 };
 use kube::{
-    Api, ResourceExt as _,
+    ResourceExt as _,
     api::{ApiResource, DynamicObject, ListParams, LogParams, TypeMeta},
 };
 use serde::Serialize;
@@ -31,8 +31,8 @@ use super::{
     screen::Overview,
 };
 use crate::{
-    api::{Pipeline, names::Names, sharded::ShardedPipeline},
-    kubernetes::{error::is_unknown_kind, kind::Kind},
+    api::{Pipeline, names::Names, sharded::ShardedPipeline, yaml},
+    kubernetes::{error::is_unknown_kind, kind::Kind, request::Api},
 };
 
 mod redaction;
@@ -113,7 +113,7 @@ impl Report {
     fn add_object(&mut self, name: &str, object: &impl Serialize) -> anyhow::Result<()> {
         let mut object = serde_json::to_value(object).context("writing an object")?;
         redaction::redact(&mut object);
-        let text = serde_saphyr::to_string(&object).context("writing YAML")?;
+        let text = yaml::to_string(&object).context("writing YAML")?;
         self.add(name, text);
         Ok(())
     }

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, bail, ensure};
 use jiff::{Timestamp, Unit};
 use kube::{
-    Api, ResourceExt as _,
+    ResourceExt as _,
     api::{ListParams, Patch, PatchParams},
 };
 use serde_json::{Value, json};
@@ -18,7 +18,10 @@ use super::{
     report::Report,
     say,
 };
-use crate::api::{Pipeline, PipelineStatus, label, names::Names, sharded::ShardedPipeline};
+use crate::{
+    api::{Pipeline, PipelineStatus, label, names::Names, sharded::ShardedPipeline},
+    kubernetes::request::Api,
+};
 
 mod screen;
 

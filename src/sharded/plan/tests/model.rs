@@ -11,6 +11,7 @@ use crate::{
         Pipeline, ShardSpec, Slots, label,
         sharded::{MigrationStep, SLOT_OWNER, ShardedPipeline, ShardedPipelineStatus},
     },
+    kubernetes::decode::Decode as _,
     sharded::{
         observation::{
             Claim, Job, JobState, Load, Observation, Question, Server, SharedChanges, Snapshot,
@@ -63,7 +64,7 @@ impl World {
         });
         let seen = Observation {
             now: Timestamp::UNIX_EPOCH,
-            parent: serde_json::from_value::<ShardedPipeline>(parent).unwrap(),
+            parent: ShardedPipeline::decode_value(&parent).unwrap(),
             invalid: None,
             failure: None,
             shards: BTreeMap::new(),

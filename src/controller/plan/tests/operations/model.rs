@@ -27,6 +27,7 @@ use crate::{
         resolve::{Defaults, lifecycle::keep_pinned_template, resolve},
     },
     kubernetes::{
+        decode::Decode,
         kind::{Kind, Object},
         resources::Resources,
     },
@@ -104,7 +105,7 @@ impl Model {
     }
 
     pub(super) fn plan(&mut self) -> Plan {
-        let pipeline = Pipeline::new("tea", serde_json::from_value(self.spec.clone()).unwrap());
+        let pipeline = Pipeline::new("tea", Decode::decode_value(&self.spec).unwrap());
         let mut resolved = resolve(&pipeline, &self.defaults).unwrap();
         keep_pinned_template(&mut resolved, &pipeline.spec, self.set());
         let Scene {

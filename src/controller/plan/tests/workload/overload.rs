@@ -169,7 +169,7 @@ fn reads_go_to_the_master_only_while_no_replica_serves_them() {
 }
 
 fn resolved(data: &serde_json::Value) -> Request {
-    let spec = serde_json::from_value(json!({ "pipeline": data })).unwrap();
+    let spec = Decode::decode_value(&json!({ "pipeline": data })).unwrap();
     Request::of(
         &resolve(&Pipeline::new("tea", spec), &Defaults::default())
             .unwrap()

@@ -10,6 +10,7 @@ use crate::{
         resolved::{Resolved, Storage},
         rule,
     },
+    kubernetes::decode::Decode,
     render::stateful_set::{requested_size, stateful_set},
 };
 
@@ -73,7 +74,7 @@ fn with_live_size(
     if let Storage::Claim(pinned) = &mut pinned.data.storage {
         pinned.spec.resources.clone_from(&claim.resources);
     }
-    let template = serde_json::from_str(live.annotations().get(label::TEMPLATE)?).ok();
+    let template = Decode::decode(live.annotations().get(label::TEMPLATE)?.as_bytes()).ok();
     let is_pinned = template != Some(stateful_set(resolved).spec.template);
     (is_pinned && pinned.template_hashes.data == *made_for).then_some(pinned)
 }

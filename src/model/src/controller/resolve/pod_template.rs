@@ -6,7 +6,6 @@ use k8s_openapi::{
     DeepMerge as _,
     api::core::v1::{Affinity, Container, EnvVar, LocalObjectReference, PodSpec, Toleration},
 };
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{Defaults, Problems, metadata};
@@ -17,6 +16,7 @@ use crate::api::{
     resolved::{Placement, PodOverrides},
     rule,
 };
+use crate::kubernetes::decode::Decode;
 use crate::render::{agent, stateful_set::VOLUMES};
 
 /// The workload stores its template in an annotation, and all annotations share 256 KiB.
@@ -189,13 +189,13 @@ impl<'a> Section<'a> {
     /// A field that both the section and its template have. [`Self::parse`] reports type errors.
     fn either<T>(&self, name: &str, own: Option<&T>, problems: &mut Problems) -> Option<T>
     where
-        T: Clone + DeserializeOwned + PartialEq,
+        T: Clone + Decode + PartialEq,
     {
         let merged = self
             .template
             .spec
             .get(name)
-            .and_then(|it| T::deserialize(it).ok());
+            .and_then(|it| T::decode_value(it).ok());
         if own
             .zip(merged.as_ref())
             .is_some_and(|(own, merged)| own != merged)
@@ -222,7 +222,7 @@ impl<'a> Section<'a> {
                 problems.add(field, format!("cannot be set: {why}"));
                 continue;
             }
-            match serde_json::from_value::<PodSpec>(json!({ name: written })) {
+            match PodSpec::decode_value(&json!({ name: written })) {
                 Ok(mut part) => {
                     check_known(&field, written, &json!(part)[name], problems);
                     // Merging would hide containers that share a name.

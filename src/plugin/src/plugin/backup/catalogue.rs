@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use anyhow::{Context as _, bail, ensure};
 use k8s_openapi::api::{apps::v1::Deployment, core::v1::Pod};
 use kube::{
-    Api, ResourceExt as _,
+    ResourceExt as _,
     api::{ListParams, LogParams, PostParams},
 };
 use pipeline_mover_api::{
@@ -25,6 +25,7 @@ use crate::{
         observe::{MainContainer, PodFacts},
         resolve::{Defaults, resolve},
     },
+    kubernetes::request::Api,
     plugin::{
         cluster::Cluster,
         progress::{POLL, Progress, note},

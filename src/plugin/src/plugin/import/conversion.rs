@@ -4,11 +4,14 @@
 //! is the end of a source path, optionally with `=VALUE`. Lists of patterns are space-separated.
 
 use k8s_openapi::api::core::v1::PodSpec;
-use serde::{Deserialize as _, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{omission::Omissions, tree};
-use crate::api::{GROUP, PipelineSpec};
+use crate::{
+    api::{GROUP, PipelineSpec},
+    kubernetes::decode::Decode as _,
+};
 
 const UNKNOWN: &str = "unknown or unsupported setting; check its spelling";
 const WRONG_TYPE: &str = "cannot be read, because its type or structure is wrong; correct it";
@@ -183,12 +186,9 @@ impl Conversion {
             let templates = [&parsed.pipeline.pod_template, &parsed.duke.pod_template];
             templates
                 .iter()
-                .all(|it| PodSpec::deserialize(json!(it.spec)).is_ok())
+                .all(|it| PodSpec::decode_value(&json!(it.spec)).is_ok())
         };
-        let Some(parsed) = PipelineSpec::deserialize(spec.clone())
-            .ok()
-            .filter(is_valid)
-        else {
+        let Some(parsed) = PipelineSpec::decode_value(&spec).ok().filter(is_valid) else {
             return self.omit(from, WRONG_TYPE);
         };
         if let (Some(written), Some(kept)) = (tree::get(&spec, to), tree::get(&json!(parsed), to)) {

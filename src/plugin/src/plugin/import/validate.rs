@@ -5,13 +5,13 @@ use std::sync::LazyLock;
 
 use anyhow::Context as _;
 use regex::Regex;
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{omission::Omissions, tree};
 use crate::{
     api::{Pipeline, crd, directive},
     controller::resolve::{Defaults, Problem, resolve},
+    kubernetes::decode::Decode as _,
 };
 
 /// Reserved directives with values that make no difference in a Pipeline.
@@ -41,7 +41,7 @@ pub(super) fn pipeline(mut draft: Value, omitted: &mut Omissions) -> anyhow::Res
     );
     let mut report = |field: &str, why: &str| omitted.add(format!("{title}, {field}"), why);
     let parse = |draft: &Value| {
-        Pipeline::deserialize(draft.clone())
+        Pipeline::decode_value(draft)
             .ok()
             .with_context(|| format!("{title} could not be built from this input"))
     };

@@ -5,13 +5,14 @@
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use k8s_openapi::api::core::v1::Service;
-use kube::{Api, ResourceExt as _, api::PostParams};
+use kube::{ResourceExt as _, api::PostParams};
 use serde_json::json;
 
 use super::patch;
 use crate::{
     api::{AdditionalService, Pipeline},
     controller::resolve::{Defaults, resolve},
+    kubernetes::request::Api,
     plugin::{cluster::Cluster, order::MANAGER, say},
     render,
 };

@@ -1,0 +1,121 @@
+//! The only decoder of each kind. Pure.
+//!
+//! serde compiles the visitors of a type and of all its fields again for each deserialiser, in each crate that uses it. The
+//! functions here are not generic, so they are compiled once. Use them in place of `from_value` and `from_str`.
+
+use std::marker::PhantomData;
+
+use k8s_openapi::api::{
+    coordination::v1::Lease,
+    core::v1::{
+        Affinity, Event, Node, PersistentVolumeClaim, Pod, PodSpec, PodTemplateSpec, Toleration,
+    },
+};
+use kube::core::{
+    DeserializeGuard, DynamicObject, ObjectMeta, PartialObjectMeta, Status,
+    error_boundary::InvalidObject,
+};
+use serde::de::Error as _;
+use serde_json::{Error, Value};
+
+use crate::api::{Pipeline, PipelineSpec, sharded::ShardedPipeline};
+
+/// A type that has a decoder in this crate.
+pub trait Decode: Sized {
+    /// Reads JSON text.
+    fn decode(json: &[u8]) -> Result<Self, Error>;
+
+    /// Reads a JSON value.
+    fn decode_value(value: &Value) -> Result<Self, Error> {
+        Self::decode(value.to_string().as_bytes())
+    }
+}
+
+/// Removes the line and column, which refer to a text that the user never sees.
+fn without_position(error: Error) -> Error {
+    let position = format!(" at line {} column {}", error.line(), error.column());
+    let text = error.to_string();
+    text.strip_suffix(&position).map_or(error, Error::custom)
+}
+
+macro_rules! decoders {
+    ($($type:ty),*) => {$(
+        impl Decode for $type {
+            fn decode(json: &[u8]) -> Result<Self, Error> {
+                serde_json::from_slice(json).map_err(without_position)
+            }
+        }
+    )*};
+}
+
+macro_rules! owned_decoders {
+    ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident, $ready:ident;)*) => {
+        decoders!($($type),*);
+    };
+}
+
+crate::owned_kinds!(owned_decoders);
+decoders!(Pipeline, ShardedPipeline);
+decoders!(
+    DynamicObject,
+    Event,
+    Lease,
+    Node,
+    PersistentVolumeClaim,
+    Pod,
+    Status
+);
+decoders!(
+    Affinity,
+    ObjectMeta,
+    PipelineSpec,
+    PodSpec,
+    PodTemplateSpec,
+    Vec<Toleration>
+);
+
+pub(super) fn header(json: &[u8]) -> Result<PartialObjectMeta, Error> {
+    serde_json::from_slice(json).map_err(without_position)
+}
+
+impl<K> Decode for PartialObjectMeta<K> {
+    fn decode(json: &[u8]) -> Result<Self, Error> {
+        let header = header(json)?;
+        Ok(Self {
+            types: header.types,
+            metadata: header.metadata,
+            _phantom: PhantomData,
+        })
+    }
+}
+
+impl<K: Decode> Decode for DeserializeGuard<K> {
+    fn decode(json: &[u8]) -> Result<Self, Error> {
+        Ok(Self(match K::decode(json) {
+            Ok(object) => Ok(object),
+            Err(error) => Err(InvalidObject {
+                error: error.to_string(),
+                metadata: header(json)?.metadata,
+            }),
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_unreadable_object_keeps_its_name_and_its_error_has_no_position() {
+        let object = json!({ "metadata": { "name": "shop" }, "spec": { "paused": 1 } });
+        let guarded = DeserializeGuard::<Pipeline>::decode_value(&object).unwrap();
+        let invalid = guarded.0.unwrap_err();
+        assert_eq!(invalid.metadata.name.as_deref(), Some("shop"));
+        assert_eq!(
+            invalid.error,
+            "invalid type: integer `1`, expected a boolean"
+        );
+    }
+}
