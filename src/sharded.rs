@@ -27,7 +27,7 @@ use tracing::{Instrument as _, debug, info_span, warn};
 
 use self::apply::{Error, Executor};
 use crate::{
-    api::{FIELD_MANAGER, label, sharded::ShardedPipeline},
+    api::{FIELD_MANAGER, label, sections, sharded::ShardedPipeline},
     controller::{Setup, desired_state::encryption::Known, resolve::Defaults},
     kubernetes::{
         backoff,
@@ -196,7 +196,11 @@ fn waker(
         Change::Applied(parent) => {
             let reference = ObjectRef::from_obj(&parent);
             let meta = parent.meta();
-            let state = (meta.uid.clone(), meta.generation, meta.annotations.clone());
+            let state = (
+                meta.uid.clone(),
+                meta.generation,
+                sections::stored_annotations(meta),
+            );
             if known.insert(reference.clone(), state.clone()) != Some(state) {
                 send(&wake, reference);
             }

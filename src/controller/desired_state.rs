@@ -30,6 +30,7 @@ use crate::{
         label::{self, Component},
         names::Names,
         resolved::Resolved,
+        sections::SpecSections,
         shard::Shard,
     },
     certificate::Authority,
@@ -288,6 +289,7 @@ fn wanted(
     let quorum = u32::from(duke.quorum);
     Requirements {
         names: resolved.names.clone(),
+        sections: resolved.sections.clone(),
         data: resolved.data.replicas,
         dukes,
         quorum: (quorum != dukes / 2 + 1).then_some(quorum),
@@ -357,6 +359,7 @@ fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requireme
     let dukes = deployment.and_then(|live| u32::try_from(live.spec.replicas?).ok());
     Requirements {
         names,
+        sections: SpecSections::default(),
         data: data.unwrap_or(1).max(1),
         dukes: dukes.unwrap_or(1).max(1),
         quorum: None,
@@ -397,6 +400,7 @@ fn plain(
     let slice = caches.slices.get(namespace, &names.metrics_slice());
     let mut plain = pipeline.clone();
     plain.spec = PipelineSpec::default();
+    crate::api::sections::copy_spec(&kube::core::ObjectMeta::default(), &mut plain.metadata);
     plain.spec.pipeline.exporter = slice.map(|_| ExporterSpec {
         enabled: true,
         ..ExporterSpec::default()

@@ -11,6 +11,7 @@ use std::{
 
 use jiff::Timestamp;
 
+pub(crate) use self::sections::SectionDraft;
 pub use self::unkept::Unkept;
 use super::observe::{Kubelet, Observation, incident::Incidents, warning::Warning};
 use crate::{
@@ -24,6 +25,7 @@ use crate::{
 };
 
 mod replication;
+mod sections;
 mod unkept;
 
 /// How long a data node is left alone that was told something about TLS: it may not have the files yet.
@@ -214,6 +216,8 @@ pub struct Departure {
 /// The memory of one Pipeline.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
+    /// The status fields outside `PipelineStatus`.
+    pub(crate) sections: SectionDraft,
     /// Since when the group has nobody who could be master without a seeding.
     pub leaderless_since: Option<Instant>,
     /// Since when a majority of Dukes holds the master for lost and makes nobody master in its place.

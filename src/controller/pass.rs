@@ -54,6 +54,7 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
         let Some(pipeline) = newest(key, context)? else {
             return Ok(Action::await_change());
         };
+        group.memory().sections.start(&pipeline);
         let pass = Pass {
             key,
             context,
@@ -479,9 +480,13 @@ impl Pass<'_> {
             .unwrap_or_default();
         let mut unkept = self.group.memory().unkept.clone();
         let before = self.pipeline.status.as_ref();
-        let written = report::write_status(executor, before, version, plan, &mut unkept);
+        let mut sections = self.group.memory().sections.clone();
+        let draft = Some(&mut sections);
+        let written =
+            report::write_whole_status(executor, before, version, plan, &mut unkept, draft);
         let written = Box::pin(written).await;
         self.group.memory().unkept = unkept;
+        self.group.memory().sections = sections;
         written.map_err(|source| Error::Report { source })
     }
 

@@ -111,6 +111,8 @@ pub struct Requirements {
     pub(crate) follow: crate::api::follow::Request,
     /// Its place in a cluster, if it is a shard.
     pub(crate) shard: Option<crate::api::shard::Shard>,
+    /// The settings outside `PipelineSpec`.
+    pub(crate) sections: crate::api::sections::SpecSections,
     /// What the group is doing. The first stage of a plan sets it.
     pub(crate) activity: mode::Activity,
 }

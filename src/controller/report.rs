@@ -7,7 +7,7 @@ use tracing::{debug, info, warn};
 
 use super::{
     apply::{Error, Executor},
-    memory::Unkept,
+    memory::{SectionDraft, Unkept},
     plan::{Plan, order::OrderAnswer, step::Step},
 };
 use crate::{
@@ -31,6 +31,18 @@ pub async fn write_status(
     plan: &Plan,
     unkept: &mut Option<Box<Unkept>>,
 ) -> Result<(), Error> {
+    write_whole_status(executor, before, resource_version, plan, unkept, None).await
+}
+
+/// Like [`write_status`]. Without a draft, the stored sections are kept.
+pub(super) async fn write_whole_status(
+    executor: &Executor<'_>,
+    before: Option<&PipelineStatus>,
+    resource_version: &str,
+    plan: &Plan,
+    unkept: &mut Option<Box<Unkept>>,
+    draft: Option<&mut SectionDraft>,
+) -> Result<(), Error> {
     let after = &plan.status.with_deprecated_fields();
     if !after.waiting_for.is_empty() {
         debug!(
@@ -43,10 +55,14 @@ pub async fn write_status(
     let is_futile = unkept
         .as_ref()
         .is_some_and(|known| known.is_repeated(before, after));
-    if after != before && !is_futile {
+    if (after != before && !is_futile) || draft.as_deref().is_some_and(SectionDraft::is_due) {
+        let sections = draft.as_deref().map(|it| &it.planned);
         let written = executor
-            .write_status("WriteStatus", after, resource_version)
+            .write_whole_status("WriteStatus", after, sections, resource_version)
             .await?;
+        if let Some(draft) = draft {
+            draft.record(&written);
+        }
         let found = Unkept::of(after, written.status.unwrap_or_default());
         if found.is_some() && unkept.is_none() {
             warn!("the API server dropped status fields; apply the CRD of this operator version");

@@ -38,6 +38,7 @@ mod monitoring;
 mod network;
 mod ownership;
 mod rotation;
+mod sections;
 mod slices;
 mod tls;
 mod traces;

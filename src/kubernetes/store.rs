@@ -30,7 +30,7 @@ use super::{
     ownership::{Owner, Ownership},
     request::Api,
 };
-use crate::api::{Pipeline, PipelineSpec, sharded::SLOT_MAP};
+use crate::api::{Pipeline, PipelineSpec, sections, sharded::SLOT_MAP};
 
 pub mod named_secret;
 pub mod terminated_pods;
@@ -263,7 +263,7 @@ impl Source<'_> {
                     let spec = (
                         meta.uid.clone(),
                         meta.generation,
-                        meta.annotations.clone(),
+                        sections::stored_annotations(meta),
                         meta.deletion_timestamp.clone(),
                     );
                     if known.insert(reference.clone(), spec.clone()) != Some(spec) {

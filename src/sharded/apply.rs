@@ -20,6 +20,7 @@ use super::{
 use crate::{
     api::{
         FIELD_MANAGER, Pipeline, label,
+        sections::Whole,
         sharded::{
             MigrationStep, SLOT_MAP, SLOT_OWNER, SPREAD_AT, ShardedPipeline, ShardedPipelineStatus,
         },
@@ -245,12 +246,12 @@ impl Executor<'_> {
             Write::Create(shard) => {
                 let mut shard = shard.clone();
                 shard.metadata.resource_version = Some(NEVER.to_owned());
-                let (name, patch) = (shard.name_any(), Patch::Apply(&shard));
+                let (name, patch) = (shard.name_any(), Patch::Apply(Whole(&*shard)));
                 let created = pipelines.patch(&name, &managed(), &patch).await?;
                 cache.remember_created(DeserializeGuard(Ok(created)));
             }
             Write::Update(shard) => {
-                let (name, patch) = (shard.name_any(), Patch::Apply(shard));
+                let (name, patch) = (shard.name_any(), Patch::Apply(Whole(&**shard)));
                 let updated = pipelines.patch(&name, &managed().force(), &patch).await?;
                 cache.remember_changed(DeserializeGuard(Ok(updated)));
             }

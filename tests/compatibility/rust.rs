@@ -72,8 +72,7 @@ fn load(file: &Path) -> Value {
 #[test]
 #[ignore = "documents every library; `cargo verify --full` runs it"]
 fn released_items_are_unchanged() {
-    let remedy = "restore the item, or put the new data into a private type. If a type that mirrors the CRD gained a field or \
-        a value, copy its line to tests/compatibility/accepted.txt";
+    let remedy = "restore the item, or put the new data into a private type. A new field of the CRD belongs in api::sections";
     // docs/upgrades.md lists what changed in the first two releases.
     assert_compatible(
         &document_libraries().surface(),

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::{Error, Executor};
 use crate::{
-    api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label},
+    api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label, sections::StatusSections},
     controller::plan::step::{
         Removal,
         maintenance::{Maintenance, Task},
@@ -145,8 +145,8 @@ impl Executor<'_> {
         annotated.map_err(|source| refused("RefreshSlice", &id.to_string(), source))
     }
 
-    /// Replaces the status of one version of the Pipeline. A patch would cost the API server half as much again, and leave
-    /// fields standing that this version of the operator does not know.
+    /// Replaces the status of one version of the Pipeline. A patch would cost the API server half as much again.
+    /// Top-level fields outside `PipelineStatus` are kept.
     ///
     /// # Errors
     /// When the API server refuses, above all because the Pipeline has changed meanwhile.
@@ -156,12 +156,27 @@ impl Executor<'_> {
         status: &PipelineStatus,
         resource_version: &str,
     ) -> Result<Pipeline, Error> {
+        self.write_whole_status(step, status, None, resource_version)
+            .await
+    }
+
+    /// Like [`Self::write_status`], and replaces the sections if they are given.
+    pub(crate) async fn write_whole_status(
+        &self,
+        step: &'static str,
+        status: &PipelineStatus,
+        sections: Option<&StatusSections>,
+        resource_version: &str,
+    ) -> Result<Pipeline, Error> {
         let known = self.caches.pipelines.get(self.namespace, self.name);
         let known = known.and_then(|known| known.0.clone().ok());
         // What has left the cache is gone or has changed: the API server says which.
         let mut whole = known.unwrap_or_else(|| Pipeline::new(self.name, PipelineSpec::default()));
         whole.metadata.resource_version = Some(resource_version.to_owned());
         whole.status = Some(status.with_deprecated_fields());
+        if let Some(sections) = sections {
+            sections.store(&mut whole);
+        }
         let parameters = PostParams {
             field_manager: Some(FIELD_MANAGER.to_owned()),
             ..PostParams::default()

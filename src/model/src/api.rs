@@ -27,6 +27,8 @@ pub mod quantity;
 pub mod resolved;
 pub mod rights;
 pub mod rule;
+#[doc(hidden)]
+pub mod sections;
 pub mod shard;
 pub mod shard_backup;
 #[expect(

@@ -9,6 +9,7 @@ use crate::{
     api::{
         PasswordSecret, Pipeline, PipelineSpec, ServicesSpec, ShardSpec, image, label,
         names::Names,
+        sections::{self, Whole},
         shard_backup::RestoreStage,
         sharded::{SLOT_MAP, ShardedPipeline, ShardedPipelineStatus},
     },
@@ -35,6 +36,7 @@ pub(in crate::sharded) fn image(seen: &Observation) -> String {
 pub(in crate::sharded) fn sample(seen: &Observation) -> Pipeline {
     let mut pipeline = Pipeline::new(&seen.shard_name(0), from_template(seen, 0));
     pipeline.metadata.namespace = seen.parent.namespace();
+    sections::copy_spec(&seen.parent.metadata, &mut pipeline.metadata);
     pipeline.spec.shard = Some(Box::new(with_defaults!(ShardSpec {
         parent: seen.parent.name_any(),
         version: 1,
@@ -165,7 +167,7 @@ impl Renderer<'_> {
         }));
         let hash = |pipeline: &Pipeline| pipeline.annotations().get(label::HASH).cloned();
         changes.is_behind |= hash(&desired) != hash(live);
-        let json = |it: &Pipeline| serde_json::json!({ "metadata": it.metadata, "spec": it.spec });
+        let json = |it: &Pipeline| serde_json::json!(Whole(it));
         if drift::difference(&json(&desired), &json(live)).is_some() {
             desired.metadata.uid = live.uid();
             changes.writes.push(Write::Update(Box::new(desired)));
@@ -194,7 +196,8 @@ impl Renderer<'_> {
         let record = kept.and_then(|it| it.annotations().get(SLOT_MAP).cloned());
 
         // With an invalid template, the shards still have to learn how an open step ended.
-        let spec = if let Some(live) = live.filter(|_| seen.invalid.is_some()) {
+        let frozen = live.filter(|_| seen.invalid.is_some());
+        let spec = if let Some(live) = frozen {
             let mut spec = live.spec.clone();
             if let Some(kept) = &mut spec.shard {
                 (kept.slots, kept.step, kept.version) = (shard.slots, shard.step, shard.version);
@@ -222,6 +225,8 @@ impl Renderer<'_> {
         pipeline.metadata.owner_references = Some(seen.owners());
         pipeline.metadata.labels = Some(labels);
         pipeline.metadata.annotations = Some(annotations);
+        let source = frozen.map_or(&parent.metadata, |live| &live.metadata);
+        sections::copy_spec(source, &mut pipeline.metadata);
         hash::stamp(pipeline)
     }
 }

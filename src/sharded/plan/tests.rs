@@ -14,6 +14,7 @@ use crate::{
 };
 
 mod model;
+mod sections;
 
 fn is_at(stage: StepStage) -> impl Fn(&World) -> bool {
     move |world| world.step().is_some_and(|step| step.stage == stage)

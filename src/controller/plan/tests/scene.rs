@@ -150,6 +150,7 @@ impl Scene {
     pub(super) fn fresh(data: u16, dukes: u32) -> Self {
         let wanted = Requirements {
             names: Names::new("tea"),
+            sections: api::sections::SpecSections::default(),
             data,
             dukes,
             quorum: None,

@@ -83,6 +83,9 @@ pub struct Resolved {
     /// Its place in a cluster, if it is a shard.
     #[doc(hidden)]
     pub shard: Option<super::shard::Shard>,
+    /// The settings outside `PipelineSpec`.
+    #[doc(hidden)]
+    pub sections: super::sections::SpecSections,
     /// Backups and the archive.
     pub backup: Option<Box<Backup>>,
 }

@@ -20,6 +20,7 @@ use crate::api::{
     names::{NAME_MAX, Names, RESERVED_ENDINGS},
     rights,
     rule::{self, DATA_REPLICAS_MAX, GRACE_PERIOD_MAX},
+    sections::SpecSections,
 };
 
 /// How long a data pod may take to stop unless the spec says otherwise, in seconds.
@@ -116,6 +117,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         follow: crate::api::follow::Request::default(),
         follow_pods: None,
         shard: None,
+        sections: SpecSections::of(&pipeline.metadata),
         lifecycle: crate::api::Lifecycle::default(),
         ip_families: networking.ip_families.clone(),
         ip_family_policy: Some(networking.ip_family_policy.clone()).filter(|it| !it.is_empty()),

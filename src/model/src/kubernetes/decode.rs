@@ -12,13 +12,13 @@ use k8s_openapi::api::{
     },
 };
 use kube::core::{
-    DeserializeGuard, DynamicObject, ObjectMeta, PartialObjectMeta, Status,
+    DeserializeGuard, DynamicObject, ObjectMeta, PartialObjectMeta, Resource, Status,
     error_boundary::InvalidObject,
 };
-use serde::de::Error as _;
+use serde::de::{DeserializeOwned, Error as _};
 use serde_json::{Error, Value};
 
-use crate::api::{Pipeline, PipelineSpec, sharded::ShardedPipeline};
+use crate::api::{Pipeline, PipelineSpec, sections, sharded::ShardedPipeline};
 
 /// A type that has a decoder in this crate.
 pub trait Decode: Sized {
@@ -55,7 +55,6 @@ macro_rules! owned_decoders {
 }
 
 crate::owned_kinds!(owned_decoders);
-decoders!(Pipeline, ShardedPipeline);
 decoders!(
     DynamicObject,
     Event,
@@ -73,6 +72,26 @@ decoders!(
     PodTemplateSpec,
     Vec<Toleration>
 );
+
+impl Decode for Pipeline {
+    fn decode(json: &[u8]) -> Result<Self, Error> {
+        with_sections(json).map_err(without_position)
+    }
+}
+
+impl Decode for ShardedPipeline {
+    fn decode(json: &[u8]) -> Result<Self, Error> {
+        with_sections(json).map_err(without_position)
+    }
+}
+
+fn with_sections<K: DeserializeOwned + Resource<DynamicType = ()>>(
+    json: &[u8],
+) -> Result<K, Error> {
+    let mut object: K = serde_json::from_slice(json)?;
+    sections::attach(&K::kind(&()), json, object.meta_mut())?;
+    Ok(object)
+}
 
 pub(super) fn header(json: &[u8]) -> Result<PartialObjectMeta, Error> {
     serde_json::from_slice(json).map_err(without_position)

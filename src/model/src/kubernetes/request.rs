@@ -19,13 +19,14 @@ use kube::{
         ApiResource, DeleteParams, GetParams, ListParams, LogParams, ObjectList, PartialObjectMeta,
         Patch, PatchParams, PostParams,
     },
-    core::{Request, Status, request},
+    core::{ObjectMeta, Request, Status, request},
     runtime::watcher::{self, Event},
 };
 use serde::Serialize;
 
 use self::raw::Raw;
 use super::decode::{Decode, header};
+use crate::api::sections::{self, Whole};
 
 mod raw;
 
@@ -218,13 +219,26 @@ impl<K: Clone + Decode + 'static> Api<K> {
 
 impl<K: Decode + Resource + Serialize> Api<K> {
     pub async fn create(&self, parameters: &PostParams, object: &K) -> Result<K> {
-        let built = self.0.request.create(parameters, encode(object)?);
-        decode(self.0.send("create", built).await?.as_bytes())
+        let built = self.0.request.create(parameters, encode(&Whole(object))?);
+        decode(
+            self.0
+                .send("create", strict(built, object.meta()))
+                .await?
+                .as_bytes(),
+        )
     }
 
     pub async fn replace(&self, name: &str, parameters: &PostParams, object: &K) -> Result<K> {
-        let built = self.0.request.replace(name, parameters, encode(object)?);
-        decode(self.0.send("replace", built).await?.as_bytes())
+        let built = self
+            .0
+            .request
+            .replace(name, parameters, encode(&Whole(object))?);
+        decode(
+            self.0
+                .send("replace", strict(built, object.meta()))
+                .await?
+                .as_bytes(),
+        )
     }
 
     pub async fn replace_status(
@@ -233,12 +247,22 @@ impl<K: Decode + Resource + Serialize> Api<K> {
         parameters: &PostParams,
         object: &K,
     ) -> Result<K> {
-        let built = self
-            .0
-            .request
-            .replace_subresource("status", name, parameters, encode(object)?);
+        let built =
+            self.0
+                .request
+                .replace_subresource("status", name, parameters, encode(&Whole(object))?);
         decode(self.0.send("replace_status", built).await?.as_bytes())
     }
+}
+
+/// Only the API server can distinguish a newer section from a misspelt one, and by default it drops the latter.
+fn strict(built: Built, meta: &ObjectMeta) -> Built {
+    let mut built = built?;
+    if sections::are_in_spec(meta) {
+        let uri = hyper::Uri::try_from(format!("{}&fieldValidation=Strict", built.uri()));
+        *built.uri_mut() = uri.map_err(|error| request::Error::BuildRequest(error.into()))?;
+    }
+    Ok(built)
 }
 
 fn encode(body: &impl Serialize) -> Result<Vec<u8>> {
@@ -290,6 +314,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::api::Pipeline;
 
     fn answering(answers: Vec<Value>) -> Api<ConfigMap> {
         let (service, mut handle) =
@@ -329,5 +354,33 @@ mod tests {
             let deleted = api.delete("a", &DeleteParams::default()).await.unwrap();
             assert_eq!(deleted.is_some(), is_object);
         }
+    }
+
+    #[tokio::test]
+    async fn sections_are_sent_for_strict_validation() {
+        let (service, mut handle) =
+            tower_test::mock::pair::<hyper::Request<Body>, Response<Body>>();
+        tokio::spawn(async move {
+            while let Some((sent, respond)) = handle.next_request().await {
+                assert!(
+                    sent.uri()
+                        .query()
+                        .unwrap()
+                        .ends_with("fieldValidation=Strict")
+                );
+                respond.send_response(Response::new(sent.into_body()));
+            }
+        });
+        let api = Api::<Pipeline>::namespaced(Client::new(service, "tea"), "tea");
+        let object = json!({ "metadata": { "name": "shop" }, "spec": { "later": {} } });
+        let (pipeline, parameters) = (
+            Pipeline::decode_value(&object).unwrap(),
+            PostParams::default(),
+        );
+        assert_eq!(api.create(&parameters, &pipeline).await.unwrap(), pipeline);
+        assert_eq!(
+            api.replace("shop", &parameters, &pipeline).await.unwrap(),
+            pipeline
+        );
     }
 }

@@ -11,7 +11,7 @@ use kube::ResourceExt as _;
 use serde_json::Value;
 
 use self::{conversion::Conversion, omission::Omissions};
-use crate::api::{Pipeline, yaml};
+use crate::api::{Pipeline, sections::Whole, yaml};
 
 pub(super) use self::{
     input::{BYTES_MAX, decode, documents},
@@ -56,7 +56,7 @@ impl Import {
     pub(super) fn yaml(&self) -> anyhow::Result<String> {
         let mut texts = Vec::new();
         for pipeline in &self.pipelines {
-            let written = serde_json::to_value(pipeline).context("writing a Pipeline")?;
+            let written = serde_json::to_value(Whole(pipeline)).context("writing a Pipeline")?;
             let written = without_nulls(written);
             texts.push(yaml::to_string(&written).context("writing YAML")?);
         }

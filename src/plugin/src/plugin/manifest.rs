@@ -16,7 +16,7 @@ use serde::{
 use serde_json::{Value, json};
 use serde_saphyr::Spanned;
 
-use super::import;
+use super::{import, progress::note};
 use crate::{
     api::{GROUP, Pipeline, VERSION, crd, sharded::ShardedPipeline},
     kubernetes::decode::Decode,
@@ -129,7 +129,14 @@ fn parse_kind<K: Decode + Resource<DynamicType = ()>>(
         object["apiVersion"].as_str().is_none_or(|it| it == version),
         "the Pipeline's apiVersion must be {version}"
     );
-    let mistakes = mistakes(object);
+    let mut mistakes = mistakes(object);
+    for (_, path) in mistakes.extract_if(.., |it| may_be_section(object, it)) {
+        let path = path.join(".");
+        note(&format!(
+            "This plugin does not know {}; the API server will refuse it unless the CRD has it.",
+            path.escape_debug()
+        ));
+    }
     if !mistakes.is_empty() {
         let lines = Outline::Items(import::documents(text).unwrap_or_default());
         let describe = |(what, path): &Mistake| {
@@ -180,6 +187,17 @@ fn collect<'a>(objects: &'a Value, path: &[String], found: &mut Vec<(Vec<String>
 /// What is wrong with a field, and its path.
 type Mistake = (&'static str, Vec<String>);
 
+const UNKNOWN: &str = "unknown field";
+
+/// Whether a newer CRD could have the field as a section: a mapping or list at the top of a spec.
+fn may_be_section(object: &Value, (what, path): &Mistake) -> bool {
+    let value = path.iter().fold(object, |outer, name| &outer[name]);
+    let is_at_top = path
+        .split_last()
+        .is_some_and(|(_, outer)| outer == ["spec"] || outer == ["spec", "template"]);
+    *what == UNKNOWN && is_at_top && (value.is_object() || value.is_array())
+}
+
 /// The fields that the API server would refuse.
 fn mistakes(object: &Value) -> Vec<Mistake> {
     let definition = if object["kind"] == "Pipeline" {
@@ -225,7 +243,7 @@ fn compare(value: &Value, schema: &Value, path: &[String], found: &mut Vec<Mista
         let known = schema["properties"].get(name);
         match known.or_else(|| schema.get("additionalProperties")) {
             Some(schema) => compare(field, schema, &extended(path, name), found),
-            None if is_closed => found.push(("unknown field", extended(path, name))),
+            None if is_closed => found.push((UNKNOWN, extended(path, name))),
             None => {}
         }
     }
@@ -384,6 +402,24 @@ items:
             assert!(
                 error.contains(expected) && !error.contains("hunter2"),
                 "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_an_unknown_section_is_left_to_the_api_server() {
+        for (spec, is_accepted) in [
+            ("later: []", true),
+            ("template: { later: {} }", true),
+            ("template: { duke: { later: {} } }", false),
+            ("template: { duke: [] }", false),
+        ] {
+            let text =
+                format!("kind: ShardedPipeline\nmetadata: {{ name: cart }}\nspec: {{ {spec} }}\n");
+            assert_eq!(
+                parse_either(&text, None, None).is_ok(),
+                is_accepted,
+                "{spec}"
             );
         }
     }

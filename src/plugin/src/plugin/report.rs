@@ -31,7 +31,7 @@ use super::{
     screen::Overview,
 };
 use crate::{
-    api::{Pipeline, names::Names, sharded::ShardedPipeline, yaml},
+    api::{Pipeline, names::Names, sections::Whole, sharded::ShardedPipeline, yaml},
     kubernetes::{error::is_unknown_kind, kind::Kind, request::Api},
 };
 
@@ -66,7 +66,7 @@ impl Report {
         report.add("status.txt", redaction::sentence(&overview.text(now)));
         report.add("explain.txt", redaction::sentence(&explained));
         report.add("history.txt", redaction::sentence(&history.text(now)));
-        report.add_object("pipeline.yaml", &pipeline)?;
+        report.add_object("pipeline.yaml", &Whole(&pipeline))?;
         report.add_object("pods.yaml", &pods)?;
         report.add_versions(cluster, now).await?;
         report.add_objects(cluster, name).await?;
@@ -90,7 +90,7 @@ impl Report {
     ) -> anyhow::Result<Self> {
         let (mut report, name) = (Self::default(), parent.name_any());
         report.add("status.txt", redaction::sentence(status));
-        report.add_object("shardedpipeline.yaml", parent)?;
+        report.add_object("shardedpipeline.yaml", &Whole(parent))?;
         report.add_events(cluster, &name).await?;
         report.add_operator(cluster, &name).await;
         for shard in shards {
@@ -338,6 +338,7 @@ mod tests {
     use flate2::read::GzDecoder;
 
     use super::*;
+    use crate::kubernetes::decode::Decode as _;
 
     #[test]
     fn every_owned_kind_but_secrets_is_reported_in_full() {
@@ -391,5 +392,20 @@ mod tests {
         let now = "2026-12-20T12:00:00Z".parse().unwrap();
         let file = default_file("oolong", now);
         assert_eq!(file, Path::new("pipeline-oolong-20261220T120000Z.tar.gz"));
+    }
+
+    #[test]
+    fn unknown_sections_are_reported_and_redacted() {
+        let section = json!({ "window": "nightly", "url": "redis://app:hunter2@shop" });
+        let object = json!({ "metadata": {}, "spec": { "later": section } });
+        let (pipeline, mut report) = (Pipeline::decode_value(&object).unwrap(), Report::default());
+        report
+            .add_object("pipeline.yaml", &Whole(&pipeline))
+            .unwrap();
+        let text = &report.files[0].1;
+        assert!(
+            text.contains("window: nightly") && !text.contains("hunter2"),
+            "{text}"
+        );
     }
 }

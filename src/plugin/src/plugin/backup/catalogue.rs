@@ -181,6 +181,7 @@ async fn operator_image(cluster: &Cluster) -> anyhow::Result<String> {
 /// The pod of a restore from the Pipeline's store, changed to list it.
 fn listing_pod(pipeline: &Pipeline, defaults: &Defaults) -> anyhow::Result<Pod> {
     let mut restoring = Pipeline::new(&pipeline.name_any(), pipeline.spec.clone());
+    crate::api::sections::copy_spec(&pipeline.metadata, &mut restoring.metadata);
     let spec = &mut restoring.spec;
     spec.bootstrap = Some(bootstrap_from(require_backups(pipeline)?));
     (spec.backup, spec.standby) = (None, None);

@@ -15,6 +15,7 @@ use crate::{
         condition::{self, ConditionType},
         label,
         names::Names,
+        sections::{self, Whole},
     },
     controller::resolve::{Defaults, resolve},
     plugin::{
@@ -150,18 +151,9 @@ async fn correct(cluster: &Cluster, new: &Pipeline, is_from_file: bool) -> anyho
         let existing = unfinished(cluster, new).await?;
         let mut existing = existing
             .with_context(|| format!("pipeline/{name} was deleted; run the command again"))?;
-        let mut spec = if is_from_file {
-            &new.spec
-        } else {
-            &existing.spec
-        }
-        .clone();
-        spec.bootstrap.clone_from(&new.spec.bootstrap);
-        spec.backup.clone_from(&existing.spec.backup);
-        if spec == existing.spec {
+        if !amend(&mut existing, new, is_from_file) {
             return Ok(());
         }
-        existing.spec = spec;
         match cluster
             .pipelines
             .replace(&name, &PostParams::default(), &existing)
@@ -177,6 +169,18 @@ async fn correct(cluster: &Cluster, new: &Pipeline, is_from_file: bool) -> anyho
         }
     }
     bail!("pipeline/{name} keeps changing; run the command again")
+}
+
+/// Returns whether `existing` changed.
+fn amend(existing: &mut Pipeline, new: &Pipeline, is_from_file: bool) -> bool {
+    let before = existing.clone();
+    if is_from_file {
+        existing.spec.clone_from(&new.spec);
+        existing.spec.backup.clone_from(&before.spec.backup);
+        sections::copy_spec(&new.metadata, &mut existing.metadata);
+    }
+    existing.spec.bootstrap.clone_from(&new.spec.bootstrap);
+    *existing != before
 }
 
 /// The operator repeats these checks, so a user who may not create pods can still restore.
@@ -227,7 +231,7 @@ impl Derived {
         for line in &self.notes {
             note(line);
         }
-        say(&written(&self.new, Format::Yaml)?)
+        say(&written(&Whole(&self.new), Format::Yaml)?)
     }
 }
 
@@ -307,10 +311,11 @@ fn derive(
     if arguments.file.is_some() {
         let (from, to) = (&source.metadata, &mut new.metadata);
         (to.namespace, to.labels) = (from.namespace.clone(), from.labels.clone());
-        let mut annotations = source.annotations().clone();
+        let mut annotations = sections::stored_annotations(from);
         annotations.retain(|key, _| !TRANSIENT.contains(&key.as_str()));
         to.annotations = Some(annotations).filter(|all| !all.is_empty());
     }
+    sections::copy_spec(&source.metadata, &mut new.metadata);
     resolve(&new, &Defaults::default())?;
     Ok(Derived { new, target, notes })
 }
@@ -348,10 +353,11 @@ kind: Pipeline
 metadata: { name: shop, namespace: basket, labels: { team: a }, annotations: { note: b, kubernetes.lol/accept-data-loss: replace } }
 spec:
   readOnly: true
+  later: { a: 1 }
   tls: { secretName: shop }
   services: { additional: [{ name: redis, target: Master }] }
   backup: { store: { claimName: c }, continuous: {} }
-status: { image: 'redis:7.4.1' }
+status: { image: 'redis:7.4.1', later: {} }
 ";
 
     fn restored(line: &str) -> anyhow::Result<Value> {
@@ -363,7 +369,7 @@ status: { image: 'redis:7.4.1' }
         let source = manifest::parse(MANIFEST, arguments.name.as_deref(), None)?;
         let now: Timestamp = "2027-01-01T12:05:00Z".parse()?;
         let target = preflight::target(&arguments, &now.to_zoned(jiff::tz::TimeZone::UTC))?;
-        Ok(json!(derive(&source, &arguments, target)?.new))
+        Ok(json!(Whole(&derive(&source, &arguments, target)?.new)))
     }
 
     #[test]
@@ -440,5 +446,19 @@ status: { image: 'redis:7.4.1' }
         let metadata = json!({ "name": "shop", "namespace": "basket", "labels": { "team": "a" }, "annotations": { "note": "b" } });
         assert_eq!(successor["metadata"], metadata);
         assert_eq!(successor["spec"]["tls"]["secretName"], "shop");
+    }
+
+    #[test]
+    fn a_restore_and_its_correction_keep_unknown_sections() {
+        for line in ["shop", "-f shop.yaml"] {
+            assert_eq!(restored(line).unwrap()["spec"]["later"], json!({ "a": 1 }));
+        }
+        let new = manifest::parse(&MANIFEST.replace("a: 1", "a: 2"), None, None).unwrap();
+        for (is_from_file, expected) in [(false, 1), (true, 2)] {
+            let mut existing = manifest::parse(MANIFEST, None, None).unwrap();
+            assert_eq!(amend(&mut existing, &new, is_from_file), is_from_file);
+            assert_eq!(json!(Whole(&existing))["spec"]["later"]["a"], expected);
+            assert!(!amend(&mut existing, &new, is_from_file));
+        }
     }
 }

@@ -202,3 +202,11 @@ fn what_a_chart_leaves_open_costs_no_data_and_is_told() {
         assert!(shown.contains(written) && shown.contains(told), "{shown}");
     }
 }
+
+#[test]
+fn a_section_that_a_conversion_sets_is_printed() {
+    let input = "kind: RedisFailover\nmetadata: { name: shop }\nspec: {}\n";
+    let import = convert(input, "shop", |job| job.set("later.window", "nightly"));
+    let text = import.unwrap().yaml().unwrap();
+    assert!(text.contains("\n  later:\n    window: nightly\n"), "{text}");
+}

@@ -15,6 +15,7 @@ use crate::{
     api::{
         image, label,
         names::Names,
+        sections::{self, Whole},
         shard_backup::RestoreStage,
         sharded::{NAME_MAX, ShardedPipeline},
     },
@@ -46,7 +47,7 @@ pub(in crate::plugin::backup) async fn run(
     let notes = || derived.notes.iter().for_each(|it| note(&in_template(it)));
     if arguments.dry_run {
         notes();
-        return say(&written(&new, Format::Yaml)?);
+        return say(&written(&Whole(&new), Format::Yaml)?);
     }
     let (cluster, name) = (&cluster?, new.name_any());
     Box::pin(outlast_predecessor(cluster, &name)).await?;
@@ -130,6 +131,7 @@ fn derive_sharded(
     let mut new = ShardedPipeline::new("", source.spec.clone());
     new.metadata.clone_from(&derived.new.metadata);
     new.spec.template.clone_from(&derived.new.spec);
+    sections::copy_sharded_spec(&source.metadata, &mut new.metadata);
     Ok((new, derived))
 }
 
@@ -202,6 +204,7 @@ async fn until_ready(cluster: &Cluster, name: &str) -> anyhow::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kubernetes::decode::Decode as _;
 
     #[tokio::test]
     async fn a_loss_in_one_shard_requires_a_target() {
@@ -258,5 +261,18 @@ mod tests {
             new.status = serde_json::from_value(json!({"restore": {"stage": stage}})).unwrap();
             assert_eq!(is_correctable(&new, &new), expected, "{stage}");
         }
+    }
+
+    #[test]
+    fn a_copy_keeps_unknown_sections() {
+        let template = json!({"backup": {"store": {"claimName": "c"}}, "later": [1]});
+        let source =
+            json!({"metadata": {"name": "shop"}, "spec": {"template": template, "later": [2]}});
+        let source = ShardedPipeline::decode_value(&source).unwrap();
+        let (new, _) = derive_sharded(&source, &RestoreArguments::default(), None).unwrap();
+        let new = json!(Whole(&new));
+        assert_eq!(new["spec"]["template"]["later"], json!([1]));
+        assert_eq!(new["spec"]["later"], json!([2]));
+        assert_eq!(new["metadata"], json!({"name": "shop-restored"}));
     }
 }

@@ -1,0 +1,27 @@
+//! Sections on their way from the template to the shards.
+
+use serde_json::json;
+
+use super::model::World;
+use crate::api::sections::{self, Whole};
+
+#[test]
+fn the_shards_follow_a_section_of_the_template_unless_it_is_invalid() {
+    let mut world = World::ready(2);
+    for (template, invalid, expected) in [
+        (json!({ "later": { "a": 1 } }), None, json!({ "a": 1 })),
+        (json!({ "later": { "b": 2 } }), None, json!({ "b": 2 })),
+        (json!({}), Some("invalid".to_owned()), json!({ "b": 2 })),
+        (json!({}), None, json!(null)),
+    ] {
+        let edited = World::new(&json!({ "template": template })).seen.parent;
+        sections::copy_spec(&edited.metadata, &mut world.seen.parent.metadata);
+        world.seen.invalid = invalid;
+        world.reconcile(usize::MAX);
+        for index in 0..2 {
+            let shard = json!(Whole(&world.seen.shards[&index]));
+            assert_eq!(shard["spec"]["later"], expected);
+        }
+        assert_eq!(world.plan().writes, []);
+    }
+}
