@@ -1,20 +1,19 @@
 //! Keeps every Pipeline as it should be: observe → resolve → plan → apply → report.
 //!
-//! This file holds who wakes whom and what is tried again when; their order is in `pass`. A pass
+//! This file holds the state that `driver` runs passes with; their order is in `pass`. A pass
 //! reads from watch caches, asks servers, and writes only what differs.
 
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
+    time::Instant,
 };
 
-use futures::StreamExt as _;
 use kube::{
-    Client, Resource as _,
+    Client,
     runtime::{
-        controller::{self, Action},
-        events::{Recorder, Reporter},
+        controller::Action,
+        events::{Event, Recorder, Reporter},
         reflector::ObjectRef,
     },
 };
@@ -23,36 +22,33 @@ use tokio::{
     task::JoinSet,
 };
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tokio_util::{
-    sync::CancellationToken,
-    task::{AbortOnDropHandle, TaskTracker},
-};
-use tracing::{Instrument as _, debug, field::Empty, info_span, warn};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tracing::{Span, debug, field::Empty, info_span};
 
 use self::{
     desired_state::{encryption::Known, passwords::KnownPasswords},
+    driver::{Reconciler, Services},
     memory::Memory,
     pass::pass,
-    report::EventSink,
     resolve::Defaults,
 };
 use crate::{
-    api::FIELD_MANAGER,
+    api::{FIELD_MANAGER, Pipeline},
     kubernetes::{
         cache::NamespacedName,
-        store::{self, Caches, Guarded, Source},
+        store::{Caches, Guarded, Source},
     },
-    metrics::{Metrics, Outcome},
+    metrics::Metrics,
     redis_client::{
         Pool,
         listen::{DukeEvent, Listeners},
     },
-    telemetry::traces::within,
 };
 
 pub mod apply;
 pub mod client_access;
 pub mod desired_state;
+pub(crate) mod driver;
 pub mod memory;
 pub(crate) mod namespaces;
 pub mod observe;
@@ -74,9 +70,6 @@ const CONCURRENCY: usize = 16;
 
 /// How many Pipelines with unresponsive pods have one besides. Those passes mostly wait for timeouts.
 const UNRESPONSIVE_CONCURRENCY: usize = 64;
-
-/// The longest pause after a failed pass: a failed pass may have left a server unasked.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Why a pass failed.
 #[derive(Debug, thiserror::Error)]
@@ -211,7 +204,6 @@ impl std::fmt::Debug for Setup {
 /// Watches the cluster for as long as it exists, and works when it is told to.
 pub struct Controller {
     context: Arc<Context>,
-    wake: mpsc::UnboundedSender<ObjectRef<Guarded>>,
     woken: UnboundedReceiverStream<ObjectRef<Guarded>>,
     _watches: Mutex<JoinSet<()>>,
 }
@@ -250,7 +242,7 @@ impl Controller {
         let context = Arc::new(Context {
             recorder: Recorder::new(requests.clone(), reporter),
             client: requests,
-            listeners: listeners(wake.clone(), Arc::clone(&groups)),
+            listeners: listeners(wake, Arc::clone(&groups)),
             metrics,
             groups,
             defaults,
@@ -261,7 +253,6 @@ impl Controller {
         });
         Self {
             context,
-            wake,
             woken: UnboundedReceiverStream::new(woken),
             _watches: watches,
         }
@@ -275,48 +266,17 @@ impl Controller {
 
     /// Works until `stop` is cancelled; running passes are finished then, and no others begun. Work that is dropped may be begun again.
     pub async fn work(&mut self, stop: CancellationToken) {
-        let Self {
-            context,
-            wake,
-            woken,
-            _watches,
-        } = self;
+        let (context, woken) = (&self.context, &mut self.woken);
         tokio::select! {
             () = stop.cancelled() => return,
             () = context.caches.ready() => {}
-        }
-        // What was dropped half-way is begun anew.
-        for pipeline in context.caches.pipelines.references() {
-            store::tell(wake, pipeline);
         }
         let stopped = async {
             stop.cancelled().await;
             context.turns.close();
             context.unresponsive_turns.close();
         };
-        let queue = woken
-            .take_until(stopped)
-            .map(Ok::<ObjectRef<Guarded>, std::convert::Infallible>);
-        let passes = controller::applier(
-            |pipeline, context| Box::pin(reconcile_in_task(pipeline, context)),
-            |pipeline, error, context| retry(&pipeline, error, &context),
-            Arc::clone(context),
-            context.caches.pipelines.store(),
-            queue,
-            controller::Config::default(),
-        );
-        passes
-            .for_each(|ended| {
-                match ended {
-                    Ok(_) => {}
-                    Err(controller::Error::ObjectNotFound(gone)) => {
-                        context.forget(&(gone.namespace.unwrap_or_default(), gone.name));
-                    }
-                    Err(error) => debug!(%error, "reconcile failed"),
-                }
-                std::future::ready(())
-            })
-            .await;
+        driver::run(context, &context.caches.pipelines, woken, stopped).await;
     }
 }
 
@@ -347,6 +307,46 @@ impl Context {
         self.reconciles.close();
         self.reconciles.wait().await;
     }
+}
+
+impl Reconciler for Context {
+    type Object = Pipeline;
+    type Error = Error;
+
+    const CONCURRENCY: u16 = 0;
+
+    fn services(&self) -> Services<'_> {
+        Services {
+            recorder: &self.recorder,
+            metrics: &self.metrics,
+            tasks: &self.reconciles,
+        }
+    }
+
+    fn span(object: &str) -> Span {
+        info_span!("pass", pipeline = %object, otel.status_description = Empty)
+    }
+
+    fn is_stale(error: &Error) -> bool {
+        error.is_stale()
+    }
+
+    fn unreadable(error: &str) -> Event {
+        report::event::of_unreadable(error)
+    }
+
+    async fn reconcile(&self, key: &NamespacedName) -> Result<Action, Error> {
+        let action = Box::pin(pass(key, self)).await?;
+        group(&self.groups, key).memory().failed_passes = 0;
+        Ok(action)
+    }
+
+    fn count_failure(&self, key: &NamespacedName, _: &Error) -> u32 {
+        let group = group(&self.groups, key);
+        let mut memory = group.memory();
+        memory.failed_passes = memory.failed_passes.saturating_add(1);
+        memory.failed_passes
+    }
 
     fn forget(&self, key: &NamespacedName) {
         let (namespace, name) = key;
@@ -358,75 +358,6 @@ impl Context {
             .remove(key);
         self.metrics.forget(namespace, name);
     }
-}
-
-/// Runs [`reconcile`] in a task that is cancelled when this future is dropped, as on loss of the Lease.
-///
-/// Whenever one reconcile wakes, `kube` polls all that have started, on one thread. Without tasks,
-/// the cost of each server's reply would grow with the number of Pipelines that wait for a turn.
-async fn reconcile_in_task(guarded: Arc<Guarded>, context: Arc<Context>) -> Result<Action, Error> {
-    let work = reconcile(guarded, Arc::clone(&context)).in_current_span();
-    let task = context.reconciles.spawn(work);
-    match AbortOnDropHandle::new(task).await {
-        Ok(result) => result,
-        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-        // The runtime is shutting down.
-        Err(_) => Ok(Action::await_change()),
-    }
-}
-
-/// One pass, or two when a switch happens during it.
-async fn reconcile(guarded: Arc<Guarded>, context: Arc<Context>) -> Result<Action, Error> {
-    let meta = guarded.meta();
-    let key = (
-        meta.namespace.clone().unwrap_or_default(),
-        meta.name.clone().unwrap_or_default(),
-    );
-    let span = info_span!("pass", pipeline = %format!("{}/{}", key.0, key.1), otel.status_description = Empty);
-    let started = Instant::now();
-    let ended = within(span, Box::pin(pass(&key, &context)), ToString::to_string).await;
-    if let Err(Error::Unreadable { source }) = &ended {
-        let sink = EventSink {
-            recorder: &context.recorder,
-            subject: guarded.object_ref(&()),
-        };
-        report::publish_unreadable(&sink, source).await;
-    }
-    let outcome = if ended.is_ok() {
-        Outcome::Success
-    } else {
-        Outcome::Error
-    };
-    context.metrics.reconciled(outcome, started.elapsed());
-    let group = group(&context.groups, &key);
-    let mut memory = group.memory();
-    memory.failed_passes = match &ended {
-        Ok(_) => 0,
-        Err(_) => memory.failed_passes.saturating_add(1),
-    };
-    drop(memory);
-    ended
-}
-
-/// When to try again after a failed pass: soon at first, then ever more seldom.
-fn retry(pipeline: &Guarded, error: &Error, context: &Context) -> Action {
-    if let Error::Unreadable { source } = error {
-        warn!(error = %source, "skipped a Pipeline that cannot be parsed");
-        return Action::await_change();
-    }
-    let meta = pipeline.meta();
-    let key = (
-        meta.namespace.clone().unwrap_or_default(),
-        meta.name.clone().unwrap_or_default(),
-    );
-    let failed = group(&context.groups, &key).memory().failed_passes;
-    let first = if error.is_stale() {
-        backoff::STALE
-    } else {
-        backoff::REFUSED
-    };
-    let pause = backoff::pause((first, backoff::LONGEST), failed, rand::random());
-    Action::requeue(pause.min(PAUSE_MAX))
 }
 
 #[cfg(test)]

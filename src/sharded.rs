@@ -4,36 +4,45 @@
 //! reconciled as a Pipeline, and joins the cluster by itself. Servers are contacted only to move slots.
 
 use std::{
-    collections::{BTreeMap, HashMap},
-    convert::Infallible,
+    collections::BTreeMap,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
-use futures::{StreamExt as _, future::ready};
 use kube::{
-    Client, Resource as _, ResourceExt as _,
+    Client, ResourceExt as _,
     core::{DeserializeGuard, ObjectMeta},
     runtime::{
-        controller::{self, Action},
-        events::{Recorder, Reporter},
+        controller::Action,
+        events::{Event, EventType, Recorder},
         reflector::ObjectRef,
     },
 };
 use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
-use tracing::{Instrument as _, debug, info_span, warn};
+use tokio_util::{
+    sync::CancellationToken,
+    task::{AbortOnDropHandle, TaskTracker},
+};
+use tracing::{Span, field::Empty, info_span, warn};
 
 use self::apply::{Error, Executor};
 use crate::{
-    api::{FIELD_MANAGER, label, sections, sharded::ShardedPipeline},
-    controller::{Setup, desired_state::encryption::Known, resolve::Defaults},
+    api::{
+        label,
+        sharded::{ShardedPipeline, reason::Reason},
+    },
+    controller::{
+        Setup,
+        desired_state::encryption::Known,
+        driver::{self, Reconciler, Services},
+        report,
+        resolve::Defaults,
+    },
     kubernetes::{
-        backoff,
-        cache::{Cache, Change, NamespacedName},
+        cache::{Cache, NamespacedName},
         request::Api,
-        store::Caches,
+        store::{Caches, tell, watch_reconciled},
     },
     metrics::Metrics,
 };
@@ -45,12 +54,6 @@ mod observation;
 mod observe;
 mod plan;
 mod shared;
-
-/// How many `ShardedPipeline`s are reconciled at once.
-const CONCURRENCY: u16 = 16;
-
-/// The longest pause after a failed reconcile.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Failures in a row after which the status reports the error.
 const REPORTED_FAILURES: u32 = 3;
@@ -76,12 +79,68 @@ struct Context {
     metrics: Arc<Metrics>,
     defaults: Defaults,
     memories: Mutex<BTreeMap<NamespacedName, Memory>>,
+    /// Shared with the Pipelines' controller, which waits for all of them after a loss of the Lease.
+    reconciles: TaskTracker,
 }
 
 impl Context {
     fn memory<T>(&self, key: &NamespacedName, with: impl FnOnce(&mut Memory) -> T) -> T {
         let mut all = self.memories.lock().unwrap_or_else(PoisonError::into_inner);
         with(all.entry(key.clone()).or_default())
+    }
+}
+
+impl Reconciler for Context {
+    type Object = ShardedPipeline;
+    type Error = Error;
+
+    const CONCURRENCY: u16 = 16;
+
+    fn services(&self) -> Services<'_> {
+        Services {
+            recorder: &self.recorder,
+            metrics: &self.metrics,
+            tasks: &self.reconciles,
+        }
+    }
+
+    fn span(object: &str) -> Span {
+        info_span!("pass", sharded_pipeline = %object, otel.status_description = Empty)
+    }
+
+    fn is_stale(error: &Error) -> bool {
+        error.is_stale()
+    }
+
+    fn unreadable(error: &str) -> Event {
+        let note = format!(
+            "this operator version cannot parse the ShardedPipeline ({error}), so it does not update the shards or the slot map; \
+             run the operator version that matches the CRD, or remove the unsupported values"
+        );
+        report::event::event(EventType::Warning, Reason::Unreadable.as_str(), &note)
+    }
+
+    async fn reconcile(&self, key: &NamespacedName) -> Result<Action, Error> {
+        let found = self.parents.get(&key.0, &key.1);
+        match found.as_deref() {
+            Some(DeserializeGuard(Ok(parent))) if parent.metadata.deletion_timestamp.is_none() => {
+                Box::pin(pass(key, parent, self)).await.map(Action::requeue)
+            }
+            Some(_) | None => Ok(Action::await_change()),
+        }
+    }
+
+    fn count_failure(&self, key: &NamespacedName, error: &Error) -> u32 {
+        if !error.is_stale() {
+            warn!(sharded_pipeline = %format!("{}/{}", key.0, key.1), %error, "reconcile failed");
+        }
+        self.memory(key, |memory| {
+            memory.failures = memory.failures.saturating_add(1);
+            if !error.is_stale() && memory.failures >= REPORTED_FAILURES {
+                memory.failure = Some(error.to_string());
+            }
+            memory.failures
+        })
     }
 
     fn forget(&self, key: &NamespacedName) {
@@ -94,7 +153,6 @@ impl Context {
 /// Watches the `ShardedPipeline`s of one namespace, or of all.
 pub(crate) struct Controller {
     context: Arc<Context>,
-    wake: UnboundedSender<ObjectRef<Guarded>>,
     woken: UnboundedReceiverStream<ObjectRef<Guarded>>,
     _watch: AbortOnDropHandle<()>,
 }
@@ -107,39 +165,35 @@ impl std::fmt::Debug for Controller {
 
 impl Controller {
     /// Starts the watch. It retries until the CRD and the rights to it are installed.
-    pub(crate) fn new(setup: &Setup, caches: &Caches) -> Self {
+    pub(crate) fn new(
+        setup: &Setup,
+        caches: &Caches,
+        recorder: &Recorder,
+        reconciles: &TaskTracker,
+    ) -> Self {
         let api = match &setup.namespace {
             Some(namespace) => Api::namespaced(setup.watches.clone(), namespace),
             None => Api::all(setup.watches.clone()),
         };
         let (wake, woken) = mpsc::unbounded_channel();
-        let (parents, changes) = Cache::<Guarded>::watch_all(api);
-        let mut follow = waker(parents.clone(), wake.clone());
-        let watch = tokio::spawn(changes.for_each(move |change| {
-            follow(change);
-            ready(())
-        }));
+        let (parents, watch) = watch_reconciled::<Guarded>(api, wake.clone());
         caches.pipelines.on_change(parent_waker(wake.clone()));
         caches.secrets.on_change(parent_waker(wake.clone()));
-        caches.services.on_change(parent_waker(wake.clone()));
-        let reporter = Reporter {
-            controller: FIELD_MANAGER.into(),
-            instance: Some(setup.instance.clone()),
-        };
+        caches.services.on_change(parent_waker(wake));
         let context = Context {
             client: setup.requests.clone(),
             caches: caches.clone(),
             parents,
-            recorder: Recorder::new(setup.requests.clone(), reporter),
+            recorder: recorder.clone(),
+            reconciles: reconciles.clone(),
             metrics: Arc::clone(&setup.metrics),
             defaults: setup.defaults.clone(),
             memories: Mutex::default(),
         };
         Self {
             context: Arc::new(context),
-            wake,
             woken: UnboundedReceiverStream::new(woken),
-            _watch: AbortOnDropHandle::new(watch),
+            _watch: AbortOnDropHandle::new(tokio::spawn(watch)),
         }
     }
 
@@ -153,69 +207,7 @@ impl Controller {
         if !matches!(stop.run_until_cancelled(listed).await, Some(Ok(()))) {
             return;
         }
-        for parent in context.parents.references() {
-            send(&self.wake, parent);
-        }
-        let queue = (&mut self.woken).take_until(stop.cancelled());
-        let reconciles = controller::applier(
-            |parent, context| Box::pin(reconcile(key(parent.meta()), context)),
-            |parent, error, context| retry(&key(parent.meta()), error, &context),
-            Arc::clone(context),
-            context.parents.store(),
-            queue.map(Ok::<ObjectRef<Guarded>, Infallible>),
-            controller::Config::default().concurrency(CONCURRENCY),
-        );
-        let ended = reconciles.for_each(|ended| {
-            if let Err(controller::Error::ObjectNotFound(gone)) = ended {
-                context.forget(&(gone.namespace.unwrap_or_default(), gone.name));
-            }
-            ready(())
-        });
-        ended.await;
-    }
-}
-
-fn key(meta: &ObjectMeta) -> NamespacedName {
-    let [namespace, name] = [&meta.namespace, &meta.name].map(|it| it.clone().unwrap_or_default());
-    (namespace, name)
-}
-
-fn send(wake: &UnboundedSender<ObjectRef<Guarded>>, parent: ObjectRef<Guarded>) {
-    if wake.send(parent).is_err() {
-        debug!("dropped a wake-up during shutdown");
-    }
-}
-
-/// Wakes a `ShardedPipeline` when it changes, except for its status, which would defeat the back-off.
-fn waker(
-    parents: Cache<Guarded>,
-    wake: UnboundedSender<ObjectRef<Guarded>>,
-) -> impl FnMut(Change<Guarded>) {
-    let mut known = HashMap::new();
-    move |change| match change {
-        Change::Applied(parent) => {
-            let reference = ObjectRef::from_obj(&parent);
-            let meta = parent.meta();
-            let state = (
-                meta.uid.clone(),
-                meta.generation,
-                sections::stored_annotations(meta),
-            );
-            if known.insert(reference.clone(), state.clone()) != Some(state) {
-                send(&wake, reference);
-            }
-        }
-        Change::Deleted(parent) => {
-            let reference = ObjectRef::from_obj(&parent);
-            known.remove(&reference);
-            send(&wake, reference);
-        }
-        Change::Relisted => {
-            let before = known.drain().map(|(reference, _)| reference);
-            for reference in parents.references().into_iter().chain(before) {
-                send(&wake, reference);
-            }
-        }
+        driver::run(context, &context.parents, &mut self.woken, stop.cancelled()).await;
     }
 }
 
@@ -225,25 +217,7 @@ fn parent_waker(wake: UnboundedSender<ObjectRef<Guarded>>) -> impl Fn(&ObjectMet
         let labels = meta.labels.as_ref();
         let parent = labels.and_then(|all| all.get(label::SHARDED_PIPELINE));
         if let Some((parent, namespace)) = parent.zip(meta.namespace.as_ref()) {
-            send(&wake, ObjectRef::new(parent).within(namespace));
-        }
-    }
-}
-
-async fn reconcile(key: NamespacedName, context: Arc<Context>) -> Result<Action, Error> {
-    let span = info_span!("pass", sharded_pipeline = %format!("{}/{}", key.0, key.1));
-    let Some(found) = context.parents.get(&key.0, &key.1) else {
-        return Ok(Action::await_change());
-    };
-    match &found.0 {
-        Ok(parent) if parent.metadata.deletion_timestamp.is_none() => {
-            let pause = pass(&key, parent, &context).instrument(span).await?;
-            Ok(Action::requeue(pause))
-        }
-        Ok(_) => Ok(Action::await_change()),
-        Err(error) => {
-            warn!(parent: &span, %error, "skipped a ShardedPipeline that cannot be parsed");
-            Ok(Action::await_change())
+            tell(&wake, ObjectRef::new(parent).within(namespace));
         }
     }
 }
@@ -285,19 +259,44 @@ async fn pass(
     Ok(plan.requeue)
 }
 
-fn retry(key: &NamespacedName, error: &Error, context: &Context) -> Action {
-    let failures = context.memory(key, |memory| {
-        memory.failures = memory.failures.saturating_add(1);
-        if !error.is_stale() && memory.failures >= REPORTED_FAILURES {
-            memory.failure = Some(error.to_string());
-        }
-        memory.failures
-    });
-    let first = if error.is_stale() {
-        backoff::STALE
-    } else {
-        warn!(sharded_pipeline = %format!("{}/{}", key.0, key.1), %error, "reconcile failed");
-        backoff::REFUSED
-    };
-    Action::requeue(backoff::pause((first, PAUSE_MAX), failures, rand::random()))
+#[cfg(test)]
+mod tests {
+    use http_body_util::BodyExt as _;
+    use hyper::{Request, Response};
+    use kube::{client::Body, runtime::events::Reporter};
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::kubernetes::decode::Decode as _;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_unreadable_object_is_reported_and_counted_but_not_retried() {
+        let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
+        let client = Client::new(service, "tea");
+        let object = json!({ "metadata": { "name": "shop", "namespace": "tea" }, "spec": { "shards": "many" } });
+        let object = Guarded::decode_value(&object).unwrap();
+        let context = Arc::new(Context {
+            caches: Caches::of(client.clone(), |_| b"[]".to_vec()),
+            parents: Cache::of(vec![object.clone()]),
+            recorder: Recorder::new(client.clone(), Reporter::from("test")),
+            client,
+            metrics: Arc::default(),
+            defaults: Defaults::default(),
+            memories: Mutex::default(),
+            reconciles: TaskTracker::new(),
+        });
+        let ended = Box::pin(driver::reconcile(Arc::new(object), Arc::clone(&context))).await;
+        assert_eq!(ended.unwrap(), Action::await_change());
+        let (request, _) = handle.next_request().await.unwrap();
+        let body = request.into_body().collect().await.unwrap().to_bytes();
+        let event: Value = serde_json::from_slice(&body).unwrap();
+        assert_eq!(event["reason"], "Unreadable");
+        assert_eq!(event["regarding"]["kind"], "ShardedPipeline");
+        assert!(
+            context
+                .metrics
+                .text()
+                .contains("reconciles_total{outcome=\"Error\"} 1")
+        );
+    }
 }

@@ -25,7 +25,13 @@ impl Controllers {
         });
         let pairs = scoped.chain(unscoped).map(|setup| {
             let pipelines = Controller::new(setup.clone());
-            let sharded = sharded::Controller::new(&setup, &pipelines.context.caches);
+            let context = &pipelines.context;
+            let sharded = sharded::Controller::new(
+                &setup,
+                &context.caches,
+                &context.recorder,
+                &context.reconciles,
+            );
             (pipelines, sharded)
         });
         let (pipelines, sharded) = pairs.unzip();

@@ -17,6 +17,7 @@ use kube::{
         watcher,
     },
 };
+use serde::de::DeserializeOwned;
 use tokio::{
     sync::{mpsc::UnboundedSender, watch},
     task::JoinSet,
@@ -251,39 +252,8 @@ impl Source<'_> {
 
     /// Starts the watch of the Pipelines.
     fn pipelines(&self) -> Cache<Guarded> {
-        let (pipelines, stream) = Cache::<Guarded>::watch_all(self.api());
-        let (wake, all) = (self.wake.clone(), pipelines.clone());
-        let mut known = HashMap::new();
-        self.spawn(stream.for_each(move |change| {
-            match change {
-                Change::Applied(pipeline) => {
-                    // A new status alone, which we write ourselves, is no news.
-                    let reference = ObjectRef::from_obj(&pipeline);
-                    let meta = pipeline.meta();
-                    let spec = (
-                        meta.uid.clone(),
-                        meta.generation,
-                        sections::stored_annotations(meta),
-                        meta.deletion_timestamp.clone(),
-                    );
-                    if known.insert(reference.clone(), spec.clone()) != Some(spec) {
-                        tell(&wake, reference);
-                    }
-                }
-                Change::Deleted(pipeline) => {
-                    let reference = ObjectRef::from_obj(&pipeline);
-                    known.remove(&reference);
-                    tell(&wake, reference);
-                }
-                Change::Relisted => {
-                    for reference in all.references().into_iter().chain(known.keys().cloned()) {
-                        tell(&wake, reference);
-                    }
-                    known.clear();
-                }
-            }
-            std::future::ready(())
-        }));
+        let (pipelines, watch) = watch_reconciled(self.api::<Guarded>(), self.wake.clone());
+        self.spawn(watch);
         pipelines
     }
 
@@ -368,6 +338,56 @@ impl Source<'_> {
     }
 }
 
+/// The cache of a kind that a controller reconciles, and the watch that fills it and wakes each changed object.
+pub(crate) fn watch_reconciled<K>(
+    api: Api<K>,
+    wake: UnboundedSender<ObjectRef<K>>,
+) -> (Cache<K>, impl Future<Output = ()> + Send)
+where
+    K: Resource<DynamicType = ()>
+        + Clone
+        + Debug
+        + Decode
+        + DeserializeOwned
+        + Send
+        + Sync
+        + 'static,
+{
+    let (cache, stream) = Cache::watch_all(api);
+    let (all, mut known) = (cache.clone(), HashMap::new());
+    let watch = stream.for_each(move |change| {
+        match change {
+            Change::Applied(object) => {
+                // A new status alone, which we write ourselves, is no news.
+                let reference = ObjectRef::from_obj(&object);
+                let meta = object.meta();
+                let spec = (
+                    meta.uid.clone(),
+                    meta.generation,
+                    sections::stored_annotations(meta),
+                    meta.deletion_timestamp.clone(),
+                );
+                if known.insert(reference.clone(), spec.clone()) != Some(spec) {
+                    tell(&wake, reference);
+                }
+            }
+            Change::Deleted(object) => {
+                let reference = ObjectRef::from_obj(&object);
+                known.remove(&reference);
+                tell(&wake, reference);
+            }
+            Change::Relisted => {
+                for reference in all.references().into_iter().chain(known.keys().cloned()) {
+                    tell(&wake, reference);
+                }
+                known.clear();
+            }
+        }
+        std::future::ready(())
+    });
+    (cache, watch)
+}
+
 /// Whether the API server says that it has this group of kinds.
 async fn has_group(client: &Client, group: &str) -> bool {
     let groups = client.list_api_groups().await;
@@ -394,7 +414,7 @@ fn owners_of(claim: &ObjectMeta) -> Vec<&str> {
 }
 
 /// A receiver that is gone means that the work is over.
-pub(crate) fn tell(wake: &UnboundedSender<ObjectRef<Guarded>>, pipeline: ObjectRef<Guarded>) {
+pub(crate) fn tell<K: Resource>(wake: &UnboundedSender<ObjectRef<K>>, pipeline: ObjectRef<K>) {
     if wake.send(pipeline).is_err() {
         tracing::debug!("dropped a wake-up during shutdown");
     }

@@ -12,7 +12,7 @@ use prometheus_client::{
     metrics::{MetricType, gauge::ConstGauge},
 };
 
-use crate::api::sharded::ShardedPipelineStatus;
+use crate::api::sharded::{ShardedPipelineStatus, reason::Reason};
 
 /// Names and descriptions, in the order of [`values`].
 const GAUGES: [(&str, &str); 7] = [
@@ -45,8 +45,9 @@ type Values = [Option<i64>; GAUGES.len()];
 fn values(desired: i32, status: &ShardedPipelineStatus) -> Values {
     let condition = |kind: &str| status.conditions.iter().find(|it| it.type_ == kind);
     let is_ready = condition("Ready").is_some_and(|it| it.status == "True");
-    let is_blocked = condition("Resharding")
-        .is_some_and(|it| !["Balanced", "MovingSlots", "Waiting"].contains(&it.reason.as_str()));
+    let unblocked = [Reason::Balanced, Reason::MovingSlots, Reason::Waiting].map(Reason::as_str);
+    let is_blocked =
+        condition("Resharding").is_some_and(|it| !unblocked.contains(&it.reason.as_str()));
     let phase = status.phase.as_deref().unwrap_or_default();
     let is_off = ["Pending", "Hibernating", "Hibernated"].contains(&phase);
     let served = status

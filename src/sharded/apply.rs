@@ -152,7 +152,7 @@ impl Executor<'_> {
     }
 
     async fn publish(&self, notice: &Notice) {
-        info!(reason = notice.reason, "{}", notice.note);
+        info!(reason = notice.reason.as_str(), "{}", notice.note);
         let sink = EventSink {
             recorder: self.recorder,
             subject: self.seen.parent.object_ref(&()),
@@ -162,7 +162,7 @@ impl Executor<'_> {
         } else {
             EventType::Normal
         };
-        let event = report::event::event(kind, notice.reason, &notice.note);
+        let event = report::event::event(kind, notice.reason.as_str(), &notice.note);
         event::publish(&sink, event).await;
     }
 

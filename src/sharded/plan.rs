@@ -14,7 +14,7 @@ use super::{
     backup,
     observation::{Observation, Question},
 };
-use crate::api::sharded::{SLOT_OWNER, ShardedPipelineStatus, StepStage};
+use crate::api::sharded::{SLOT_OWNER, ShardedPipelineStatus, StepStage, reason::Reason};
 
 pub(super) mod action;
 mod layout;
@@ -97,7 +97,8 @@ fn slot_map(seen: &Observation, plan: &mut Plan) -> Result<(), String> {
                 "Found the slot map of {} existing shards",
                 record.shards.len()
             );
-            plan.notices.push(Notice::normal("SlotMapRecovered", note));
+            plan.notices
+                .push(Notice::normal(Reason::SlotMapRecovered, note));
         }
         let even = || Record {
             shards: layout::even(seen.desired_shards()),
@@ -159,7 +160,7 @@ fn requeue(seen: &Observation, findings: &Findings, plan: &Plan) -> Duration {
     }
     match &findings.resharding {
         Some(delay) if delay.needs_user() => BLOCKED,
-        Some(delay) if delay.reason == Delay::MOVING => {
+        Some(delay) if delay.reason == Reason::MovingSlots => {
             let step = plan
                 .status
                 .resharding

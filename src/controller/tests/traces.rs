@@ -7,7 +7,7 @@ use serde_json::json;
 use tracing_subscriber::layer::SubscriberExt as _;
 
 use super::{cluster, operator};
-use crate::{controller::reconcile, telemetry::collector::Collector};
+use crate::{controller::driver::reconcile, telemetry::collector::Collector};
 
 #[tokio::test]
 async fn the_steps_of_a_pass_are_told_and_no_password_is() {

@@ -7,7 +7,7 @@ use kube::client::Body;
 use tokio::time::timeout;
 
 use super::*;
-use crate::controller::reconcile_in_task;
+use crate::controller::driver::reconcile_in_task;
 
 #[tokio::test(start_paused = true)]
 async fn a_switch_is_followed_without_a_turn_and_the_whole_pass_waits_for_one() {

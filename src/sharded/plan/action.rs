@@ -6,7 +6,7 @@ use kube::ResourceExt as _;
 
 use crate::api::{
     Pipeline,
-    sharded::{MigrationStep, ShardedPipelineStatus},
+    sharded::{MigrationStep, ShardedPipelineStatus, reason::Reason},
 };
 
 /// The decisions of one reconcile.
@@ -31,12 +31,12 @@ pub(in crate::sharded) struct Plan {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(in crate::sharded) struct Notice {
     pub(in crate::sharded) is_warning: bool,
-    pub(in crate::sharded) reason: &'static str,
+    pub(in crate::sharded) reason: Reason,
     pub(in crate::sharded) note: String,
 }
 
 impl Notice {
-    pub(super) fn normal(reason: &'static str, note: String) -> Self {
+    pub(super) fn normal(reason: Reason, note: String) -> Self {
         Self {
             is_warning: false,
             reason,
@@ -44,7 +44,7 @@ impl Notice {
         }
     }
 
-    pub(super) fn warning(reason: &'static str, note: String) -> Self {
+    pub(super) fn warning(reason: Reason, note: String) -> Self {
         Self {
             is_warning: true,
             reason,
@@ -95,13 +95,16 @@ impl Write {
     /// The event for a write that succeeded.
     pub(in crate::sharded) fn notice(&self) -> Option<Notice> {
         let (reason, note) = match self {
-            Self::Create(shard) => ("ShardCreated", format!("Created {}", shard.name_any())),
+            Self::Create(shard) => (
+                Reason::ShardCreated,
+                format!("Created {}", shard.name_any()),
+            ),
             Self::Delete { shard, .. } => (
-                "ShardDeleted",
+                Reason::ShardDeleted,
                 format!("Deleted {shard}, which has no slots left"),
             ),
             Self::Switchover { shard, pod } => (
-                "MasterSpread",
+                Reason::MasterSpread,
                 format!("Requested a switchover of {shard} to {pod}, whose node has fewer masters"),
             ),
             Self::Update(_)
@@ -149,20 +152,17 @@ impl Command {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Delay {
     /// The reason of the condition `Resharding`.
-    pub(super) reason: &'static str,
+    pub(super) reason: Reason,
     pub(super) message: String,
 }
 
 impl Delay {
-    pub(super) const MOVING: &'static str = "MovingSlots";
-    pub(super) const WAITING: &'static str = "Waiting";
-
-    pub(super) fn new(reason: &'static str, message: String) -> Self {
+    pub(super) fn new(reason: Reason, message: String) -> Self {
         Self { reason, message }
     }
 
     /// Whether it lasts until a user acts.
     pub(super) fn needs_user(&self) -> bool {
-        ![Self::MOVING, Self::WAITING].contains(&self.reason)
+        ![Reason::MovingSlots, Reason::Waiting].contains(&self.reason)
     }
 }

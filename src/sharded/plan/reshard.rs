@@ -15,7 +15,7 @@ use crate::{
     api::{
         Slots,
         shard_backup::ShardedRestore,
-        sharded::{MigrationStep, Resharding, ShardedPipelineStatus, StepStage},
+        sharded::{MigrationStep, Resharding, ShardedPipelineStatus, StepStage, reason::Reason},
     },
     sharded::{
         backup,
@@ -136,7 +136,7 @@ pub(super) fn plan(seen: &Observation, plan: &mut Plan) -> Option<Delay> {
 }
 
 fn waiting(what: &str) -> Delay {
-    Delay::new(Delay::WAITING, format!("the resharding waits for {what}"))
+    Delay::new(Reason::Waiting, format!("the resharding waits for {what}"))
 }
 
 fn waiting_for_shard(seen: &Observation, index: u16) -> Delay {
@@ -151,7 +151,8 @@ fn begin(seen: &Observation, plan: &mut Plan) {
     let (from, to) = (count(map(&plan.status).len()), seen.desired_shards().into());
     plan.status.resharding = Some(Resharding::new(from, to, Time(seen.now)));
     let note = format!("Resharding from {from} to {to} shards");
-    plan.notices.push(Notice::normal("ReshardingStarted", note));
+    plan.notices
+        .push(Notice::normal(Reason::ReshardingStarted, note));
 }
 
 fn finish(seen: &Observation, plan: &mut Plan) {
@@ -160,7 +161,7 @@ fn finish(seen: &Observation, plan: &mut Plan) {
         let (slots, shards) = (done.moved_slots, seen.desired_shards());
         let note = format!("Moved {slots} slots; the cluster has {shards} shards");
         plan.notices
-            .push(Notice::normal("ReshardingFinished", note));
+            .push(Notice::normal(Reason::ReshardingFinished, note));
     }
 }
 
@@ -175,7 +176,7 @@ fn add_shards(seen: &Observation, plan: &mut Plan) -> Delay {
     let present = map(&plan.status).len();
     for index in (0..seen.desired_shards()).skip(present) {
         if seen.taken.contains(&index) {
-            return Delay::new("NameTaken", shards::name_is_taken(seen, index));
+            return Delay::new(Reason::NameTaken, shards::name_is_taken(seen, index));
         }
         // A server claims the slots of the keys that it finds on its volume.
         match seen.claims_of(index).first() {
@@ -189,7 +190,7 @@ fn add_shards(seen: &Observation, plan: &mut Plan) -> Delay {
                     claim.name,
                     seen.shard_name(index)
                 );
-                return Delay::new("ExistingData", message);
+                return Delay::new(Reason::ExistingData, message);
             }
             None => {}
         }
@@ -218,7 +219,7 @@ fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
             needed.div_ceil(1 << 20),
             allowed >> 20
         );
-        return Delay::new("InsufficientMemory", message);
+        return Delay::new(Reason::InsufficientMemory, message);
     }
     let Some(resharding) = &mut plan.status.resharding else {
         begin(seen, plan);
@@ -227,7 +228,7 @@ fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
     if resharding.moved_slots == 0
         && let Some(why) = backup::awaited(&seen.parent, &seen.pipelines(), seen.now)
     {
-        return Delay::new(Delay::WAITING, why);
+        return Delay::new(Reason::Waiting, why);
     }
     resharding.step = moves.first().and_then(|next| {
         Some(MigrationStep::new(
@@ -238,7 +239,7 @@ fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
             Time(seen.now),
         ))
     });
-    Delay::new(Delay::MOVING, "starting the next step".to_owned())
+    Delay::new(Reason::MovingSlots, "starting the next step".to_owned())
 }
 
 /// Deletes the shards beyond the desired number, then their PVCs, and then their entries in the map.

@@ -12,7 +12,7 @@ use crate::{
         names::Names,
         quantity,
         shard_backup::ShardedRestore,
-        sharded::ShardedPipelineStatus,
+        sharded::{ShardedPipelineStatus, reason::Reason},
     },
     sharded::{
         backup,
@@ -40,29 +40,27 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
     status.phase = Some(phase.to_owned());
     status.phase_reason.clone_from(&why);
 
-    let resharding = match &findings.resharding {
-        Some(delay) => (
-            delay.reason == Delay::MOVING,
-            delay.reason,
-            delay.message.clone(),
-        ),
-        None => (false, "Balanced", String::new()),
-    };
+    let delay = findings.resharding.as_ref();
+    let state = delay.map_or(Reason::Balanced, |it| it.reason);
+    let detail = delay.map(|it| it.message.clone()).unwrap_or_default();
     let is_resharding =
-        resharding.0 || (status.resharding.is_some() && resharding.1 == Delay::WAITING);
+        state == Reason::MovingSlots || (status.resharding.is_some() && state == Reason::Waiting);
     let missing = usize::from(Slots::COUNT) - served;
     let unserved = (missing > 0).then(|| format!("{missing} slots have no master"));
     let judged = |reason, problem: Option<String>| match problem {
         Some(message) => (false, reason, message),
-        None => (true, "AsWanted", String::new()),
+        None => (true, Reason::AsWanted.as_str(), String::new()),
     };
     let verdicts = [
-        ("Available", judged("SlotsUnserved", unserved)),
+        (
+            "Available",
+            judged(Reason::SlotsUnserved.as_str(), unserved),
+        ),
         ("Ready", judged(phase, why)),
-        ("Resharding", (is_resharding, resharding.1, resharding.2)),
+        ("Resharding", (is_resharding, state.as_str(), detail)),
         (
             "SpecAccepted",
-            judged("InvalidSpec", findings.invalid.clone()),
+            judged(Reason::InvalidSpec.as_str(), findings.invalid.clone()),
         ),
     ];
     let before = std::mem::take(&mut status.conditions);
@@ -70,13 +68,13 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
     for (kind, (holds, reason, message)) in verdicts {
         let truth = if holds { "True" } else { "False" };
         let known = before.iter().find(|it| it.type_ == kind);
-        let needs_user = match kind {
-            "Resharding" => findings.resharding.as_ref().is_some_and(Delay::needs_user),
-            "SpecAccepted" => !holds,
-            _ => false,
+        let warning = match kind {
+            "Resharding" => delay.filter(|it| it.needs_user()).map(|it| it.reason),
+            "SpecAccepted" if !holds => Some(Reason::InvalidSpec),
+            _ => None,
         };
-        if needs_user && known.is_none_or(|it| it.reason != reason) {
-            plan.notices.push(Notice::warning(reason, message.clone()));
+        if let Some(warning) = warning.filter(|_| known.is_none_or(|it| it.reason != reason)) {
+            plan.notices.push(Notice::warning(warning, message.clone()));
         }
         let since = known.filter(|it| it.status == truth);
         status.conditions.push(Condition {

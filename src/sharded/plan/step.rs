@@ -14,7 +14,7 @@ use super::{
     record::Record,
 };
 use crate::{
-    api::sharded::{MigrationStep, SLOT_OWNER, StepStage},
+    api::sharded::{MigrationStep, SLOT_OWNER, StepStage, reason::Reason},
     kubernetes::backoff,
     sharded::observation::{
         Job, JobState, Observation, Server, Snapshot, is_acknowledged, is_in_sync,
@@ -63,7 +63,7 @@ pub(super) fn advance(
         StepStage::Moved | StepStage::Saving => stage.secure(plan),
         _ => None,
     };
-    delay.unwrap_or_else(|| Delay::new(Delay::MOVING, format!("moving {}", stage.subject())))
+    delay.unwrap_or_else(|| Delay::new(Reason::MovingSlots, format!("moving {}", stage.subject())))
 }
 
 impl Stage<'_> {
@@ -89,7 +89,7 @@ impl Stage<'_> {
 
     fn waiting(&self, what: &str) -> Delay {
         let message = format!("moving {} waits for {what}", self.subject());
-        Delay::new(Delay::WAITING, message)
+        Delay::new(Reason::Waiting, message)
     }
 
     /// Whether any server of the two shards gives the slots to `shard`.
@@ -203,9 +203,9 @@ impl Stage<'_> {
             .chain(errors)
             .collect();
         let reason = if attempts < ATTEMPTS_REPORTED {
-            Delay::WAITING
+            Reason::Waiting
         } else {
-            "MigrationFailing"
+            Reason::MigrationFailing
         };
         let message = format!(
             "attempt {attempts} to move {} failed and will be repeated; see the logs of both \
@@ -265,14 +265,15 @@ impl Stage<'_> {
              this object with {SLOT_OWNER}={source}, otherwise with {SLOT_OWNER}={target}",
             self.subject()
         );
-        Some(Delay::new("NeedsDecision", message))
+        Some(Delay::new(Reason::NeedsDecision, message))
     }
 
     fn roll_back(&self, plan: &mut Plan) {
         record(plan, self.at(StepStage::Copying));
         raise_version(plan);
         let note = format!("The cut-over of {} did not happen", self.subject());
-        plan.notices.push(Notice::warning("StepRolledBack", note));
+        plan.notices
+            .push(Notice::warning(Reason::StepRolledBack, note));
     }
 
     fn commit(&self, plan: &mut Plan) -> Option<Delay> {
@@ -290,7 +291,7 @@ impl Stage<'_> {
         record(plan, self.at(StepStage::Moved));
         raise_version(plan);
         let note = format!("Moved {}", self.subject());
-        plan.notices.push(Notice::normal("SlotsMoved", note));
+        plan.notices.push(Notice::normal(Reason::SlotsMoved, note));
         None
     }
 

@@ -10,6 +10,8 @@ use super::{
     shard_backup::{ShardedBackup, ShardedRestore},
 };
 
+#[doc(hidden)]
+pub mod reason;
 pub(super) mod rule;
 
 /// The longest name. It leaves room for `-s31` in the names of the shards.

@@ -182,7 +182,8 @@ impl World {
     pub(super) fn reconcile(&mut self, requests: usize) {
         let plan = self.plan();
         self.seen.parent.status = Some(plan.status);
-        self.events.extend(plan.notices.iter().map(|it| it.reason));
+        self.events
+            .extend(plan.notices.iter().map(|it| it.reason.as_str()));
         let commands = requests.saturating_sub(plan.writes.len());
         for write in plan.writes.into_iter().take(requests) {
             self.write(write);
