@@ -6,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt as _;
 
 use self::{
-    action::{Command, Delay, Notice, Plan, Write},
+    action::{Command, Notice, Plan, Write},
     record::Record,
     status::Findings,
 };
@@ -122,14 +122,7 @@ fn objects(seen: &Observation, findings: &mut Findings, plan: &mut Plan) {
         plan.status.image = Some(shards::image(seen));
     }
     plan.writes_shared = true;
-    let mut changes = shards::changes(seen, &plan.status);
-    let is_deleted = |name: String| {
-        let mut writes = plan.writes.iter();
-        writes.any(|write| matches!(write, Write::Delete { shard, .. } if *shard == name))
-    };
-    changes
-        .writes
-        .retain(|write| !matches!(write, Write::Update(shard) if is_deleted(shard.name_any())));
+    let changes = shards::changes(seen, &plan.status, &plan.deleted);
     plan.writes.extend(changes.writes);
     findings.blocked = changes.blocked.or_else(|| seen.shared.blocked.clone());
     if changes.is_behind || seen.shared.is_behind {

@@ -18,6 +18,8 @@ pub(in crate::sharded) struct Plan {
     pub(in crate::sharded) notices: Vec<Notice>,
     /// Whether the shared objects may be written.
     pub(in crate::sharded) writes_shared: bool,
+    /// The shards that this plan deletes. They get no update.
+    pub(super) deleted: Vec<u16>,
     /// Independent of each other.
     pub(in crate::sharded) writes: Vec<Write>,
     /// In order, up to the first failure.

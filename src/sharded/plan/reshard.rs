@@ -262,6 +262,7 @@ fn remove_shards(seen: &Observation, plan: &mut Plan) -> Delay {
             remains = true;
             if shard.metadata.deletion_timestamp.is_none() {
                 let (shard, uid) = (shard.name_any(), shard.uid().unwrap_or_default());
+                plan.deleted.push(index);
                 plan.writes.push(Write::Delete { shard, uid });
             }
         } else if !seen.taken.contains(&index) {

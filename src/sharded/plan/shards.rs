@@ -78,7 +78,11 @@ pub(super) struct Changes {
 }
 
 /// Compares the shards with `status`, which is recorded before any of the writes.
-pub(super) fn changes(seen: &Observation, status: &ShardedPipelineStatus) -> Changes {
+pub(super) fn changes(
+    seen: &Observation,
+    status: &ShardedPipelineStatus,
+    deleted: &[u16],
+) -> Changes {
     let parent = ShardedPipeline {
         status: Some(status.clone()),
         ..seen.parent.clone()
@@ -92,6 +96,7 @@ pub(super) fn changes(seen: &Observation, status: &ShardedPipelineStatus) -> Cha
     let renderer = Renderer {
         seen,
         parent: &parent,
+        deleted,
         record: Record::of(status),
         updating: updating(seen, holds_updates),
         is_resharding: status.resharding.is_some(),
@@ -147,6 +152,7 @@ struct Renderer<'a> {
     seen: &'a Observation,
     /// With the new status.
     parent: &'a ShardedPipeline,
+    deleted: &'a [u16],
     record: Record,
     updating: Option<u16>,
     is_resharding: bool,
@@ -168,7 +174,9 @@ impl Renderer<'_> {
         let hash = |pipeline: &Pipeline| pipeline.annotations().get(label::HASH).cloned();
         changes.is_behind |= hash(&desired) != hash(live);
         let json = |it: &Pipeline| serde_json::json!(Whole(it));
-        if drift::difference(&json(&desired), &json(live)).is_some() {
+        if !self.deleted.contains(&index)
+            && drift::difference(&json(&desired), &json(live)).is_some()
+        {
             desired.metadata.uid = live.uid();
             changes.writes.push(Write::Update(Box::new(desired)));
         }

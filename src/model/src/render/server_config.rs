@@ -234,19 +234,35 @@ pub fn told_name(config: &BTreeMap<String, String>) -> Option<&str> {
 #[doc(hidden)]
 #[must_use]
 pub fn text_for(resolved: &Resolved) -> String {
-    shard::server_text(resolved, text(&resolved.data), NAME_DIRECTIVE)
+    let data = &resolved.data;
+    if resolved.shard.is_none() {
+        return text(data);
+    }
+    // Running servers have a name that does not depend on the cluster directives. Another name would restart them.
+    let name = name_of(&directives(data, WITHOUT_MASTER));
+    let text = directives(data, &shard::cluster_lines(data.speaks_tls));
+    format!("{text}{NAME_DIRECTIVE} {}/{name}\n", shard::STATE_FOLDER)
 }
 
 /// The text of redis.conf.
 #[must_use]
 pub fn text(data: &Data) -> String {
+    let text = directives(data, WITHOUT_MASTER);
+    format!("{text}{NAME_DIRECTIVE} {}\n", name_of(&text))
+}
+
+/// Starts a server as the replica of a closed port.
+const WITHOUT_MASTER: &str = "replicaof 127.0.0.1 1\n";
+
+/// redis.conf without its name. `role` has the lines that decide how a server starts.
+fn directives(data: &Data, role: &str) -> String {
     let head = format!(
         "# Made by the pipeline-operator, which overwrites changes. Servers start as replicas of\n\
          # nothing; the Dukes give them their roles.\n\
          port {REDIS_PORT}\n\
          protected-mode no\n\
          dir {DATA_FOLDER}\n\
-         replicaof 127.0.0.1 1\n\
+         {role}\
          aclfile {USERS_FOLDER}/users.acl\n\
          include {USERS_FOLDER}/replication.conf\n"
     );
@@ -263,13 +279,12 @@ pub fn text(data: &Data) -> String {
         .custom
         .iter()
         .map(|directive| directive::file_line(directive) + "\n");
-    let text: String = std::iter::once(head)
+    std::iter::once(head)
         .chain(tls)
         .chain(ours)
         .chain(title)
         .chain(custom)
-        .collect();
-    format!("{text}{NAME_DIRECTIVE} {}\n", name_of(&text))
+        .collect()
 }
 
 /// The ConfigMap of the data servers.

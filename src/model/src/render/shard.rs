@@ -1,4 +1,4 @@
-//! Everything that is rendered differently for a shard. Each function is neutral for other Pipelines.
+//! Everything that is rendered differently for a shard. A function that takes `Resolved` is neutral for other Pipelines.
 
 use std::net::SocketAddr;
 
@@ -29,16 +29,13 @@ pub const PLACEHOLDER: &str = "placeholder";
 
 /// The volume for `nodes.conf`. It is in memory, because a server exits if a full disk keeps it from writing that file.
 const STATE_VOLUME: &str = "cluster-state";
-const STATE_FOLDER: &str = "/run/cluster";
+pub(super) const STATE_FOLDER: &str = "/run/cluster";
 
-/// Replaces the `replicaof` line of redis.conf, with which a server in Cluster mode does not start.
+/// The lines that redis.conf has in place of `replicaof`, with which a server in Cluster mode does not start.
 ///
 /// Only the Dukes replace a master. The operator uses two `DEBUG` subcommands to delay a migration's cut-over, and no
 /// other user may run that command.
-pub(super) fn server_text(resolved: &Resolved, text: String, name_directive: &str) -> String {
-    if resolved.shard.is_none() {
-        return text;
-    }
+pub(super) fn cluster_lines(speaks_tls: bool) -> String {
     let lines = format!(
         "cluster-enabled yes\n\
          cluster-port {CLUSTER_BUS_PORT}\n\
@@ -47,14 +44,7 @@ pub(super) fn server_text(resolved: &Resolved, text: String, name_directive: &st
          cluster-require-full-coverage no\n\
          enable-debug-command yes\n"
     );
-    let tls = resolved.data.speaks_tls.then_some("tls-cluster yes\n");
-    let named = format!("\n{name_directive} ");
-    text.replacen(
-        "replicaof 127.0.0.1 1\n",
-        &(lines + tls.unwrap_or_default()),
-        1,
-    )
-    .replace(&named, &format!("{named}{STATE_FOLDER}/"))
+    lines + if speaks_tls { "tls-cluster yes\n" } else { "" }
 }
 
 /// The keys that the agent reads from the data ConfigMap.
