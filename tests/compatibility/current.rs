@@ -5,15 +5,17 @@ use std::{collections::BTreeMap, time::Duration};
 use clap::CommandFactory as _;
 use duke_core::{Engine, Secrets, Time, settings};
 use jiff::Timestamp;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::ResourceExt as _;
 use pipeline_mover_api::Cause;
 use pipeline_operator::{
     api::{
         PipelineStatus, VERSION,
         access::ClientAccess,
-        condition::{ConditionType, Reason},
+        condition::{AddedReason, ConditionType, Reason},
         crd, label,
         resolved::Resolved,
+        sharded,
     },
     cli,
     controller::{
@@ -27,7 +29,7 @@ use pipeline_operator::{
 use serde_json::{Value, json};
 
 use crate::{
-    RELEASES, agent, examples, plugin_output, read, resolved,
+    RELEASES, agent, examples, plugin_output, read, resolved, stored_objects,
     surface::{Surface, fields, items, word},
 };
 
@@ -144,13 +146,22 @@ const LABELS: &[&str] = &[
     label::ROLE_OUT_OF_SYNC,
     label::ROLE_REPLICA,
     label::ROTATE_PASSWORDS,
+    label::SHARD,
+    label::SHARDED_PIPELINE,
     label::SWITCHOVER_TO,
     label::TEMPLATE,
+    sharded::SLOT_MAP,
+    sharded::SLOT_OWNER,
 ];
 
 pub(crate) fn surface() -> Surface {
     let mut surface = Surface::default();
-    add_crd(&mut surface);
+    add_crd(&mut surface, crd::definition(), "crd columns");
+    add_crd(
+        &mut surface,
+        crd::sharded_definition(),
+        "sharded crd columns",
+    );
     add_objects(&mut surface);
     add_template_hashes(&mut surface);
     add_resolved_defaults(&mut surface);
@@ -159,6 +170,8 @@ pub(crate) fn surface() -> Surface {
     surface.add("labels and annotations", LABELS);
     surface.add("conditions", condition_types());
     surface.add("condition reasons", REASONS.iter().map(|it| it.as_str()));
+    let added = AddedReason::ALL.iter().map(|it| it.as_str());
+    surface.add("condition reasons", added);
     surface.add("event reasons", event_reasons());
     surface.add_metrics(&metrics());
     surface.add_command("command pipeline-operator", &cli::Arguments::command());
@@ -191,21 +204,25 @@ fn add_resolved_defaults(surface: &mut Surface) {
 
 /// The served version of the CRD.
 pub(crate) fn crd_version() -> Value {
-    let mut versions = crd::definition().spec.versions.into_iter();
+    served_version(&crd::definition())
+}
+
+fn served_version(crd: &CustomResourceDefinition) -> Value {
+    let mut versions = crd.spec.versions.iter();
     json!(versions.find(|it| it.name == VERSION && it.served))
 }
 
-fn add_crd(surface: &mut Surface) {
-    let (crd, version) = (crd::definition(), crd_version());
+fn add_crd(surface: &mut Surface, crd: CustomResourceDefinition, of_columns: &str) {
+    let version = served_version(&crd);
     let subject = format!("crd {}/{VERSION}", crd.name_any());
     let names = crd.spec.names;
     let aliases = [names.short_names, names.categories].into_iter().flatten();
-    surface.add(&subject, aliases.flatten().chain([names.kind]));
+    surface.add(&subject, aliases.flatten().chain([names.kind.clone()]));
     let subresources = fields(&version["subresources"]);
     surface.add(&subject, subresources.map(|(name, _)| format!("/{name}")));
     let columns = items(&version["additionalPrinterColumns"]);
-    surface.add("crd columns", columns.map(|column| word(&column["name"])));
-    surface.add_schema("Pipeline", &version["schema"]["openAPIV3Schema"]);
+    surface.add(of_columns, columns.map(|column| word(&column["name"])));
+    surface.add_schema(&names.kind, &version["schema"]["openAPIV3Schema"]);
 }
 
 fn objects(pipeline: &Resolved) -> Objects {
@@ -283,7 +300,12 @@ fn metadata(object: &Value) -> impl Iterator<Item = String> {
 
 /// If one of these hashes changes, an operator upgrade restarts the pods of that example.
 fn add_template_hashes(surface: &mut Surface) {
-    for example in RELEASES.into_iter().flat_map(examples) {
+    let examples = RELEASES.iter().flat_map(|it| examples(it, "Pipeline"));
+    // These include shards, whose spec only the operator writes.
+    let stored = RELEASES[3..]
+        .iter()
+        .flat_map(|it| stored_objects(it, "stored.json", "Pipeline"));
+    for example in examples.chain(stored) {
         let pipeline = resolved(&example);
         let all = objects(&pipeline);
         let annotations = [all.stateful_set.annotations(), all.deployment.annotations()];
@@ -381,6 +403,9 @@ pub(crate) fn metrics() -> String {
     };
     let status = status("Ready", ("Ready", "True", Reason::AsWanted));
     operator.show("shop", "demo", &status, Some(figures));
+    let cluster = json!({ "readyShards": 1, "servedSlots": 1, "slotMap": { "shards": [] } });
+    let cluster = serde_json::from_value(cluster).expect("the status loads");
+    operator.show_sharded("shop", "demo", 1, &cluster);
     let settings = settings::parse("duke group mymaster\nduke state duke.state\n");
     let settings = settings.expect("the configuration is valid");
     let duke = Engine::new(settings, Secrets::default(), None, 1, Time::default());

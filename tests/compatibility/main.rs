@@ -7,11 +7,12 @@
 //! | `surface.txt` | Public names; see [`surface`] for the format |
 //! | `rust.txt` | Public Rust items, in the same format; see [`rust`] |
 //! | `program.rs` | A program that uses its libraries |
-//! | `examples.yaml` | The Pipelines in its `example/` folder |
-//! | `stored.json` | A Pipeline and its Secrets, read after a failover from a test cluster; the keys protect nothing. 85a70445 has none |
+//! | `examples.yaml` | The manifests of both kinds in its `example/` folder |
+//! | `stored.json` | Objects from a test cluster, after a failover or a resharding; the keys protect nothing. 85a70445 has none |
+//! | `resharding.json` | Since e84b0af0: a `ShardedPipeline` at each stage of a step, and a shard and its PVC during the cut-over |
 //!
-//! `accepted.txt` lists the differences that are allowed, each by name. The tests named `released` in `sentinel/tests` and
-//! `src/mover/tests/backup` cover Duke's command line, and the mover's command line and store.
+//! `accepted.txt` lists the differences that are allowed, each by name. Other tests with `released` in their name cover Duke's
+//! command line and state, the agent's gate file, the slot map, and the mover's command line and stores.
 //!
 //! With `--include-ignored`, this test writes the current `surface.txt` and `rust.txt` to `target/tmp`. To record a release,
 //! copy them to a new folder, add the other files, and extend [`RELEASES`] and [`programs`].
@@ -19,10 +20,10 @@
 use std::{fs, path::Path};
 
 use pipeline_operator::{
-    api::{Pipeline, resolved::Resolved},
+    api::{Pipeline, image, resolved::Resolved, sharded::ShardedPipeline},
     controller::resolve::{Defaults, resolve},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use self::surface::Surface;
 
@@ -34,7 +35,7 @@ mod rust;
 mod stored;
 mod surface;
 
-const RELEASES: [&str; 3] = ["33a9d1b", "a6b0c5f1", "85a70445"];
+const RELEASES: [&str; 4] = ["33a9d1b", "a6b0c5f1", "85a70445", "e84b0af0"];
 
 fn read(file: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
@@ -45,8 +46,18 @@ fn recorded(release: &str, file: &str) -> String {
     read(&format!("tests/compatibility/releases/{release}/{file}"))
 }
 
-fn examples(release: &str) -> Vec<Value> {
-    serde_saphyr::from_multiple(&recorded(release, "examples.yaml")).expect("examples are YAML")
+fn examples(release: &str, kind: &str) -> Vec<Value> {
+    let all = serde_saphyr::from_multiple(&recorded(release, "examples.yaml"));
+    let all: Vec<Value> = all.expect("examples are YAML");
+    all.into_iter().filter(|it| it["kind"] == kind).collect()
+}
+
+fn stored_objects(release: &str, file: &str, kind: &str) -> Vec<Value> {
+    let mut objects: Vec<Value> =
+        serde_json::from_str(&recorded(release, file)).expect("the fixture is JSON");
+    objects.retain(|it| it["kind"] == kind);
+    assert!(!objects.is_empty(), "{release}/{file} has no {kind}");
+    objects
 }
 
 /// Resolves a manifest as if the API server had stored it.
@@ -59,7 +70,7 @@ fn resolved(manifest: &Value) -> Resolved {
     resolve(&pipeline, &Defaults::default()).unwrap_or_else(|error| panic!("{manifest}: {error:?}"))
 }
 
-/// The paths of the values that are dropped or changed when a Pipeline is read and written again.
+/// The paths of the values that are dropped or changed when an object of either kind is read and written again.
 fn lost_fields(written: &Value) -> Vec<String> {
     fn compare(path: &str, before: &Value, after: &Value) -> Vec<String> {
         if let Some(fields) = before.as_object() {
@@ -72,8 +83,12 @@ fn lost_fields(written: &Value) -> Vec<String> {
         }
         Vec::from_iter((before != after).then(|| path.to_owned()))
     }
-    let read: Pipeline = serde_json::from_value(written.clone()).expect("the Pipeline loads");
-    compare("", written, &serde_json::json!(read))
+    let read = if written["kind"] == "ShardedPipeline" {
+        serde_json::from_value(written.clone()).map(|it: ShardedPipeline| json!(it))
+    } else {
+        serde_json::from_value(written.clone()).map(|it: Pipeline| json!(it))
+    };
+    compare("", written, &read.expect("the object loads"))
 }
 
 /// Compares `current` with the record `file` of each release, and saves it as that file in `target/tmp`.
@@ -130,11 +145,27 @@ fn an_accepted_break_covers_only_what_it_names() {
 #[test]
 fn released_examples_are_accepted_whole() {
     for release in RELEASES {
-        let examples = examples(release);
+        let examples = examples(release, "Pipeline");
         assert!(!examples.is_empty(), "{release}");
         for example in examples {
             assert_eq!(lost_fields(&example), [""; 0], "{release}: {example}");
             assert_eq!(example["metadata"]["name"], resolved(&example).name);
+        }
+    }
+}
+
+#[test]
+fn released_sharded_examples_are_accepted_whole() {
+    for release in &RELEASES[3..] {
+        let examples = examples(release, "ShardedPipeline");
+        assert!(!examples.is_empty(), "{release}");
+        for example in examples {
+            assert_eq!(lost_fields(&example), [""; 0], "{release}: {example}");
+            let mut spec = example["spec"]["template"].clone();
+            spec["shard"] = json!({ "parent": "shop", "index": 0, "version": 1 });
+            spec["pipeline"]["image"] = json!(image::SHARDED);
+            let shard = json!({ "metadata": { "name": "shop-s0" }, "spec": spec });
+            assert_eq!(resolved(&shard).name, "shop-s0");
         }
     }
 }

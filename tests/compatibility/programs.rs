@@ -2,6 +2,8 @@
 
 #[path = "releases/33a9d1b/program.rs"]
 mod first;
+#[path = "releases/e84b0af0/program.rs"]
+mod fourth;
 #[path = "releases/a6b0c5f1/program.rs"]
 mod second;
 #[path = "releases/85a70445/program.rs"]

@@ -51,6 +51,8 @@ fn document_libraries() -> Libraries {
         .expect("it is in the target folder");
     let status = cargo
         .args(["doc", "--locked", "--no-deps", "--lib", "--all-features"])
+        // Reuses the dependencies that Clippy has checked.
+        .args(["--profile=lint", "--package=test-features"])
         .args(PACKAGES.map(|name| format!("--package={name}")))
         .arg("--target-dir")
         .arg(target)

@@ -1,23 +1,23 @@
-//! The status and the Secrets that released operators stored load without loss.
+//! The statuses, Secrets and gate files that released operators stored load without loss.
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use pipeline_operator::{
     api::access::ClientAccess,
     certificate::{self, Purpose},
     render::{
-        Known, Passwords, RANDOM_BYTES,
+        Known, Passwords, RANDOM_BYTES, gate,
         tls::{self, Bundle},
         user::{self, Identity, password::Written},
     },
 };
 use serde_json::Value;
 
-use crate::{lost_fields, recorded, resolved};
+use crate::{lost_fields, recorded, resolved, stored_objects};
 
 /// The releases that have a `stored.json`.
-const RELEASES: [&str; 2] = ["33a9d1b", "a6b0c5f1"];
+const RELEASES: [&str; 3] = ["33a9d1b", "a6b0c5f1", "e84b0af0"];
 
 fn stored(release: &str, name: &str) -> Value {
     let objects = serde_json::from_str::<Vec<Value>>(&recorded(release, "stored.json"));
@@ -89,6 +89,32 @@ fn a_stored_ca_issues_certificates_that_running_pods_trust() {
         };
         for issued in [&mounted.certificate, &renewed] {
             certificate::check(issued, &mounted.authorities, &purpose).unwrap();
+        }
+    }
+}
+
+#[test]
+fn a_stored_cluster_and_its_shards_load_at_rest_and_during_a_resharding() {
+    for release in &RELEASES[2..] {
+        for file in ["stored.json", "resharding.json"] {
+            for kind in ["ShardedPipeline", "Pipeline"] {
+                for object in stored_objects(release, file, kind) {
+                    assert_eq!(lost_fields(&object), [""; 0], "{release}: {object}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_stored_gate_file_is_written_back_unchanged() {
+    for release in &RELEASES[2..] {
+        for object in stored_objects(release, "stored.json", "ConfigMap") {
+            let before: ConfigMap = serde_json::from_value(object).unwrap();
+            let mut after = ConfigMap::default();
+            gate::write(&mut after, gate::read(&before).expect("the file loads"));
+            let file = |it: ConfigMap| it.data.unwrap()["gate"].parse::<Value>().unwrap();
+            assert_eq!(file(after), file(before), "{release}");
         }
     }
 }

@@ -44,6 +44,13 @@ pub const THIRD: Release = Release {
     programs: &["pipeline-operator", "pipeline-mover", "duke", "duke-agent"],
 };
 
+/// The fourth release, and the first with shards and synchronous replication.
+pub const FOURTH: Release = Release {
+    commit: "e84b0af0bc80fb555cb062b9ea21512bdf03ebce",
+    version: "0.1.0",
+    programs: THIRD.programs,
+};
+
 /// Runs rustc for the release's own crates. `RUSTFLAGS` would also rebuild every dependency.
 ///
 /// Cargo hashes the wrapper's path into the file names of these crates, so they never replace those of the working tree.

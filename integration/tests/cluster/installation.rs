@@ -7,5 +7,5 @@ mod namesake;
 mod packaging;
 mod platforms;
 mod quickstart;
-mod upgrade;
+pub(crate) mod upgrade;
 mod variants;

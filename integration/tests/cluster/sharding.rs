@@ -8,3 +8,4 @@ mod libraries;
 mod operations;
 mod resharding;
 mod sharded;
+mod upgrade;

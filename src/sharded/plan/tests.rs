@@ -14,6 +14,7 @@ use crate::{
 };
 
 mod model;
+mod released;
 mod sections;
 
 fn is_at(stage: StepStage) -> impl Fn(&World) -> bool {

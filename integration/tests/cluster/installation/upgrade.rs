@@ -16,7 +16,7 @@ use crate::{
     },
 };
 
-mod released;
+pub(crate) mod released;
 
 /// A default image that an older operator did not know.
 const NEWER: &str = "docker.io/pipelineoperator/pipelineoperator:newer";

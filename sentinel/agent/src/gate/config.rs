@@ -80,6 +80,21 @@ mod tests {
         assert_eq!(config.buffer_bytes, BUFFER_BYTES);
     }
 
+    /// The operator wrote it for three pods with a memory limit of 256Mi. Never regenerate it.
+    #[test]
+    fn a_released_file_loads_whole() {
+        let expected = Config {
+            mode: Mode::Exclusive,
+            port: 6381,
+            tls_port: 6382,
+            confirmations: 1,
+            buffer_bytes: 6_710_886,
+            connections: 1638,
+        };
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/e84b0af0");
+        assert_eq!(Config::read(&folder.join(FILE)).unwrap(), Some(expected));
+    }
+
     #[test]
     fn a_bad_value_is_refused_by_name() {
         for (good, bad, named) in [

@@ -60,7 +60,7 @@ fn assert_restores(bed: &Bed, target: &Target, lines: usize) {
 
 /// Fails by name if `now` lacks or changes a value of `released`.
 #[track_caller]
-fn assert_contains(path: &str, now: &Value, released: &Value) {
+pub(crate) fn assert_contains(path: &str, now: &Value, released: &Value) {
     if let Some(fields) = released.as_object() {
         for (key, value) in fields {
             assert_contains(&format!("{path}.{key}"), &now[key], value);

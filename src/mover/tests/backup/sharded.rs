@@ -1,6 +1,7 @@
 //! Backups, archives and restores of shards in Cluster mode, and the import of unsharded data.
 
 mod cluster;
+mod released;
 
 use jiff::Timestamp;
 use pipeline_mover_api::restore::{Options, Target};

@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use integration::{
     client::run::Writer,
     cluster::operator,
-    image::released::{FIRST, Release, SECOND},
+    image::released::{FIRST, FOURTH, Release, SECOND},
     process, progress,
     scene::{PodView, patiently, volumes},
 };
@@ -42,8 +42,17 @@ async fn from_a6b0c5f1_with_password_and_tls() -> Result<()> {
     upgrade_from(SECOND, &spec, "pipeline-demo").await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn from_e84b0af0_with_synchronous_replication() -> Result<()> {
+    let spec = json!({ "durability": "Synchronous", "pipeline": { "storage": volumes("64Mi") } });
+    upgrade_from(FOURTH, &spec, "pipeline-demo").await
+}
+
 /// Replaces the cluster's operator with that of `release`, and runs `test`, which upgrades it.
-async fn under_release(release: Release, test: impl AsyncFnOnce(&Bed) -> Result<()>) -> Result<()> {
+pub(crate) async fn under_release(
+    release: Release,
+    test: impl AsyncFnOnce(&Bed) -> Result<()>,
+) -> Result<()> {
     let bed = Bed::alone().await?;
     bed.cluster().load_images(&[release.image().await?]).await?;
     Box::pin(bed.without_operator(async |bed| {
