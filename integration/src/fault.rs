@@ -17,6 +17,11 @@ use crate::{
     process::{self, Identity, eventually},
 };
 
+mod slowness;
+
+#[doc(hidden)]
+pub use slowness::LateProbes;
+
 /// The table of packet filters that holds a node's cuts, so that healing is removing it.
 const TABLE: &str = "testbed_cut";
 /// Where a node's runtime notes the first process of each container.
@@ -231,12 +236,13 @@ impl Cluster {
             .await
     }
 
-    /// Undoes everything done to a node's cable. Does nothing when there is none.
+    /// Ends a node's network faults, late probes and CPU limit, if it has any.
     ///
     /// # Errors
     /// When there is no such node.
     pub async fn heal(&self, node: &str) -> Result<()> {
         self.filter(node, &[], "accept").await?;
+        self.end_slowness(node).await?;
         self.shorten_cable(node).await
     }
 

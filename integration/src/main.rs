@@ -178,6 +178,12 @@ impl std::str::FromStr for PodName {
 enum Fault {
     /// Kills the server process in a pod, signal 9.
     Kill { pod: PodName },
+    /// Kills every process of a pod's main container, as an OOM kill does.
+    KillContainer { pod: PodName },
+    /// Makes the kubelet's probes of a pod time out, until its node is healed.
+    LateProbes { pod: PodName },
+    /// Limits a node's pods to a percentage of one core, until it is healed.
+    Starve { node: String, percent: u32 },
     /// Freezes the server process in a pod.
     Freeze { pod: PodName },
     /// Lets a frozen one go on.
@@ -198,7 +204,7 @@ enum Fault {
         #[arg(long)]
         only: Option<Direction>,
     },
-    /// Undoes everything done to a node's cable.
+    /// Ends a node's network faults, late probes and CPU limit.
     Heal { node: String },
     /// Loses a share of a node's packets.
     Drop { node: String, percent: u8 },
@@ -346,6 +352,12 @@ async fn prepare(kubernetes: &str) -> Result<()> {
 async fn strike(cluster: &Cluster, fault: Fault) -> Result<()> {
     match fault {
         Fault::Kill { pod } => cluster.kill_server(&pod.namespace, &pod.name).await,
+        Fault::KillContainer { pod } => cluster.container(&pod.namespace, &pod.name).await?.kill(),
+        Fault::LateProbes { pod } => cluster
+            .delay_probes(&pod.namespace, &pod.name)
+            .await
+            .map(drop),
+        Fault::Starve { node, percent } => cluster.starve(&node, percent),
         Fault::Freeze { pod } => cluster.freeze_server(&pod.namespace, &pod.name).await,
         Fault::Thaw { pod } => cluster.thaw_server(&pod.namespace, &pod.name).await,
         Fault::Empty { pod } => cluster.empty_server(&pod.namespace, &pod.name).await,

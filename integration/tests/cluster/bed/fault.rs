@@ -14,6 +14,45 @@ impl Bed {
         self.cluster.kill_server(&scene.namespace, pod).await
     }
 
+    /// Kills every process of a pod's main container, as an OOM kill does.
+    pub(crate) async fn kill_container(&self, scene: &Scene, pod: &str) -> Result<()> {
+        self.container(scene, pod).await?.kill()
+    }
+
+    /// Makes the kubelet's probes of these pods time out during `work`.
+    pub(crate) async fn with_late_probes(
+        &self,
+        scene: &Scene,
+        pods: &[&str],
+        work: impl AsyncFnOnce() -> Result<()>,
+    ) -> Result<()> {
+        let mut filters = Vec::new();
+        let delayed = async {
+            for pod in pods {
+                filters.push(self.cluster.delay_probes(&scene.namespace, pod).await?);
+            }
+            work().await
+        };
+        let outcome = Box::pin(delayed).await;
+        for filter in &filters {
+            self.cluster.restore_probes(filter).await?;
+        }
+        outcome
+    }
+
+    /// Limits a node's pods to `percent` of one core during `work`. The test needs [`Bed::alone`].
+    pub(crate) async fn with_starved_node(
+        &self,
+        node: &str,
+        percent: u32,
+        work: impl AsyncFnOnce() -> Result<()>,
+    ) -> Result<()> {
+        self.cluster.starve(node, percent)?;
+        let outcome = work().await;
+        self.heal(node).await?;
+        outcome
+    }
+
     /// Stops the server process of a data pod from being run.
     pub(crate) async fn freeze_server(&self, scene: &Scene, pod: &str) -> Result<()> {
         self.cluster.freeze_server(&scene.namespace, pod).await

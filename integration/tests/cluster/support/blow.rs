@@ -98,7 +98,7 @@ impl Blow {
                 let agent = bed.container(scene, pod).await?.first;
                 agent.signal(Signal::KILL)
             }
-            Self::KillOfContainer => bed.container(scene, pod).await?.kill(),
+            Self::KillOfContainer => bed.kill_container(scene, pod).await,
         }
     }
 }
