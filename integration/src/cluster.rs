@@ -31,6 +31,7 @@ mod manifest;
 pub(crate) mod name;
 mod network;
 mod node;
+mod oom;
 pub mod operator;
 mod outside;
 mod running;
@@ -42,6 +43,8 @@ pub use machine::{Machine, enter};
 pub use manifest::{Daemon, Manifest};
 pub use name::ClusterName;
 pub(crate) use name::HOST_ADDRESS;
+#[doc(hidden)]
+pub use oom::watch as watch_oom;
 pub use outside::Outside;
 pub use volume::provision;
 
@@ -317,6 +320,10 @@ impl Cluster {
         self.launch("scheduler", control.scheduler())?;
         self.launch("provisioner", control.provisioner(&place::program()?))?;
         self.launch("coredns", control.coredns())?;
+        if !cgroup::unified()? {
+            let watcher = control::oom_watcher(&place::program()?, self.name.as_str());
+            self.launch("oom-watcher", watcher)?;
+        }
         self.furnish().await
     }
 

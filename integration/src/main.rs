@@ -140,6 +140,8 @@ enum Verb {
     #[command(hide = true)]
     Enter { folder: PathBuf },
     #[command(hide = true)]
+    WatchOom,
+    #[command(hide = true)]
     FleetRun(bench::fleet::Case),
     #[command(hide = true)]
     Forward { address: SocketAddr },
@@ -294,6 +296,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::NemesisRun(case) => Box::pin(nemesis::run::run(case)).await?,
         Verb::Release(plan) => Box::pin(release::run(&plan)).await?,
         Verb::Policy => verify::policy::check(place::workspace(), &place::cache()?).await?,
+        Verb::WatchOom => cluster::watch_oom(&ClusterName::new(name)?)?,
         Verb::Enter { folder } => cluster::enter(&folder)?,
     }
     Ok(ExitCode::SUCCESS)

@@ -139,6 +139,17 @@ pub(crate) fn names(prefix: &str) -> Result<BTreeSet<String>> {
     Ok(found)
 }
 
+/// The groups that begin with `prefix` in the memory hierarchy of version 1.
+pub(super) fn memory_groups(prefix: &str) -> Result<Vec<PathBuf>> {
+    let (names, mut groups) = (names(prefix)?, Vec::new());
+    for (point, _) in hierarchies()? {
+        if point.join("memory.oom_control").exists() {
+            groups.extend(names.iter().map(|name| point.join(name)));
+        }
+    }
+    Ok(groups)
+}
+
 /// Removes the groups that begin with `prefix`, whose processes are gone.
 pub(crate) async fn remove(prefix: &str) -> Result<()> {
     for (point, _) in hierarchies()? {

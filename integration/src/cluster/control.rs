@@ -163,6 +163,14 @@ impl Control<'_> {
     }
 }
 
+/// The watcher of OOM kills. It has priority, because the rest of a container runs until it acts.
+pub(super) fn oom_watcher(program: &Path, cluster: &str) -> Daemon {
+    favoured(
+        program,
+        vec![format!("--cluster={cluster}"), "watch-oom".to_owned()],
+    )
+}
+
 /// One that goes before the cluster's other programs, as if it had a machine of its own. An API server that waits for
 /// container runtimes hears of its pods later than their kubelets do, and refuses these their Secrets for a second.
 fn favoured(program: &Path, arguments: Vec<String>) -> Daemon {

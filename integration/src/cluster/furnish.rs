@@ -1,4 +1,4 @@
-//! What every cluster has that no program makes: kube-proxy's right, the default class of volumes.
+//! What every cluster has that no program makes: kube-proxy's right, the storage classes.
 
 use anyhow::{Context, Result};
 use k8s_openapi::api::{rbac::v1::ClusterRoleBinding, storage::v1::StorageClass};
@@ -28,25 +28,33 @@ impl Cluster {
                 "name": "system:kube-proxy",
             }],
         });
-        let class = json!({
-            "apiVersion": "storage.k8s.io/v1",
-            "kind": "StorageClass",
-            "metadata": {
-                "name": volume::CLASS,
-                "annotations": { "storageclass.kubernetes.io/is-default-class": "true" },
-            },
-            "provisioner": volume::PROVISIONER,
-            "allowVolumeExpansion": true,
-        });
         let client = self.client().await?;
         self.look("the roles and classes are there", async || {
             let bindings: Api<ClusterRoleBinding> = Api::all(client.clone());
             let classes: Api<StorageClass> = Api::all(client.clone());
             apply(&bindings, "kube-proxy", &binding).await?;
-            apply(&classes, volume::CLASS, &class).await
+            for (name, mode) in volume::CLASSES {
+                apply(&classes, name, &class(name, mode)).await?;
+            }
+            Ok(())
         })
         .await
     }
+}
+
+fn class(name: &str, binding_mode: &str) -> Value {
+    let is_default = name == volume::DEFAULT_CLASS;
+    json!({
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": {
+            "name": name,
+            "annotations": { "storageclass.kubernetes.io/is-default-class": is_default.to_string() },
+        },
+        "provisioner": volume::PROVISIONER,
+        "volumeBindingMode": binding_mode,
+        "allowVolumeExpansion": true,
+    })
 }
 
 async fn apply<K>(api: &Api<K>, name: &str, object: &Value) -> Result<()>

@@ -84,6 +84,11 @@ pub(super) fn node(number: usize) -> String {
     format!("node-{number}")
 }
 
+/// Nodes are assigned to three zones in turn.
+pub(super) fn zone(number: usize) -> String {
+    format!("zone-{}", (number - 1) % 3 + 1)
+}
+
 /// A node's address on the wire.
 pub(crate) fn node_address(number: usize) -> String {
     format!("100.64.0.{}", number + 10)

@@ -190,6 +190,10 @@ state = "/run/containerd"
                     self.credentials.path(&format!("{name}.kubeconfig"))
                 ),
                 format!("--hostname-override={name}"),
+                format!(
+                    "--node-labels=topology.kubernetes.io/zone={}",
+                    name::zone(self.number)
+                ),
                 format!("--node-ip={}", name::node_address(self.number)),
             ],
         )

@@ -1,8 +1,8 @@
-//! Makes the volumes of a cluster: folders of this machine, which every node sees.
+//! Makes the volumes of a cluster: folders of this machine.
 //!
 //! A claim's folder becomes a `PersistentVolume` of type `local`, so that the kubelet gives it to the pod's group as it
-//! does with a real disk; the built-in host-path provisioner leaves it to root. All nodes share it: a pod that moves
-//! away from a lost node finds its data.
+//! does with a real disk; the built-in host-path provisioner leaves it to root. A volume is bound to the node that the
+//! scheduler selected for its claim. With a class that binds immediately, every node can mount it.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -12,7 +12,7 @@ use kube::{
     Api, Client, ResourceExt as _,
     api::{DeleteParams, ListParams, Patch, PatchParams, WatchEvent, WatchParams},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use super::running::client;
@@ -20,9 +20,14 @@ use crate::progress;
 
 mod expansion;
 
-/// The storage class, which is the default one.
-pub(crate) const CLASS: &str = "shared";
-/// What the class calls us.
+/// The storage classes and their binding modes.
+pub(crate) const CLASSES: [(&str, &str); 2] = [
+    (DEFAULT_CLASS, "WaitForFirstConsumer"),
+    ("shared", "Immediate"),
+];
+/// Its volumes stay on the node of their first pod.
+pub(crate) const DEFAULT_CLASS: &str = "local";
+/// What the classes call us.
 pub(crate) const PROVISIONER: &str = "testbed.local/shared";
 /// How long to wait after a failure, as while the API server is away.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -120,9 +125,7 @@ async fn fulfil(
             },
             "local": { "path": path },
             "nodeAffinity": { "required": { "nodeSelectorTerms": [{
-                "matchExpressions": [
-                    { "key": "kubernetes.io/os", "operator": "In", "values": ["linux"] },
-                ],
+                "matchExpressions": [eligible_nodes(claim)],
             }] } },
         },
     });
@@ -136,6 +139,18 @@ async fn fulfil(
         .await
         .with_context(|| format!("creating {name}"))?;
     Ok(())
+}
+
+/// Selects the nodes that can mount a claim's volume.
+fn eligible_nodes(claim: &PersistentVolumeClaim) -> Value {
+    let (key, value) = match claim
+        .annotations()
+        .get("volume.kubernetes.io/selected-node")
+    {
+        Some(node) => ("kubernetes.io/hostname", node.as_str()),
+        None => ("kubernetes.io/os", "linux"),
+    };
+    json!({ "key": key, "operator": "In", "values": [value] })
 }
 
 /// Removes volumes whose claims are gone, until the watch ends.

@@ -25,8 +25,9 @@ use crate::{
 async fn a_node_with_two_masters_fails_and_is_drained_and_all_pods_restart() -> Result<()> {
     let programs = redis_py().await?;
     let bed = Bed::alone().await?;
+    // With this class, drained servers rejoin from other nodes.
     let spec = json!({ "shards": 3, "spreadMasters": false, "template": {
-        "pipeline": { "replicas": 2, "storage": { "size": "64Mi", "keepAfterDeletion": false } },
+        "pipeline": { "replicas": 2, "storage": { "size": "64Mi", "storageClassName": "shared", "keepAfterDeletion": false } },
     } });
     let demo = Sharded::begin(&bed, "sharded-nodes", &spec).await?;
     diagnosed(&bed, &demo.scene, async {

@@ -17,11 +17,13 @@ apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: { name: fixed }
 provisioner: testbed.local/shared
+volumeBindingMode: WaitForFirstConsumer
 ---
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: { name: offline }
 provisioner: testbed.local/shared
+volumeBindingMode: WaitForFirstConsumer
 allowVolumeExpansion: true
 parameters: { expansion: offline }
 ";
@@ -105,7 +107,7 @@ async fn a_group_is_paused_grown_in_place_hibernated_and_woken() -> Result<()> {
     group.plugin(&["switchover", "demo"]).await?;
     maxmemory(64).await?;
     group.plugin(&["resume", "demo"]).await?;
-    has_volumes(&group, "128Mi", "shared").await?;
+    has_volumes(&group, "128Mi", "local").await?;
     maxmemory(128).await?;
 
     is_refused(
@@ -188,7 +190,7 @@ async fn the_master_moves_only_on_request() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_encrypted_group_with_aof_wakes_smaller_without_losing_its_master() -> Result<()> {
     let bed = Bed::get().await?;
-    let mut spec = storage("64Mi", "shared");
+    let mut spec = storage("64Mi", "local");
     spec["durability"] = json!("AckedDurable");
     spec["tls"] = json!({ "plaintext": "Allowed" });
     let (group, writer) = begin(&bed, "wake-smaller", &spec).await?;

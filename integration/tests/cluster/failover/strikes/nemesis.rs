@@ -119,7 +119,8 @@ fn spec(schedule: &Schedule) -> Value {
         "pipeline": { "image": schedule.image },
     });
     if schedule.has_volumes {
-        spec["pipeline"]["storage"] = integration::scene::volumes("512Mi");
+        // A node with two of five data pods can be drained only if their volumes move.
+        spec["pipeline"]["storage"] = json!({ "size": "512Mi", "storageClassName": "shared" });
     }
     spec
 }
