@@ -34,6 +34,7 @@ mod node;
 mod oom;
 pub mod operator;
 mod outside;
+mod profile;
 mod running;
 mod sweep;
 mod volume;
@@ -46,6 +47,8 @@ pub(crate) use name::HOST_ADDRESS;
 #[doc(hidden)]
 pub use oom::watch as watch_oom;
 pub use outside::Outside;
+#[doc(hidden)]
+pub use profile::Profile;
 pub use volume::provision;
 
 use control::Control;
@@ -70,7 +73,7 @@ pub struct Settings {
     pub nodes: usize,
     /// The version of Kubernetes: one that has a folder in `integration/go`.
     pub kubernetes: String,
-    /// After how many seconds without a sign of life a node counts as `NotReady`.
+    /// After how many seconds without a sign of life a node counts as `NotReady`. The stock profile ignores it.
     pub grace: u32,
 }
 
@@ -114,13 +117,26 @@ impl Cluster {
     ///
     /// # Errors
     /// When something the machine needs is missing, a program does not come up, or a living cluster of
-    /// this name is of other size or version.
+    /// this name is of other size, version or profile.
     pub async fn up(settings: &Settings) -> Result<Self> {
         Self::up_with(settings, Images::All).await
     }
 
     /// Like [`Self::up`], with a choice of images.
     pub(crate) async fn up_with(settings: &Settings, images: Images) -> Result<Self> {
+        Self::start(settings, Profile::from_environment()?, images).await
+    }
+
+    /// Like [`Self::up`], with the stock profile whatever the environment selects.
+    ///
+    /// # Errors
+    /// As [`Self::up`].
+    #[doc(hidden)]
+    pub async fn up_stock(settings: &Settings) -> Result<Self> {
+        Self::start(settings, Profile::Stock, Images::All).await
+    }
+
+    async fn start(settings: &Settings, profile: Profile, images: Images) -> Result<Self> {
         ensure!(
             rustix::process::geteuid().is_root(),
             "a cluster is made of namespaces, mounts and control groups: run as root"
@@ -141,14 +157,15 @@ impl Cluster {
             }
         };
         // The operator compiles beside everything else, which waits for single programs now and then.
-        let (cluster, own) = tokio::join!(Box::pin(Self::stand(settings, images)), project);
+        let (cluster, own) =
+            tokio::join!(Box::pin(Self::stand(settings, profile, images)), project);
         let cluster = cluster?;
         cluster.load_images(&[own?]).await?;
         Ok(cluster)
     }
 
     /// Finds or makes the cluster, with all images but the project's own.
-    async fn stand(settings: &Settings, images: Images) -> Result<Self> {
+    async fn stand(settings: &Settings, profile: Profile, images: Images) -> Result<Self> {
         let programs = build::ensure_programs(&settings.kubernetes).await?;
         let archives = match images {
             Images::All | Images::Release => image::ensure(&programs).await?,
@@ -157,7 +174,7 @@ impl Cluster {
         let folder = place::clusters()?;
         // Whoever is bringing the same cluster up at this moment will be done, and we verify.
         let lock = place::wait_for_lock(&folder, &settings.name.to_string()).await?;
-        if let Some(cluster) = Self::standing(settings, &programs).await? {
+        if let Some(cluster) = Self::standing(settings, profile, &programs).await? {
             cluster.load_images(&archives).await?;
             return Ok(cluster);
         }
@@ -167,7 +184,7 @@ impl Cluster {
                 "starting cluster {} with {} nodes",
                 settings.name, settings.nodes
             ),
-            Self::raise(settings, programs, &archives),
+            Self::raise(settings, profile, programs, &archives),
         )
         .await?;
         drop(lock);
@@ -175,7 +192,11 @@ impl Cluster {
     }
 
     /// The cluster of this name when it is up and whole.
-    async fn standing(settings: &Settings, programs: &Programs) -> Result<Option<Self>> {
+    async fn standing(
+        settings: &Settings,
+        profile: Profile,
+        programs: &Programs,
+    ) -> Result<Option<Self>> {
         let folder = place::clusters()?.join(settings.name.as_str());
         let Some(manifest) = Manifest::read(&folder).filter(Manifest::whole) else {
             return Ok(None);
@@ -187,6 +208,7 @@ impl Cluster {
             manifest.nodes,
             manifest.kubernetes
         );
+        profile.check(&settings.name)?;
         let cluster = Self {
             name: settings.name.clone(),
             folder,
@@ -249,7 +271,12 @@ impl Cluster {
             .collect())
     }
 
-    async fn raise(settings: &Settings, programs: Programs, archives: &[Archive]) -> Result<Self> {
+    async fn raise(
+        settings: &Settings,
+        profile: Profile,
+        programs: Programs,
+        archives: &[Archive],
+    ) -> Result<Self> {
         let folder = place::folder(place::clusters()?.join(settings.name.as_str()))?;
         for part in ["log", "volumes"] {
             place::folder(folder.join(part))?;
@@ -275,14 +302,22 @@ impl Cluster {
             anchors: BTreeMap::new(),
             daemons: BTreeMap::new(),
         };
+        profile.record(&cluster.folder)?;
         manifest.write(&cluster.folder)?;
         cgroup::create(&settings.name.programs())?;
         network::create(&settings.name, settings.nodes).await?;
+        if profile == Profile::Stock
+            && let Err(error) = network::add_latency(&settings.name, settings.nodes).await
+        {
+            progress::say(&format!(
+                "warning: no latency between nodes, which needs a kernel with netem: {error:#}"
+            ));
+        }
         let credentials = Credentials::create(&cluster.folder.join("credential"), settings.nodes)?;
         let nodes = (1..=settings.nodes)
-            .map(|number| cluster.raise_node(settings, number, &credentials, archives));
+            .map(|number| cluster.raise_node(settings, profile, number, &credentials, archives));
         tokio::try_join!(
-            cluster.raise_control(settings, &credentials),
+            cluster.raise_control(settings, profile, &credentials),
             try_join_all(nodes)
         )?;
         cluster.ready().await?;
@@ -294,7 +329,12 @@ impl Cluster {
     }
 
     /// Brings the control plane up as far as it works without nodes.
-    async fn raise_control(&self, settings: &Settings, credentials: &Credentials) -> Result<()> {
+    async fn raise_control(
+        &self,
+        settings: &Settings,
+        profile: Profile,
+        credentials: &Credentials,
+    ) -> Result<()> {
         let control = Control {
             programs: &self.programs,
             credentials,
@@ -316,7 +356,7 @@ impl Cluster {
             manifest.anchors.insert("forward".to_owned(), process);
         })?;
         self.await_api().await?;
-        self.launch("controller-manager", control.controller_manager())?;
+        self.launch("controller-manager", control.controller_manager(profile))?;
         self.launch("scheduler", control.scheduler())?;
         self.launch("provisioner", control.provisioner(&place::program()?))?;
         self.launch("coredns", control.coredns())?;
@@ -331,6 +371,7 @@ impl Cluster {
     async fn raise_node(
         &self,
         settings: &Settings,
+        profile: Profile,
         number: usize,
         credentials: &Credentials,
         archives: &[Archive],
@@ -342,6 +383,7 @@ impl Cluster {
             programs: &self.programs,
             credentials,
             folder: &folder,
+            profile,
             grace: settings.grace,
         };
         let machine = self.make_machine(&node.name()).await?;

@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 
 use anyhow::{Context, Result};
-use clap::{Parser, Subcommand};
+use clap::{Args, Parser, Subcommand};
 use integration::{
     bench,
     build::{self, release},
@@ -38,14 +38,7 @@ enum Verb {
         kubernetes: String,
     },
     /// Brings a cluster up, or verifies that it is.
-    Up {
-        /// How many nodes it has.
-        #[arg(long, default_value_t = 3)]
-        nodes: usize,
-        /// The Kubernetes version.
-        #[arg(long, default_value = build::KUBERNETES)]
-        kubernetes: String,
-    },
+    Up(Up),
     /// Takes a cluster away; nothing of it is left.
     Down {
         /// Every cluster instead of one.
@@ -154,6 +147,19 @@ enum Verb {
     },
 }
 
+#[derive(Debug, Args)]
+struct Up {
+    /// How many nodes it has.
+    #[arg(long, default_value_t = 3)]
+    nodes: usize,
+    /// The Kubernetes version.
+    #[arg(long, default_value = build::KUBERNETES)]
+    kubernetes: String,
+    /// Use the default restart back-off, eviction and node timeout of Kubernetes, and add 1 ms between nodes.
+    #[arg(long)]
+    stock: bool,
+}
+
 /// The one program whose stop and start Kubernetes is told of.
 const OPERATOR: &str = "operator";
 
@@ -242,7 +248,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
             debian::package::ensure_for_tests().await?;
         }
         Verb::Build { kubernetes } => prepare(&kubernetes).await?,
-        Verb::Up { nodes, kubernetes } => bring_up(name, nodes, kubernetes).await?,
+        Verb::Up(options) => bring_up(name, options).await?,
         Verb::Down { all: false } => Cluster::down(&ClusterName::new(name)?).await?,
         Verb::Down { all: true } => take_all_down().await?,
         Verb::List => list()?,
@@ -310,13 +316,18 @@ async fn verify_or_record(choice: &verify::Choice) -> Result<ExitCode> {
     Ok(verdict(verify::run(choice).await?))
 }
 
-async fn bring_up(name: &str, nodes: usize, kubernetes: String) -> Result<()> {
+async fn bring_up(name: &str, options: Up) -> Result<()> {
     let settings = Settings {
-        nodes,
-        kubernetes,
+        nodes: options.nodes,
+        kubernetes: options.kubernetes,
         ..Settings::new(name)?
     };
-    let kubeconfig = Cluster::up(&settings).await?.kubeconfig();
+    let cluster = if options.stock {
+        Cluster::up_stock(&settings).await?
+    } else {
+        Cluster::up(&settings).await?
+    };
+    let kubeconfig = cluster.kubeconfig();
     progress::say(&format!("export KUBECONFIG={}", kubeconfig.display()));
     Ok(())
 }

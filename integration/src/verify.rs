@@ -37,7 +37,7 @@ use self::{
     suite::{SUITES, Suite, Tier},
 };
 use crate::{
-    cluster::{Cluster, ClusterName},
+    cluster::{Cluster, ClusterName, Profile},
     image, process, progress,
 };
 
@@ -163,6 +163,16 @@ impl Lane {
     /// Runs these suites, too.
     async fn run(&mut self, suites: &[&Suite]) -> Result<()> {
         for suite in suites {
+            let is_stock = suite.is_stock_among(suites);
+            let is_optimised = is_stock || suite.tier >= Tier::Full;
+            let profile = if is_stock {
+                Profile::Stock
+            } else {
+                Profile::from_environment()?
+            };
+            if suite.needs_cluster() {
+                remove_cluster_unless(profile).await?;
+            }
             let allowed = Duration::from_mins(suite.longest_minutes);
             let started = Instant::now();
             let out_of_time = async {
@@ -171,7 +181,14 @@ impl Lane {
                 }
                 tokio::time::sleep(allowed).await;
             };
-            let tally = run_suite(suite, out_of_time, &mut self.complaints).await;
+            let tally = run_suite(
+                suite,
+                profile,
+                is_optimised,
+                out_of_time,
+                &mut self.complaints,
+            )
+            .await;
             let took = started.elapsed();
             self.times
                 .push(format!("{} {}", suite.name, took.as_secs()));
@@ -245,8 +262,23 @@ pub async fn run(choice: &Choice) -> Result<bool> {
     Ok(total.failed == 0)
 }
 
+/// Removes the tests' cluster if it has another profile.
+async fn remove_cluster_unless(profile: Profile) -> Result<()> {
+    let name = ClusterName::new(CLUSTER)?;
+    if Cluster::list()?.iter().any(|(it, _)| *it == name) && profile.check(&name).is_err() {
+        progress::say(&format!(
+            "recreating cluster {name} with the {} profile",
+            profile.name()
+        ));
+        Cluster::down(&name).await?;
+    }
+    Ok(())
+}
+
 async fn run_suite(
     suite: &Suite,
+    profile: Profile,
+    is_optimised: bool,
     out_of_time: impl Future<Output = ()>,
     complaints: &mut Complaints,
 ) -> Result<Tally> {
@@ -260,7 +292,8 @@ async fn run_suite(
         // Where an error was made fills the output; what it says is enough.
         .env("RUST_LIB_BACKTRACE", "0")
         .envs(suite.environment.iter().copied())
-        .envs((suite.tier >= Tier::Full).then_some((image::OPTIMISED, "1")))
+        .envs(is_optimised.then_some((image::OPTIMISED, "1")))
+        .envs((profile == Profile::Stock).then_some((Profile::VARIABLE, "1")))
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         // Its own group, so that whatever it started ends with it when its time is up.

@@ -8,6 +8,7 @@ use super::{
     credential::Credentials,
     manifest::Daemon,
     name::{API_PORT, HOST, HOST_ADDRESS, POD_RANGE, SERVICE_RANGE},
+    profile::Profile,
 };
 use crate::build::Programs;
 
@@ -97,22 +98,24 @@ impl Control<'_> {
     }
 
     /// The controller-manager.
-    pub(crate) fn controller_manager(&self) -> Daemon {
+    pub(crate) fn controller_manager(&self, profile: Profile) -> Daemon {
         let file = |name: &str| self.credentials.path(name);
-        daemon(
+        let mut manager = daemon(
             &self.programs.controller_manager,
             vec![
                 format!("--kubeconfig={}", file("controller-manager.kubeconfig")),
                 format!("--service-account-private-key-file={}", file("account.key")),
                 format!("--root-ca-file={}", file("ca.crt")),
                 "--use-service-account-credentials".to_owned(),
-                format!("--node-monitor-grace-period={}s", self.grace),
-                "--node-monitor-period=1s".to_owned(),
                 "--leader-elect=false".to_owned(),
                 "--kube-api-qps=200".to_owned(),
                 "--kube-api-burst=400".to_owned(),
             ],
-        )
+        );
+        manager
+            .arguments
+            .extend(profile.node_monitor_flags(self.grace));
+        manager
     }
 
     /// The scheduler.

@@ -53,6 +53,22 @@ pub(crate) async fn create(cluster: &ClusterName, nodes: usize) -> Result<()> {
     Ok(())
 }
 
+/// Adds 1 ms to a round trip between two nodes. Fails on a kernel without netem.
+pub(super) async fn add_latency(cluster: &ClusterName, nodes: usize) -> Result<()> {
+    // The default queue of 1,000 packets could overflow in a full sync.
+    const QUEUE: &str = "qdisc add dev eth0 root netem delay 500us limit 100000";
+    for number in 1..=nodes {
+        let namespace = cluster.namespace(&name::node(number));
+        process::run(
+            Command::new("tc")
+                .args(["-n", &namespace])
+                .args(QUEUE.split(' ')),
+        )
+        .await?;
+    }
+    Ok(())
+}
+
 /// Puts a program that passes frames on after a while between a node's cable and the bridge.
 ///
 /// It works in a namespace of its own, where no address is: there the kernel itself answers nothing.

@@ -15,6 +15,7 @@ use super::{
     machine::Machine,
     manifest::Daemon,
     name::{self, ClusterName, HOST_ADDRESS},
+    profile::Profile,
 };
 use crate::{
     build::Programs,
@@ -39,6 +40,8 @@ pub(crate) struct Node<'a> {
     pub(crate) folder: &'a Path,
     /// After how many seconds of silence a node is `NotReady`.
     pub(crate) grace: u32,
+    /// The cluster's profile.
+    pub(crate) profile: Profile,
 }
 
 impl Node<'_> {
@@ -134,21 +137,14 @@ state = "/run/containerd"
             "serializeImagePulls": true,
             "kubeAPIQPS": 100,
             "kubeAPIBurst": 200,
-            "nodeStatusUpdateFrequency": "4s",
-            "nodeStatusReportFrequency": "1m",
-            // A lease is renewed after a quarter of its time.
-            "nodeLeaseDurationSeconds": self.grace,
-            "volumeStatsAggPeriod": "-1s",
             "maxPods": 100,
             "imageGCHighThresholdPercent": 100,
             "imageGCLowThresholdPercent": 99,
-            "evictionHard": {
-                "nodefs.available": "1%", "imagefs.available": "1%", "memory.available": "50Mi",
-            },
-            // Tests kill the same server over and over; the usual five minutes would end them.
-            "crashLoopBackOff": { "maxContainerRestartPeriod": "2s" },
-            "featureGates": { "KubeletCrashLoopBackOffMax": true },
         });
+        let of_profile = self.profile.kubelet_settings(self.grace, self.folder)?;
+        for (key, value) in of_profile.as_object().into_iter().flatten() {
+            config[key] = value.clone();
+        }
         if !cgroup::unified()?
             && let Some(settings) = config.as_object_mut()
         {

@@ -145,6 +145,12 @@ impl Suite {
         [CLUSTER_TESTS, CLUSTER_BENCH, LOAD_BENCH].contains(&self.runner)
     }
 
+    /// Whether it uses the stock profile in a run of `suites`. Soak tests kill one container too often for that back-off.
+    pub(super) fn is_stock_among(&self, suites: &[&Self]) -> bool {
+        let is_full = |suite: &&Self| suite.tier == Tier::Full && suite.needs_cluster();
+        self.needs_cluster() && self.tier <= Tier::Full && suites.iter().any(is_full)
+    }
+
     /// Its command line, word by word.
     pub(super) fn words(&self) -> impl Iterator<Item = &'static str> {
         let program = if self.is_aside {
@@ -527,6 +533,21 @@ mod tests {
         assert_eq!(command(&suite), "cargo test -- a c d --skip c");
         let unavailable: Vec<_> = suite.unavailable().collect();
         assert_eq!(unavailable, [("c", "no-such-program")]);
+    }
+
+    #[test]
+    fn the_full_tier_runs_every_cluster_test_on_the_stock_profile() {
+        let stock = |tier| -> Vec<&str> {
+            let suites: Vec<_> = SUITES.iter().filter(|it| it.is_in(tier)).collect();
+            let stock = suites.iter().filter(|it| it.is_stock_among(&suites));
+            stock.map(|it| it.name).collect()
+        };
+        assert!(stock(Tier::Default).is_empty());
+        assert_eq!(
+            stock(Tier::Full),
+            ["cluster", "cluster-exclusive", "cluster-full"]
+        );
+        assert_eq!(stock(Tier::Long), stock(Tier::Full));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use integration::{
     audit,
-    cluster::{Cluster, Settings, diary, operator},
+    cluster::{Cluster, Profile, Settings, diary, operator},
     place, process, progress,
     scene::{Scene, patiently},
     servers::{REDIS_7_0, REDIS_7_2, REDIS_8_0, VALKEY_8_1},
@@ -32,6 +32,7 @@ use tokio::{
 
 pub(crate) mod chart;
 mod fault;
+mod fidelity;
 mod login;
 mod namespaces;
 mod policy;
@@ -133,8 +134,10 @@ impl Bed {
         let mut ready = READY.get_or_init(|| Mutex::new(false)).lock().await;
         // `TESTBED_REUSE` skips rebuilding and reinstalling the operator, for work on a test alone.
         if *ready || std::env::var_os("TESTBED_REUSE").is_some() {
+            let cluster = Cluster::open(&name).await?;
+            Profile::from_environment()?.check(cluster.name())?;
             return Ok(Self {
-                cluster: Cluster::open(&name).await?,
+                cluster,
                 _place: place,
                 since: Instant::now(),
                 namespaces: namespaces::Reservations::default(),

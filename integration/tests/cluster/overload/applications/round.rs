@@ -15,6 +15,7 @@ use integration::{
         misbehave::{DATABASE, Misbehaviour, Outcomes},
         witness::{Report, Witness},
     },
+    cluster::Profile,
     progress,
     scene::{PodView, patiently},
 };
@@ -49,7 +50,7 @@ pub(super) async fn play(group: &Group<'_>, round: &Round, number: u32) -> Resul
     let load_and_recovery = async {
         let outcomes = overload(group, round, number).await?;
         let has_accepted_loss = accept_loss_if_asked(group, round).await?;
-        let recovered = recover(group).await;
+        let recovered = recover(group, round).await;
         let master = recovered.with_context(|| format!("after {outcomes:?}"))?;
         anyhow::Ok((outcomes, master, has_accepted_loss))
     };
@@ -195,7 +196,8 @@ async fn accept_loss_if_asked(group: &Group<'_>, round: &Round) -> Result<bool> 
     if round.harm() != Harm::Kill || !group.is_synchronous().await? {
         return Ok(false);
     }
-    let question = patiently("the group has a master, or asks", PATIENCE, async || {
+    let within = recovery_timeout(round)?;
+    let question = patiently("the group has a master, or asks", within, async || {
         let mut view = group.scene.view("demo").await?;
         let condition = view.conditions.remove("MasterAvailable");
         let (holds, reason, message) = condition.context("no condition")?;
@@ -229,10 +231,19 @@ async fn accept_loss_if_asked(group: &Group<'_>, round: &Round) -> Result<bool> 
     Ok(survivor.is_none())
 }
 
+/// An OOM-killed container returns only after the kubelet's back-off.
+fn recovery_timeout(round: &Round) -> Result<Duration> {
+    Ok(match round.harm() {
+        Harm::Kill => PATIENCE + Profile::from_environment()?.longest_back_off(),
+        Harm::Refusal | Harm::Stall => PATIENCE,
+    })
+}
+
 /// Deletes the applications' keys, as their owners would, and waits until the group is `Ready` and accepts writes.
-async fn recover(group: &Group<'_>) -> Result<PodView> {
+async fn recover(group: &Group<'_>, round: &Round) -> Result<PodView> {
     let scene = &group.scene;
-    let recovered = patiently("the group recovers", PATIENCE, async || {
+    let within = recovery_timeout(round)?;
+    let recovered = patiently("the group recovers", within, async || {
         let master = scene.view("demo").await?.master;
         ensure!(!master.is_empty(), "there is no master");
         scene.redis(&master, &["-n", DATABASE, "FLUSHDB"]).await?;
