@@ -397,6 +397,14 @@ impl Bed {
     /// have two of their pods on one node, which is another story.
     pub(crate) async fn heal(&self, node: &str) -> Result<()> {
         self.cluster.heal(node).await?;
+        // After a short partition the node is still Ready, but could time out before its kubelet reconnects.
+        let leases: Api<Lease> = Api::namespaced(self.client().await?, "kube-node-lease");
+        let before = leases.get(node).await?.resource_version();
+        patiently("the kubelet renews its Lease", SETTLE, async || {
+            ensure!(leases.get(node).await?.resource_version() != before);
+            Ok(())
+        })
+        .await?;
         self.cluster.ready().await
     }
 

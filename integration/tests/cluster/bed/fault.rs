@@ -49,7 +49,7 @@ impl Bed {
     ) -> Result<()> {
         self.cluster.starve(node, percent)?;
         let outcome = work().await;
-        self.heal(node).await?;
+        self.cluster.heal(node).await?;
         outcome
     }
 
