@@ -430,8 +430,9 @@ fn selected(slices: &[Arc<EndpointSlice>]) -> BTreeSet<IpAddr> {
     endpoints
         .filter(|endpoint| {
             let conditions = endpoint.conditions.as_ref();
-            conditions
-                .is_some_and(|conditions| conditions.serving.or(conditions.ready) == Some(true))
+            conditions.is_some_and(|conditions| {
+                conditions.serving == Some(true) || conditions.ready == Some(true)
+            })
         })
         .flat_map(|endpoint| &endpoint.addresses)
         .filter_map(|address| address.parse().ok())

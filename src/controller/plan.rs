@@ -145,6 +145,7 @@ pub struct Plan {
 
 /// What objects are rendered from besides the spec: where Services lead now, and how many pods there may be.
 #[derive(Clone, Debug, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent decisions")]
 pub struct RenderInput {
     /// Who is behind the Services.
     pub endpoints: Endpoints,
@@ -173,6 +174,8 @@ pub struct RenderInput {
     pub(crate) stops_data: bool,
     /// Whether the replicas Service selects the master.
     pub(crate) reads_from_master: bool,
+    /// Whether the Dukes' Services ignore readiness.
+    pub(crate) publishes_unready_dukes: bool,
     /// The mover that a shard's servers replicate from.
     pub(crate) placeholder: Option<std::net::SocketAddr>,
     /// What a standby's link has to know of the servers.
@@ -323,6 +326,7 @@ fn render_input(
     RenderInput {
         endpoints: roles::endpoints(now),
         reads_from_master: roles::reads_from_master(now),
+        publishes_unready_dukes: roles::publishes_unready_dukes(now),
         data: scale::data_now(now),
         stops_data: selection.hibernation == Hibernation::Stopped,
         dukes: if has_dukes {

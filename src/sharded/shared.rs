@@ -204,6 +204,10 @@ impl Renderer<'_> {
 
     /// Selects the data pods of all shards, or the Dukes of the first.
     fn across_shards(&self, mut service: Service) -> Service {
+        // Any master can give a client the slot map, so an unready one is better left out.
+        if let Some(spec) = service.spec.as_mut().filter(|it| it.cluster_ip.is_none()) {
+            spec.publish_not_ready_addresses = None;
+        }
         if let Some(selector) = service.spec.as_mut().and_then(|it| it.selector.as_mut()) {
             selector.remove(label::PIPELINE);
             let component = selector.get(label::COMPONENT).map(String::as_str);

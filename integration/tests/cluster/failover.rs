@@ -7,5 +7,6 @@ mod cut_off;
 mod lost_together;
 mod master;
 mod recovery;
+mod routing;
 mod split;
 mod strikes;

@@ -2,8 +2,8 @@
 //!
 //! A pod is ready while its server is a master, or a replica whose copy follows a master, and is not [`Astray`]. The two are
 //! not treated alike when nothing new is heard. A replica whose state is not known is unready soon,
-//! since whoever takes another pod away counts on its copy. A master stays ready through a stall: the
-//! Service leads to it by its readiness, and taking it out would turn a stall of seconds into an
+//! since whoever takes another pod away counts on its copy. A master stays ready through a stall: where
+//! a Service follows its readiness, taking it out would turn a stall of seconds into an
 //! outage. Whether a silent master is to be replaced is for the Dukes to decide.
 
 use std::net::IpAddr;

@@ -84,6 +84,13 @@ impl Render for DesiredState {
             issuer: self.issuer.as_ref(),
         };
         let mut all = render::objects_with(&self.resolved, &state).into_list(&self.resolved);
+        for object in &mut all {
+            if let Object::Service(service) = object
+                && input.publishes_unready_dukes
+            {
+                render::service::publish_unready_dukes(Arc::make_mut(service));
+            }
+        }
         all.extend(render::follow::objects(&self.resolved, &input.link));
         all.extend(self.render_slices(&input.endpoints));
         all

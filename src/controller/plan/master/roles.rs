@@ -8,11 +8,12 @@ use std::net::SocketAddr;
 
 use crate::{
     api::{
+        Phase,
         label::{ROLE_DUKE, ROLE_MASTER, ROLE_OUT_OF_SYNC, ROLE_REPLICA},
         mover::Task,
     },
     controller::{
-        observe::{Answer, DataPod, DukePod, PodFacts},
+        observe::{Answer, DataPod, DukePod, MainContainer, PodFacts},
         plan::{
             situation::Situation,
             step::{Action, Step},
@@ -93,19 +94,43 @@ pub(crate) fn reads_from_master(now: &Situation<'_>) -> bool {
     serves(ROLE_MASTER) && !serves(ROLE_REPLICA)
 }
 
+/// Whether the Dukes' Services have to ignore readiness: no Duke passes its probe, although one could answer clients.
+pub(crate) fn publishes_unready_dukes(now: &Situation<'_>) -> bool {
+    let is_selected = |pod: &DukePod| !pod.facts.terminating && role_of_duke(now, pod) == ROLE_DUKE;
+    // The Dukes of a new group are about to pass their first probe.
+    let is_new = now.seen.status.phase == Some(Phase::Pending);
+    !is_new
+        && !now
+            .seen
+            .dukes
+            .iter()
+            .any(|pod| is_selected(pod) && pod.facts.ready)
+        && now.remembering().any(|(pod, _)| is_selected(pod))
+}
+
 /// Who is behind the Service `pipeline-<NAME>`.
 #[must_use]
 pub fn endpoints(now: &Situation<'_>) -> Endpoints {
     // A server that was started anew at the master's address takes no writes and has no data yet.
     let master = master_pod(now)
         .filter(|pod| !is_restarted(now, pod) && is_passed_over(now, &pod.facts))
-        .and_then(|pod| endpoint(&pod.facts));
+        .and_then(|pod| endpoint(&pod.facts))
+        .map(|it| Endpoint { ready: true, ..it });
+    let ignores_probes = publishes_unready_dukes(now);
+    let duke_endpoint = |pod: &DukePod| {
+        let mut listed = endpoint(&pod.facts)?;
+        listed.ready |= ignores_probes
+            && now
+                .remembering()
+                .any(|(it, _)| it.facts.uid == pod.facts.uid);
+        Some(listed)
+    };
     let dukes = now
         .seen
         .dukes
         .iter()
         .filter(|pod| !pod.facts.is_over() && role_of_duke(now, pod) == ROLE_DUKE)
-        .filter_map(|pod| endpoint(&pod.facts))
+        .filter_map(duke_endpoint)
         .collect();
     let exporters = now
         .seen
@@ -121,13 +146,14 @@ pub fn endpoints(now: &Situation<'_>) -> Endpoints {
     }
 }
 
-/// Whether a master is ready, and Kubernetes' own slices do not lead there yet.
+/// Whether a master runs, and Kubernetes' own slices do not lead there yet.
 ///
 /// They follow the labels, of which a new master changes two. Between them the Service would lead to nobody, and for a second
 /// after it, since Kubernetes changes the slices of a Service no more often: who connects then would be refused. That holds
 /// for a pod that is being deleted, too: of two that are deleted at once one may hand over to the other.
 fn is_passed_over(now: &Situation<'_>, master: &PodFacts) -> bool {
-    master.ready && !master.is_over() && !master.is_among(&now.seen.selected)
+    let runs = master.is_living() && master.main == MainContainer::Running;
+    (master.ready || runs) && !master.is_over() && !master.is_among(&now.seen.selected)
 }
 
 fn endpoint(facts: &PodFacts) -> Option<Endpoint> {
@@ -175,7 +201,7 @@ fn label_data(now: &Situation<'_>) -> Vec<Step> {
         return label_followers(now);
     }
     let Some(master) = master_pod(now) else {
-        return Vec::new();
+        return unlabel_restarted(now);
     };
     let name = &master.facts.name;
     let mut steps: Vec<Step> = now
@@ -203,6 +229,27 @@ fn label_data(now: &Situation<'_>) -> Vec<Step> {
         steps.push(step(&master.facts, Some(ROLE_MASTER), why));
     }
     steps
+}
+
+/// Takes a restarted server out of the master Service, which ignores readiness, while the group has no master.
+fn unlabel_restarted(now: &Situation<'_>) -> Vec<Step> {
+    // Without a status, the label is the only record that the group has had a master.
+    let pods = now
+        .seen
+        .data
+        .iter()
+        .filter(|_| now.seen.status.last_master.is_some());
+    pods.filter(|pod| {
+        pod.facts.role.as_deref() == Some(ROLE_MASTER) && !pod.facts.ready && says_otherwise(pod)
+    })
+    .map(|pod| {
+        step(
+            &pod.facts,
+            None,
+            format!("{} is no longer master", pod.facts.name),
+        )
+    })
+    .collect()
 }
 
 /// A standby's pods serve reads once they have a copy. No Service selects a pod during a restore.

@@ -258,7 +258,7 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
     }
     if !master.facts.terminating {
         if is_better_off_elsewhere(now, master) {
-            let why = "the master's pod is not ready, so the Service does not route to it";
+            let why = "the master's pod is not ready because of a sidecar or its kubelet";
             return Some(hand_over_calmly(now, master, memory, why));
         }
         let why = "scaling down removes the master's pod";

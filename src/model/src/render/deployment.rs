@@ -6,7 +6,9 @@
 use k8s_openapi::{
     api::{
         apps::v1::{Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment},
-        core::v1::{Container, EmptyDirVolumeSource, Lifecycle, LifecycleHandler, SleepAction},
+        core::v1::{
+            Container, EmptyDirVolumeSource, Lifecycle, LifecycleHandler, Probe, SleepAction,
+        },
     },
     apimachinery::pkg::util::intstr::IntOrString,
 };
@@ -30,6 +32,8 @@ const USER: i64 = 65_532;
 pub const LINGER: u32 = 3;
 /// How long a Duke may take to stop, in seconds. It has nothing to finish.
 const GRACE_PERIOD: u32 = LINGER + 5;
+/// The readiness probe's timeout, in seconds. A Duke that is dead or has no election state fails the probe without it.
+const PROBE_TIMEOUT: i32 = 10;
 
 /// Lets all Dukes be replaced at once where none remembers anything: none is ever ready as long as too few of them can start.
 pub fn replace_at_once(deployment: &mut Deployment) {
@@ -118,10 +122,10 @@ fn container(resolved: &Resolved) -> Container {
         add_external_port(&mut container);
     }
     container.liveness_probe = Some(pod::tcp_probe(DUKE_PORT, 10, 3));
-    container.readiness_probe = Some(pod::readiness_probe(
-        DUKE_READY_PORT,
-        resolved.data.speaks_tls,
-    ));
+    container.readiness_probe = Some(Probe {
+        timeout_seconds: Some(PROBE_TIMEOUT),
+        ..pod::readiness_probe(DUKE_READY_PORT, resolved.data.speaks_tls)
+    });
     container.lifecycle = Some(Lifecycle {
         pre_stop: Some(LifecycleHandler {
             // The kubelet's own sleep: there is no shell in the image.

@@ -107,6 +107,25 @@ pub(super) fn with_fallback(mut service: Service, reads_from_master: bool) -> Se
     service
 }
 
+/// Makes a stamped Service ignore readiness, if it selects the Dukes.
+#[doc(hidden)]
+pub fn publish_unready_dukes(service: &mut Service) {
+    if let Some(spec) = service
+        .spec
+        .as_mut()
+        .filter(|it| selects(it, label::ROLE_DUKE))
+    {
+        spec.publish_not_ready_addresses = Some(true);
+        service.annotations_mut().remove(label::HASH);
+        *service = hash::stamp(std::mem::take(service));
+    }
+}
+
+fn selects(spec: &ServiceSpec, role: &str) -> bool {
+    let selected = spec.selector.as_ref().and_then(|it| it.get(label::ROLE));
+    selected.is_some_and(|it| it == role)
+}
+
 /// The Services of `spec.services.additional`.
 #[doc(hidden)]
 pub fn additional(resolved: &Resolved) -> impl Iterator<Item = Service> {
@@ -189,6 +208,10 @@ fn service(
 ) -> Service {
     spec.ip_families = Some(resolved.ip_families.clone()).filter(|all| !all.is_empty());
     spec.ip_family_policy.clone_from(&resolved.ip_family_policy);
+    // The Dukes decide whether the master serves. A failed probe could only leave its Service without any endpoint.
+    if selects(&spec, label::ROLE_MASTER) {
+        spec.publish_not_ready_addresses = Some(true);
+    }
     spec.type_.get_or_insert_with(|| "ClusterIP".to_owned());
     Service {
         metadata: metadata(resolved, component, name),

@@ -165,3 +165,26 @@ fn in_a_synchronous_group_every_route_of_clients_ends_at_the_gate() {
     assert_eq!(gated.stateful_set.spec, plain.stateful_set.spec);
     assert_eq!(gated.deployment.spec, plain.deployment.spec);
 }
+
+#[test]
+fn only_the_master_service_ignores_readiness_until_the_dukes_need_it() {
+    let objects = render(json!({}));
+    let mut services = [
+        objects.data_service,
+        objects.replicas_service,
+        objects.duke_service,
+    ];
+    let before = services.clone();
+    services.iter_mut().for_each(service::publish_unready_dukes);
+    assert_eq!(services[..2], before[..2]);
+    assert_ne!(
+        services[2].metadata.annotations, before[2].metadata.annotations,
+        "a new hash"
+    );
+    let published =
+        [before, services].map(|all| all.map(|it| it.spec.unwrap().publish_not_ready_addresses));
+    assert_eq!(
+        published,
+        [[Some(true), None, None], [Some(true), None, Some(true)]]
+    );
+}
