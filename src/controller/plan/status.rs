@@ -174,7 +174,7 @@ fn verdicts(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> 
         accepted(),
         objects(decisions.troubles),
         credentials::verdict(now, decisions.users, decisions.rotation),
-        master::available(now, decisions),
+        master::with_back_off(now, master::available(now, decisions)),
         master::agreement(now),
         sync::explain(replicas::in_sync(now), now, memory),
         configuration(now, decisions.settings),
@@ -300,7 +300,7 @@ pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineSt
     synchronous::expire(&mut status, now);
     status.waiting_for = vec![why.message().to_owned()];
     let mut verdicts = vec![
-        master::available_while_halted(now),
+        master::with_back_off(now, master::available_while_halted(now)),
         master::agreement(now),
         replicas::in_sync(now),
     ];

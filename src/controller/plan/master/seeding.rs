@@ -38,6 +38,7 @@ use crate::{
 };
 
 pub use choice::PATIENCE;
+pub(crate) use choice::back_off;
 
 mod absence;
 mod choice;

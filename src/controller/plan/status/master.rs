@@ -58,6 +58,21 @@ pub(super) fn available(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdi
     found
 }
 
+/// Leads with the pods in back-off while the group has no master.
+pub(super) fn with_back_off(now: &Situation<'_>, mut found: Verdict) -> Verdict {
+    let waits = matches!(
+        found.reason,
+        Reason::FailingOver | Reason::NoMaster | Reason::NeedsDecision
+    );
+    if waits
+        && !now.master_answers()
+        && let Some(pods) = seeding::back_off(now)
+    {
+        found.message = format!("{pods}; {}", found.message);
+    }
+    found
+}
+
 /// Whether the master that the Dukes know takes writes.
 pub(super) fn by_dukes(now: &Situation<'_>) -> Verdict {
     let no =

@@ -5,6 +5,8 @@ use crate::redis_client::Error;
 pub use pod::{Hindrance, MainContainer, Phase, PodFacts};
 #[doc(hidden)]
 pub use resize::ResizeFacts;
+#[doc(hidden)]
+pub use restart::Restart;
 
 #[doc(hidden)]
 pub mod job;
@@ -13,6 +15,7 @@ pub mod mover;
 
 mod pod;
 mod resize;
+mod restart;
 mod trouble;
 
 /// What came back from a server.

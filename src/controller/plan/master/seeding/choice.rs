@@ -22,6 +22,8 @@
 
 use std::{cmp::Reverse, net::IpAddr, time::Duration};
 
+use pipeline_model::controller::observe::Restart;
+
 use super::{
     absence, confirmed,
     evidence::{self, Candidate, Provenance, is_last_master},
@@ -44,6 +46,9 @@ pub const PATIENCE: Duration = Duration::from_secs(12);
 /// How long pods may take to start before a user is asked to choose without them. Attaching a volume
 /// or pulling an image can take minutes.
 const START_LIMIT: Duration = Duration::from_mins(5);
+
+/// How long containers may keep restarting before a user is asked. It covers two of the kubelet's longest back-offs.
+const RESTART_LIMIT: Duration = Duration::from_mins(11);
 
 /// Who becomes master.
 #[derive(Debug)]
@@ -137,20 +142,60 @@ fn candidates<'a>(now: &Situation<'a>) -> Vec<Candidate<'a>> {
 }
 
 /// Whether to offer `accept-data-loss` after waiting for so long. It is not offered while a data pod
-/// is starting or stopping normally: the group is likely to recover without a loss.
+/// is starting, restarting or stopping: the group is likely to recover without a loss.
 pub(super) fn is_time_to_ask(now: &Situation<'_>, waited: Duration) -> bool {
     let pods = || now.seen.data.iter().filter(|pod| !pod.facts.is_over());
     let is_stopping =
         |pod: &DataPod| pod.facts.gone_by.is_some() && !pod.facts.is_overdue(now.seen.time);
     let mut claimed = now.seen.claims.range(..now.holders_end());
     let lacks_pod = claimed.any(|(ordinal, _)| pods().all(|pod| pod.ordinal != *ordinal));
-    let patience = if lacks_pod || pods().any(is_starting) {
+    let patience = if restarting(now).next().is_some() {
+        RESTART_LIMIT
+    } else if lacks_pod || pods().any(is_starting) {
         START_LIMIT
     } else {
         PATIENCE
     };
     // Older Dukes report a master with a full disk as down. More space repairs that without a loss.
     waited >= patience && !pods().any(is_stopping) && !now.is_master_full()
+}
+
+/// The pods that may hold data, and whose container is in back-off or has just left it.
+fn restarting<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a DataPod> {
+    now.seen.data.iter().filter(move |pod| {
+        let is_under_way = pod.facts.restart.is_some_and(|restart| match restart {
+            Restart::Due(_) => true,
+            Restart::Done(at) => now.seen.time.duration_since(at).unsigned_abs() < PATIENCE,
+        });
+        is_under_way && !pod.facts.is_over() && !pod.facts.terminating && may_hold_data(now, pod)
+    })
+}
+
+/// Describes the pods in back-off that may hold data. It gives points in time, so that it stays the same between polls.
+pub(crate) fn back_off(now: &Situation<'_>) -> Option<String> {
+    let describe = |pod: &DataPod| {
+        let when = match pod.facts.restart.filter(|_| pod.answer.given().is_none())? {
+            Restart::Due(Some(time)) => format!("at about {time:.0}"),
+            Restart::Due(None) => "within five minutes".to_owned(),
+            Restart::Done(_) => return None,
+        };
+        let cause = pod
+            .facts
+            .trouble
+            .as_deref()
+            .unwrap_or("its container stopped");
+        Some(format!(
+            "the kubelet restarts {} {when} ({cause})",
+            pod.facts.name
+        ))
+    };
+    let pods: Vec<String> = restarting(now).filter_map(describe).collect();
+    (!pods.is_empty()).then(|| {
+        format!(
+            "{}. Do not delete a pod in back-off or its volume, which may hold the newest data",
+            pods.join(", and ")
+        )
+    })
 }
 
 fn is_starting(pod: &DataPod) -> bool {
@@ -321,19 +366,8 @@ fn pending_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Pending> {
         let is_loading = report.loading;
         return Some(Pending { why, is_loading });
     }
-    let is_of_record = |uid: &str| {
-        let recorded = &now.seen.status.data_nodes;
-        recorded.iter().any(|node| node.uid == uid)
-    };
-    let is_claimed = pod.facts.claim.is_some();
-    let may_hold_data = if is_claimed {
-        claim_may_hold_data(now, pod.ordinal)
-    } else {
-        let ran = pod.facts.main != MainContainer::NeverRan;
-        is_of_record(&pod.facts.uid) || (ran && is_unrecorded(now))
-    };
-    let returns = is_claimed || !pod.facts.terminating;
-    (may_hold_data && returns).then(|| {
+    let returns = pod.facts.claim.is_some() || !pod.facts.terminating;
+    (may_hold_data(now, pod) && returns).then(|| {
         let trouble = pod.facts.trouble.as_deref();
         let trouble = trouble.unwrap_or("no cause is reported");
         Pending {
@@ -341,6 +375,15 @@ fn pending_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Pending> {
             is_loading: false,
         }
     })
+}
+
+fn may_hold_data(now: &Situation<'_>, pod: &DataPod) -> bool {
+    if pod.facts.claim.is_some() {
+        return claim_may_hold_data(now, pod.ordinal);
+    }
+    let mut recorded = now.seen.status.data_nodes.iter();
+    let ran = pod.facts.main != MainContainer::NeverRan;
+    recorded.any(|node| node.uid == pod.facts.uid) || (ran && is_unrecorded(now))
 }
 
 /// Whether a pod's volume may hold data of the group: it is of record, or older than the Pipeline, or

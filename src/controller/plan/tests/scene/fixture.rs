@@ -123,6 +123,7 @@ fn facts(name: String, ip: IpAddr) -> PodFacts {
         oom_killed_at: None,
         created: None,
         resize: None,
+        restart: None,
         grace_period: Duration::from_secs(30),
     }
 }

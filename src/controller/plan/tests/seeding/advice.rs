@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kube::runtime::events::EventType;
+use pipeline_model::controller::observe::Restart;
 
 use super::{
     super::scene::{Scene, blank, follower, master, node, restarted, syncing},
@@ -100,5 +101,57 @@ fn tainting_a_node_is_suggested_only_when_it_is_not_ready() {
         let said = outcome(&mut scene);
         assert!(said.starts_with("waits: "), "{said}");
         assert_eq!(said.contains("taint"), is_suggested, "{said}");
+    }
+}
+
+/// Groups with and without a Duke majority, in which the last copy has been in back-off for five minutes.
+fn in_back_off() -> [Scene; 2] {
+    let mut with_dukes = Scene::settled(3, 3);
+    dukes_refuse(&mut with_dukes, "the master may have more");
+    [with_dukes, forgotten([blank(), blank(), blank()])].map(|mut scene| {
+        scene.crash(0);
+        scene.pod(0).facts.trouble = Some("OOMKilled".to_owned());
+        scene.pod(0).facts.restart = Some(Restart::Due(Some(
+            scene.seen.time + Duration::from_secs(20),
+        )));
+        scene.seen.status = scene.plan().status;
+        scene.wait(Duration::from_mins(5));
+        scene
+    })
+}
+
+#[test]
+fn back_off_is_reported_as_waiting_with_a_stable_status() {
+    for mut scene in in_back_off() {
+        let said = outcome(&mut scene);
+        let expected =
+            "restarts pipeline-tea-0 at about 1970-01-01T00:17:00Z (OOMKilled). Do not delete";
+        assert!(
+            said.contains(expected) && !said.contains("accept-data-loss"),
+            "{said}"
+        );
+        scene.seen.time += Duration::from_secs(10);
+        assert_eq!(scene.plan().status, scene.seen.status);
+        scene.pod(0).facts.restart = Some(Restart::Done(scene.seen.time));
+        assert!(!outcome(&mut scene).contains("accept-data-loss"));
+    }
+}
+
+#[test]
+fn data_loss_is_offered_when_waiting_for_a_restart_does_not_help() {
+    let changes: [fn(&mut Scene); 3] = [
+        |scene| scene.wait(Duration::from_mins(6)),
+        |scene| scene.pod(0).facts.restart = None,
+        |scene| {
+            scene.pod(0).facts.restart =
+                Some(Restart::Done(scene.seen.time - Duration::from_mins(1)));
+        },
+    ];
+    for change in changes {
+        for mut scene in in_back_off() {
+            change(&mut scene);
+            let said = outcome(&mut scene);
+            assert!(said.starts_with("asks: "), "{said}");
+        }
     }
 }

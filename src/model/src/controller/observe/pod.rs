@@ -9,7 +9,7 @@ use k8s_openapi::{
 };
 use kube::ResourceExt as _;
 
-use super::{resize, trouble};
+use super::{resize, restart, trouble};
 use crate::{
     api::{AGENT_PORT, DUKE_READY_PORT, label, names::DATA_VOLUME, quantity},
     kubernetes::pod::{is_terminated, main_status},
@@ -108,6 +108,9 @@ pub struct PodFacts {
     /// Its in-place resize, if it is marked for one.
     #[doc(hidden)]
     pub resize: Option<resize::ResizeFacts>,
+    /// The latest restart of its main container, unless that is bound to fail again.
+    #[doc(hidden)]
+    pub restart: Option<restart::Restart>,
 }
 
 /// Whoever is stopped by a kubelet that lives is gone so long after its time.
@@ -165,6 +168,7 @@ impl PodFacts {
                 .map(|requested| resize::memory_limit(pod, requested)),
             created: meta.creation_timestamp.as_ref().map(|time| time.0),
             resize: resize::of(pod),
+            restart: main_status(pod).and_then(restart::of),
             oom_killed_at: main_status(pod).and_then(oom_killed_at),
         })
     }

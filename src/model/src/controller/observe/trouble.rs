@@ -13,7 +13,7 @@ const LINES_MAX: usize = 4;
 /// How the agent's own lines begin, which stand among its server's and have a time each.
 const AGENT_LINE: &str = "{\"timestamp\":";
 /// How the agent begins its explanation of files that the server cannot load.
-const DIAGNOSES: [&str; 3] = ["DamagedData: ", "MissingModule: ", "UnreadableFormat: "];
+pub(super) const DIAGNOSES: [&str; 3] = ["DamagedData: ", "MissingModule: ", "UnreadableFormat: "];
 
 /// Why a pod is not ready, if the scheduler or the kubelet says so.
 #[must_use]
