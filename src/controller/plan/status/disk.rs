@@ -11,6 +11,8 @@ use crate::{
 
 /// Free space that needs no warning on a large file system, such as a node's, unless a snapshot needs more.
 const AMPLE: u64 = 1 << 30;
+/// The free share of a node's disk below which a kubelet evicts pods by default, if that disk also holds the images.
+const EVICTION_PERCENT: u64 = 15;
 
 /// The servers that cannot write their data, with the remedy.
 pub(super) fn full(now: &Situation<'_>) -> Option<String> {
@@ -24,7 +26,7 @@ pub(super) fn full(now: &Situation<'_>) -> Option<String> {
 pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
     let mut conditions = now.seen.status.conditions.iter();
     let is_reported = conditions.any(|it| it.reason == AddedReason::DiskLow.as_str());
-    let is_low = |pod: &&DataPod| {
+    let is_low = |pod: &DataPod, reserved_percent: u64| {
         let found = memory.incidents.disk(pod).zip(pod.answer.given());
         found.is_some_and(|(disk, report)| {
             // A snapshot or AOF rewrite writes a second copy. That is no larger than the data in memory, or than the present files.
@@ -35,10 +37,20 @@ pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
                 .min(used)
                 .max(AMPLE.min(disk.total_bytes / 10));
             // The margin keeps the condition from flapping.
-            disk.available_bytes < needed + if is_reported { needed / 4 } else { 0 }
+            let margin = if is_reported { needed / 4 } else { 0 };
+            disk.available_bytes < needed + margin + disk.total_bytes / 100 * reserved_percent
         })
     };
-    let Some((pods, remedy)) = with_remedy(now, is_low) else {
+    let is_on_disk = now.wanted.sizing.as_ref().is_none_or(|it| it.files == 0);
+    let may_be_evicted =
+        |pod: &&DataPod| is_on_disk && pod.facts.claim.is_none() && is_low(pod, EVICTION_PERCENT);
+    if let Some((pods, _)) = with_remedy(now, may_be_evicted) {
+        return Some(format!(
+            "{pods} may soon be evicted and lose its data, because a kubelet by default keeps up to {EVICTION_PERCENT}% of its \
+             node's disk free; free space on the node, or use PVCs"
+        ));
+    }
+    let Some((pods, remedy)) = with_remedy(now, |pod| is_low(pod, 0)) else {
         return near_eviction(now, is_reported);
     };
     Some(format!(

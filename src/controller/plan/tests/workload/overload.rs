@@ -132,14 +132,23 @@ fn a_full_disk_leads_the_status_and_no_data_loss_is_offered() {
 #[test]
 fn a_disk_without_room_for_a_second_copy_raises_a_warning() {
     // The volume, its free space and the data, in MiB.
-    for (total, available, data, expected) in [
-        (1024, 900, 500, "AsWanted"),
-        (1024, 400, 700, "DiskLow"),
-        (1024, 90, 10, "DiskLow"),
-        (100_000, 2000, 10, "AsWanted"),
-        (100_000, 2000, 3000, "DiskLow"),
+    for (medium, total, available, data, expected) in [
+        ("PVC", 1024, 900, 500, "AsWanted"),
+        ("PVC", 1024, 400, 700, "DiskLow"),
+        ("PVC", 1024, 90, 10, "DiskLow"),
+        ("PVC", 100_000, 2000, 10, "AsWanted"),
+        ("PVC", 100_000, 2000, 3000, "DiskLow"),
+        ("Memory", 100_000, 2000, 10, "AsWanted"),
+        // The kubelet evicts at 15,000.
+        ("node", 100_000, 15_500, 10, "DiskLow"),
+        ("node", 100_000, 17_000, 10, "AsWanted"),
+        ("node", 100_000, 17_000, 3000, "DiskLow"),
     ] {
         let mut scene = Scene::settled(3, 3);
+        scene.pod(1).facts.claim = (medium == "PVC").then(|| "data".to_owned());
+        if medium == "Memory" {
+            request(&mut scene).files = total * MIB;
+        }
         server(&mut scene, 1).usage.dataset = data * MIB;
         let disk = json!({ "availableBytes": available * MIB, "totalBytes": total * MIB });
         let page = serde_json::from_value(json!({ "incidents": [], "disk": disk })).unwrap();
