@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// Leaves the replacement time to start within the minute that the replication backlog covers.
+/// Leaves the replacement time to start within the two minutes that the replication backlog covers.
 const SILENCE_MAX: SignedDuration = SignedDuration::from_secs(20);
 const GRACE_SECONDS: u32 = 10;
 

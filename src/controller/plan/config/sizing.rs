@@ -90,18 +90,21 @@ impl Sizing {
             limit
         };
         let gate = synchronous::limits(now).filter(|_| now.is_synchronous());
+        let backup = now.wanted.backup.as_ref();
         let budget = Budget {
             limit: limit
                 .map(|limit| request.usable(limit) - gate.map_or(0, Limits::bytes).min(limit / 8)),
             max_memory: max_memory.or_else(|| Some(usage?.max_memory).filter(|it| *it > 0)),
             dataset: usage.map_or(0, |usage| usage.dataset),
             write_rate: memory.replication.write_rate(),
+            is_archived: backup.is_some_and(|it| it.interval_seconds.is_some()),
         };
         let before = now.seen.status.memory.unwrap_or_default();
-        let backup = now.wanted.backup.as_ref();
-        let floor = backup
-            .and_then(|it| it.interval_seconds)
-            .map_or(0, |_| ARCHIVE_BACKLOG);
+        let floor = if budget.is_archived {
+            ARCHIVE_BACKLOG
+        } else {
+            0
+        };
         let backlog = budget.backlog(positive(before.backlog_bytes).max(floor));
         let buffer = positive(before.replica_buffer_bytes);
         let buffer = budget.replica_buffer(buffer, has_overrun(now, memory));

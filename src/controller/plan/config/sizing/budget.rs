@@ -4,6 +4,8 @@
 pub(crate) const MIB: u64 = 1 << 20;
 /// How many seconds of writes the backlog should hold: enough for a pod to restart.
 const BACKLOG_SECONDS: u64 = 60;
+/// The same with an archive. A lost node stays schedulable for 50 s, so the archiver's first replacement may land on it.
+const ARCHIVE_BACKLOG_SECONDS: u64 = 120;
 /// The smallest backlog, where the budget allows it.
 const BACKLOG_MIN: u64 = 16 * MIB;
 /// How many seconds of writes a replica's buffer should hold: enough for a full sync of several gigabytes.
@@ -24,6 +26,8 @@ pub(super) struct Budget {
     pub(super) dataset: u64,
     /// Bytes written per second.
     pub(super) write_rate: u64,
+    /// Whether an archiver reads the replication stream.
+    pub(super) is_archived: bool,
 }
 
 impl Budget {
@@ -35,7 +39,12 @@ impl Budget {
             Some(memory) => (memory / 8).max(MIB),
             None => round_up(self.dataset / 8).max(BACKLOG_MIN).max(before),
         };
-        let needed = round_up(self.write_rate.saturating_mul(BACKLOG_SECONDS));
+        let seconds = if self.is_archived {
+            ARCHIVE_BACKLOG_SECONDS
+        } else {
+            BACKLOG_SECONDS
+        };
+        let needed = round_up(self.write_rate.saturating_mul(seconds));
         needed.max(BACKLOG_MIN).max(before).min(most)
     }
 
@@ -83,6 +92,7 @@ mod tests {
             max_memory: limit.map(|limit| limit * MIB / 2),
             dataset: dataset * MIB,
             write_rate: write_rate * MIB,
+            is_archived: false,
         }
     }
 
@@ -106,6 +116,17 @@ mod tests {
                 budget.replica_buffer(0, true),
             ];
             assert_eq!(sizes.map(|size| size / MIB), expected, "{budget:?}");
+        }
+    }
+
+    #[test]
+    fn the_backlog_outlasts_an_archiver_that_is_rescheduled_to_its_lost_node() {
+        for (limit, expected) in [(4096, 128), (1024, 64)] {
+            let budget = Budget {
+                is_archived: true,
+                ..budget(Some(limit), 200, 1)
+            };
+            assert_eq!(budget.backlog(0), expected * MIB);
         }
     }
 
