@@ -27,6 +27,7 @@ use crate::{
 mod replication;
 mod sections;
 mod unkept;
+mod zones;
 
 /// How long a data node is left alone that was told something about TLS: it may not have the files yet.
 const TLS_PAUSE: Duration = Duration::from_secs(5);
@@ -285,6 +286,8 @@ pub struct Memory {
     pub(crate) incidents: Incidents,
     /// The master's write rate and failing full syncs.
     pub(crate) replication: replication::Replication,
+    /// The zones of the nodes that the pods run on.
+    pub(crate) zones: zones::Zones,
 }
 
 impl Memory {

@@ -261,6 +261,13 @@ impl Pass<'_> {
         if seen.anyone_answers() {
             KnownPasswords::have_worked(&mut self.group.passwords());
         }
+        // A pod that times out may mean a failover, which must not wait for the API server.
+        let client = (!seen.has_timeouts()).then_some(&self.context.client);
+        let mut zones = self.group.memory().zones.clone();
+        let mut pods: Vec<_> = seen.data.iter_mut().map(|pod| &mut pod.facts).collect();
+        pods.extend(seen.dukes.iter_mut().map(|pod| &mut pod.facts));
+        Box::pin(zones.fill(client, pods, &seen.status.nodes, seen.at)).await;
+        self.group.memory().zones = zones;
         let survey = plan::shard::survey(wanted, &seen, &self.group.memory());
         if let Some(survey) = survey {
             Box::pin(seen.peers.ask(caches, &self.key.0, survey)).await;

@@ -44,6 +44,7 @@ mod tls;
 mod traces;
 mod turns;
 mod upgrade;
+mod zones;
 
 const PIPELINE: &str = "/apis/kubernetes.lol/v1/namespaces/tea/pipeline/oolong";
 const SECRET: &str = "/api/v1/namespaces/tea/secrets/pipeline-oolong-users";

@@ -4280,7 +4280,7 @@ spec:
                       nullable: true
                       type: string
                     zone:
-                      description: Zone of the node, if the pod is labeled with it (Kubernetes 1.35 and later).
+                      description: Zone of the node. Before Kubernetes 1.35, the operator needs permission to get Nodes for this.
                       nullable: true
                       type: string
                   required:

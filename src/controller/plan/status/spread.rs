@@ -50,8 +50,17 @@ fn single_node(now: &Situation<'_>) -> Option<String> {
     let node = shared_place(now, |facts| facts.node.as_deref())?;
     Some(format!(
         "all data pods run on node {node}, so its failure affects every copy of the data; add \
-         nodes, and require pod anti-affinity or a topology spread constraint"
+         nodes, and require pod anti-affinity or a topology spread constraint{}",
+        volume_advice(now)
     ))
+}
+
+fn volume_advice(now: &Situation<'_>) -> &'static str {
+    if now.seen.data.iter().all(|pod| pod.facts.claim.is_none()) {
+        return "";
+    }
+    ". A local or zonal volume pins its pod, so first move the replicas: with a WaitForFirstConsumer StorageClass, \
+     delete the PVC and pod of one replica at a time, while the group is Ready"
 }
 
 /// Nodes are not watched: only a Duke elsewhere shows that the cluster has another zone.
@@ -63,7 +72,8 @@ fn single_zone(now: &Situation<'_>) -> Option<String> {
         .find(|other| *other != zone)?;
     Some(format!(
         "all data pods run in zone {zone}, although the cluster also has zone {other}; add a \
-         topology spread constraint for zones"
+         topology spread constraint for zones{}",
+        volume_advice(now)
     ))
 }
 

@@ -190,3 +190,23 @@ fn a_zone_with_most_dukes_is_reported_and_is_a_fault_only_with_three_zones() {
         );
     }
 }
+
+#[test]
+fn the_advice_for_pods_with_volumes_is_to_replace_those() {
+    for nodes in [["a"; 3], ["a", "b", "c"]] {
+        let mut scene = placed(nodes, ["d", "b", "c"]);
+        scene.duke(0).facts.zone = Some("y".to_owned());
+        for has_claim in [false, true] {
+            for pod in &mut scene.seen.data {
+                pod.facts.zone = Some("x".to_owned());
+                pod.facts.claim = has_claim.then(|| "data".to_owned());
+            }
+            let message = scene.said(ConditionType::Spread).1;
+            assert_eq!(
+                message.contains("one replica at a time"),
+                has_claim,
+                "{message}"
+            );
+        }
+    }
+}

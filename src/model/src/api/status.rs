@@ -292,7 +292,7 @@ pub struct Node {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
 
-    /// Zone of the node, if the pod is labeled with it (Kubernetes 1.35 and later).
+    /// Zone of the node. Before Kubernetes 1.35, the operator needs permission to get Nodes for this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
 }

@@ -66,7 +66,7 @@ pub struct PodFacts {
     pub second_ip: Option<IpAddr>,
     /// Its node, once it has one.
     pub node: Option<String>,
-    /// That node's zone, where Kubernetes tells it in a label of the pod.
+    /// That node's zone, from the pod's label. Without one, the operator reads it from the Node.
     pub zone: Option<String>,
     /// Where it is in its life.
     pub phase: Phase,
