@@ -4307,7 +4307,7 @@ spec:
                 nullable: true
                 type: string
               phaseReason:
-                description: Why the phase is not `Ready`, and the remedy.
+                description: Why the phase is not `Ready`, and the remedy. With `Ready`, any caveat, such as `readOnly`.
                 nullable: true
                 type: string
               readyDukes:
@@ -8563,7 +8563,7 @@ spec:
                 nullable: true
                 type: string
               phaseReason:
-                description: Why the phase is not `Ready`, and the remedy.
+                description: Why the phase is not `Ready`, and the remedy. With `Ready`, any caveat, such as `readOnly`.
                 nullable: true
                 type: string
               progress:

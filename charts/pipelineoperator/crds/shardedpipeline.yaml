@@ -3923,7 +3923,7 @@ spec:
                 nullable: true
                 type: string
               phaseReason:
-                description: Why the phase is not `Ready`, and the remedy.
+                description: Why the phase is not `Ready`, and the remedy. With `Ready`, any caveat, such as `readOnly`.
                 nullable: true
                 type: string
               progress:

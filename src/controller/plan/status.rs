@@ -204,13 +204,23 @@ fn conclude(
     halt: Option<Halt<'_>>,
 ) -> PipelineStatus {
     let verdicts = conditions::write(&mut status, now, verdicts);
-    let (phase, ready) = phase::summary(now, &status, verdicts, halt);
-    let unready = (ready.truth != ConditionStatus::True).then(|| ready.message.clone());
+    let (phase, mut ready) = phase::summary(now, &status, verdicts, halt);
+    let reason = if ready.truth == ConditionStatus::True {
+        caveats(now).inspect(|it| ready.message = format!("the group is healthy, but {it}"))
+    } else {
+        Some(ready.message.clone())
+    };
     status.phase = Some(phase);
-    status.phase_reason = halt.map(|it| it.message().to_owned()).or(unready);
+    status.phase_reason = halt.map(|it| it.message().to_owned()).or(reason);
     let (generation, time) = (now.seen.spec_generation, now.seen.time);
     condition::merge(&mut status.conditions, &[ready], generation, time);
     status
+}
+
+/// What a user would not expect of a group that is `Ready`.
+fn caveats(now: &Situation<'_>) -> Option<String> {
+    let fence = "spec.readOnly makes it reject writes";
+    now.wanted.follow.read_only.then(|| fence.to_owned())
 }
 
 /// The status with the master that the Dukes agreed on as the last one, and everything else as it

@@ -183,7 +183,10 @@ pub fn of_change(before: &PipelineStatus, after: &PipelineStatus) -> Vec<Event> 
         events.push(event(EventType::Warning, "Degraded", why));
     }
     if was(after, Phase::Ready) && !was(before, Phase::Ready) {
-        let note = "the group is healthy and matches the spec";
+        let ready = find(after, ConditionType::Ready).filter(|_| !why.is_empty());
+        let note = ready.map_or("the group is healthy and matches the spec", |it| {
+            &it.message
+        });
         events.push(event(EventType::Normal, "Ready", note));
     }
     events

@@ -38,7 +38,14 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
     let (phase, why) = phase(seen, findings, &plan.status);
     let status = &mut plan.status;
     status.phase = Some(phase.to_owned());
-    status.phase_reason.clone_from(&why);
+    let fence = "spec.template.readOnly makes it reject writes";
+    let fence = seen
+        .parent
+        .spec
+        .template
+        .read_only
+        .then(|| fence.to_owned());
+    status.phase_reason = why.clone().or(fence);
 
     let delay = findings.resharding.as_ref();
     let state = delay.map_or(Reason::Balanced, |it| it.reason);

@@ -13,6 +13,7 @@ use crate::{
     sharded::observation::{Claim, Snapshot},
 };
 
+mod caveats;
 mod model;
 mod released;
 mod sections;

@@ -511,6 +511,15 @@ fn a_read_only_group_is_ready_once_its_master_is_fenced() {
     );
     let (reason, _, phase) = scene.said(ConditionType::MasterAvailable);
     assert_eq!((reason.as_str(), phase), ("ReadOnly", Phase::Ready));
+    assert!(scene.said(ConditionType::Ready).1.contains("reject writes"));
+    assert!(
+        scene
+            .plan()
+            .status
+            .phase_reason
+            .unwrap()
+            .contains("spec.readOnly")
+    );
 }
 
 #[test]

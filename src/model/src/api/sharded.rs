@@ -118,7 +118,7 @@ pub struct ShardedPipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<String>,
 
-    /// Why the phase is not `Ready`, and the remedy.
+    /// Why the phase is not `Ready`, and the remedy. With `Ready`, any caveat, such as `readOnly`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase_reason: Option<String>,
 

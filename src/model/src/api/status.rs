@@ -124,7 +124,7 @@ pub struct PipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<Phase>,
 
-    /// Why the phase is not `Ready`, and the remedy.
+    /// Why the phase is not `Ready`, and the remedy. With `Ready`, any caveat, such as `readOnly`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase_reason: Option<String>,
 
