@@ -290,6 +290,7 @@ fn wanted(
     Requirements {
         names: resolved.names.clone(),
         sections: resolved.sections.clone(),
+        warnings: super::resolve::warning::of(pipeline),
         data: resolved.data.replicas,
         dukes,
         quorum: (quorum != dukes / 2 + 1).then_some(quorum),
@@ -360,6 +361,7 @@ fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requireme
     Requirements {
         names,
         sections: SpecSections::default(),
+        warnings: Vec::new(),
         data: data.unwrap_or(1).max(1),
         dukes: dukes.unwrap_or(1).max(1),
         quorum: None,

@@ -113,6 +113,8 @@ pub struct Requirements {
     pub(crate) shard: Option<crate::api::shard::Shard>,
     /// The settings outside `PipelineSpec`.
     pub(crate) sections: crate::api::sections::SpecSections,
+    /// The parts of the spec that probably do not do what the user meant.
+    pub(crate) warnings: Vec<String>,
     /// What the group is doing. The first stage of a plan sets it.
     pub(crate) activity: mode::Activity,
 }

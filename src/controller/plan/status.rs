@@ -37,7 +37,7 @@ use super::{
 use crate::{
     api::{
         BindingReference, Failover, LastMaster, PipelineStatus,
-        condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
+        condition::{self, AddedReason, ConditionStatus, ConditionType, Reason, Verdict},
         label::{self, Component},
     },
     controller::{memory::Memory, observe::DataPod},
@@ -112,6 +112,9 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     shard::show(&mut status, now);
     let mut findings = resources::added(now, decisions.sizing, memory);
     findings.extend(shard::findings(now));
+    if !now.wanted.warnings.is_empty() {
+        findings.push((AddedReason::SpecWarning, now.wanted.warnings.join("; ")));
+    }
     let promise = synchronous::Finding::of(now, decisions.synchronous);
     findings.extend(promise.report(&mut verdicts));
     promise.write(&mut status, now);
@@ -220,7 +223,9 @@ fn conclude(
 /// What a user would not expect of a group that is `Ready`.
 fn caveats(now: &Situation<'_>) -> Option<String> {
     let fence = "spec.readOnly makes it reject writes";
-    now.wanted.follow.read_only.then(|| fence.to_owned())
+    let mut all = Vec::from_iter(now.wanted.follow.read_only.then_some(fence));
+    all.extend(now.wanted.warnings.iter().map(String::as_str));
+    (!all.is_empty()).then(|| all.join("; "))
 }
 
 /// The status with the master that the Dukes agreed on as the last one, and everything else as it

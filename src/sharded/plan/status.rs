@@ -14,6 +14,7 @@ use crate::{
         shard_backup::ShardedRestore,
         sharded::{ShardedPipelineStatus, reason::Reason},
     },
+    controller::resolve::warning,
     sharded::{
         backup,
         observation::{Observation, is_ready},
@@ -38,14 +39,8 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
     let (phase, why) = phase(seen, findings, &plan.status);
     let status = &mut plan.status;
     status.phase = Some(phase.to_owned());
-    let fence = "spec.template.readOnly makes it reject writes";
-    let fence = seen
-        .parent
-        .spec
-        .template
-        .read_only
-        .then(|| fence.to_owned());
-    status.phase_reason = why.clone().or(fence);
+    let (doubts, caveats) = caveats(seen);
+    status.phase_reason = why.clone().or(caveats);
 
     let delay = findings.resharding.as_ref();
     let state = delay.map_or(Reason::Balanced, |it| it.reason);
@@ -58,6 +53,10 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
         Some(message) => (false, reason, message),
         None => (true, Reason::AsWanted.as_str(), String::new()),
     };
+    let accepted = match (findings.invalid.clone(), doubts) {
+        (None, Some(doubts)) => (true, Reason::SpecWarning.as_str(), doubts),
+        (invalid, _) => judged(Reason::InvalidSpec.as_str(), invalid),
+    };
     let verdicts = [
         (
             "Available",
@@ -65,10 +64,7 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
         ),
         ("Ready", judged(phase, why)),
         ("Resharding", (is_resharding, state.as_str(), detail)),
-        (
-            "SpecAccepted",
-            judged(Reason::InvalidSpec.as_str(), findings.invalid.clone()),
-        ),
+        ("SpecAccepted", accepted),
     ];
     let before = std::mem::take(&mut status.conditions);
     let generation = seen.parent.metadata.generation;
@@ -78,6 +74,7 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
         let warning = match kind {
             "Resharding" => delay.filter(|it| it.needs_user()).map(|it| it.reason),
             "SpecAccepted" if !holds => Some(Reason::InvalidSpec),
+            "SpecAccepted" if !message.is_empty() => Some(Reason::SpecWarning),
             _ => None,
         };
         if let Some(warning) = warning.filter(|_| known.is_none_or(|it| it.reason != reason)) {
@@ -100,6 +97,18 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
         .conditions
         .extend(before.into_iter().filter(is_judged));
     condition::merge(&mut status.conditions, &verdicts, generation, seen.now);
+}
+
+/// The warnings about the spec, and those together with the fence: all that a user would not expect of a `Ready` cluster.
+fn caveats(seen: &Observation) -> (Option<String>, Option<String>) {
+    let template = &seen.parent.spec.template;
+    let join = |all: &[String]| (!all.is_empty()).then(|| all.join("; "));
+    let mut all = warning::of_spec(&seen.parent.metadata, "spec.template", template);
+    let warnings = join(&all);
+    if template.read_only {
+        all.push("spec.template.readOnly makes it reject writes".to_owned());
+    }
+    (warnings, join(&all))
 }
 
 /// Sets the plain fields, and returns the number of slots that have a master.

@@ -452,3 +452,23 @@ fn a_node_is_blamed_for_a_pod_that_stays_only_if_that_has_not_ended() {
         assert!(said.contains(advice), "{said}");
     }
 }
+
+#[test]
+fn a_warning_about_the_spec_raises_one_event_and_keeps_the_group_ready() {
+    let mut scene = Scene::settled(3, 3);
+    scene.seen.status = scene.plan().status;
+    scene.wanted.warnings = vec!["no password".to_owned()];
+    for expected in [vec!["SpecWarning"], vec![]] {
+        let status = scene.plan().status;
+        let events = crate::controller::report::event::of_change(&scene.seen.status, &status);
+        assert_eq!(
+            events.iter().map(|it| &it.reason).collect::<Vec<_>>(),
+            expected
+        );
+        assert_eq!(
+            (status.phase, status.phase_reason.as_deref()),
+            (Some(Phase::Ready), Some("no password"))
+        );
+        scene.seen.status = status;
+    }
+}

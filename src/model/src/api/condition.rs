@@ -385,6 +385,8 @@ pub enum AddedReason {
     ReplicaNotJoined,
     /// A shard's master holds other slots than the shard is assigned.
     SlotMismatch,
+    /// The spec is applied, but part of it probably does not do what the user meant.
+    SpecWarning,
 }
 
 impl AddedReason {
@@ -400,6 +402,7 @@ impl AddedReason {
         Self::MasterNotJoined,
         Self::ReplicaNotJoined,
         Self::SlotMismatch,
+        Self::SpecWarning,
     ];
 
     /// The word in the status, in events and in metric labels.
@@ -416,6 +419,7 @@ impl AddedReason {
             Self::MasterNotJoined => "MasterNotJoined",
             Self::ReplicaNotJoined => "ReplicaNotJoined",
             Self::SlotMismatch => "SlotMismatch",
+            Self::SpecWarning => "SpecWarning",
         }
     }
 
@@ -439,6 +443,7 @@ impl AddedReason {
                 (ConditionType::MasterAvailable, false, Reason::NoMaster)
             }
             Self::ReplicaNotJoined => (ConditionType::ReplicasInSync, false, Reason::Syncing),
+            Self::SpecWarning => (ConditionType::SpecAccepted, true, Reason::AsWanted),
         };
         Verdict {
             kind,

@@ -392,3 +392,5 @@ mod template_hashes;
 #[cfg(test)]
 mod tests;
 mod user;
+#[doc(hidden)]
+pub mod warning;

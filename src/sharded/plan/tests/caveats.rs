@@ -11,3 +11,32 @@ fn a_fenced_cluster_reports_that_it_rejects_writes() {
     let reason = world.plan().status.phase_reason.unwrap();
     assert!(reason.contains("reject writes"), "{reason}");
 }
+
+#[test]
+fn a_bare_auth_in_the_template_is_reported_once() {
+    let mut world = World::ready(2);
+    world
+        .seen
+        .parent
+        .metadata
+        .annotations
+        .get_or_insert_default()
+        .insert(
+            "kubectl.kubernetes.io/last-applied-configuration".to_owned(),
+            r#"{"spec":{"template":{"auth":null}}}"#.to_owned(),
+        );
+    for events in [1, 0] {
+        let plan = world.plan();
+        assert_eq!(
+            (plan.notices.len(), plan.status.phase.as_deref()),
+            (events, Some("Ready"))
+        );
+        assert!(
+            plan.status
+                .phase_reason
+                .unwrap()
+                .starts_with("spec.template.auth has no value")
+        );
+        world.reconcile(usize::MAX);
+    }
+}

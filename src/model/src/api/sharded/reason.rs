@@ -43,4 +43,5 @@ reasons! {
     StepRolledBack,
     Unreadable,
     Waiting,
+    SpecWarning,
 }

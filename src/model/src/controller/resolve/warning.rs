@@ -1,0 +1,79 @@
+//! Finds parts of a valid spec that probably do not do what the user meant. Pure.
+
+use kube::api::ObjectMeta;
+use serde_json::Value;
+
+use crate::api::{Pipeline, PipelineSpec};
+
+/// Where `kubectl apply` records the manifest, including the keys without a value that never reach the spec.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// The warnings about a Pipeline, each with its remedy.
+#[must_use]
+pub fn of(pipeline: &Pipeline) -> Vec<String> {
+    of_spec(&pipeline.metadata, "spec", &pipeline.spec)
+}
+
+/// The warnings about a `spec` at the path `root` of an object.
+#[must_use]
+pub fn of_spec(metadata: &ObjectMeta, root: &str, spec: &PipelineSpec) -> Vec<String> {
+    let applied = metadata
+        .annotations
+        .as_ref()
+        .and_then(|it| it.get(LAST_APPLIED));
+    let applied = applied.filter(|it| it.contains("null"));
+    let applied: Value = applied.and_then(|it| it.parse().ok()).unwrap_or_default();
+    let (backup, standby) = (spec.backup.as_ref(), spec.standby.as_ref());
+    let mut warnings = Vec::new();
+    for (field, is_absent, effect) in [
+        ("auth", spec.auth.is_none(), "clients need no password"),
+        ("tls", spec.tls.is_none(), "traffic is not encrypted"),
+        (
+            "backup.continuous",
+            backup.is_some_and(|it| it.continuous.is_none()),
+            "writes are not archived",
+        ),
+        (
+            "standby.source.tls",
+            standby.is_some_and(|it| it.source.tls.is_none()),
+            "the link is not encrypted",
+        ),
+    ] {
+        let mut path = root.split('.').chain(field.split('.'));
+        if is_absent && path.try_fold(&applied, |value, key| value.get(key)) == Some(&Value::Null) {
+            warnings.push(format!(
+                "{root}.{field} has no value in the applied manifest and was dropped, so {effect}; set it to {{}} or remove the key"
+            ));
+        }
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::kubernetes::decode::Decode as _;
+
+    #[test]
+    fn a_bare_key_is_reported_only_while_its_section_is_missing() {
+        let bare = r#"{"spec":{"auth":null,"tls":null}}"#;
+        for (applied, spec, expected) in [
+            (bare, json!({}), vec!["spec.auth", "spec.tls"]),
+            (bare, json!({ "auth": {} }), vec!["spec.tls"]),
+            (r#"{"spec":{"paused":null}}"#, json!({}), vec![]),
+            (r#"{"spec":null}"#, json!({}), vec![]),
+            ("{null", json!({}), vec![]),
+        ] {
+            let object =
+                json!({ "metadata": { "annotations": { (LAST_APPLIED): applied } }, "spec": spec });
+            let warnings = of(&Pipeline::decode_value(&object).unwrap());
+            let fields: Vec<_> = warnings
+                .iter()
+                .filter_map(|it| it.split(' ').next())
+                .collect();
+            assert_eq!(fields, expected, "{applied}");
+        }
+    }
+}
