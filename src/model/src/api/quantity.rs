@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-/// A size in bytes. Zero means no size to Kubernetes, and yields `None`.
+/// A size below this many bytes has a mistaken unit.
+pub(crate) const PLAUSIBLE: u64 = 1 << 20;
+
+/// A size in bytes. Zero means no size to Kubernetes, and yields `None`. A fraction of one byte is still a size.
 #[must_use]
 pub fn bytes(quantity: &Quantity) -> Option<u64> {
-    let size = u64::try_from(milli(&quantity.0)? / 1_000).ok();
-    size.filter(|size| *size > 0)
+    let size = milli(&quantity.0).filter(|size| *size > 0)?;
+    u64::try_from((size / 1_000).max(1)).ok()
 }
 
 /// The memory among a container's requests or limits, in bytes.
@@ -70,6 +73,7 @@ mod tests {
             ("129M", Some(129_000_000)),
             ("129e6", Some(129_000_000)),
             ("2000m", Some(2)),
+            ("256m", Some(1)),
             ("0", None),
             ("1gb", None),
             ("1e99", None),

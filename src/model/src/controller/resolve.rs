@@ -141,6 +141,7 @@ fn resolve_dependent(pipeline: &Pipeline, resolved: &mut Resolved, problems: &mu
         user.rights = rights::without_backup(&user.rights, &resolved.data.container.image);
     }
     shard::resolve(pipeline, resolved, problems);
+    size::check(&pipeline.spec, resolved, problems);
     follow::resolve(pipeline, resolved, problems);
     lifecycle::resolve(&pipeline.spec, resolved, problems);
     durability::report_scripts_in_time(&mut resolved.data, &resolved.duke);
@@ -387,6 +388,7 @@ mod network;
 mod pod_template;
 mod service;
 mod shard;
+mod size;
 mod storage;
 mod template_hashes;
 #[cfg(test)]

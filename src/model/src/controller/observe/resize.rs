@@ -43,5 +43,8 @@ pub(super) fn of(pod: &Pod) -> Option<ResizeFacts> {
 pub(super) fn memory_limit(pod: &Pod, requested: u64) -> u64 {
     let actual = main_status(pod).and_then(|main| main.resources.as_ref());
     let actual = actual.and_then(|it| quantity::memory(it.limits.as_ref()));
-    actual.map_or(requested, |actual| actual.min(requested))
+    // No kubelet applies an implausible limit, so `maxmemory` must not follow it.
+    actual
+        .filter(|it| *it < requested || requested < quantity::PLAUSIBLE)
+        .unwrap_or(requested)
 }

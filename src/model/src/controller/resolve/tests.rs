@@ -414,3 +414,49 @@ fn an_exporter_that_no_duke_would_answer_is_refused() {
     let said = problems(json!({ "duke": duke, "auth": { "discovery": "Password" } })).concat();
     assert!(said.starts_with("spec.duke.exporter: "), "{said}");
 }
+
+#[test]
+fn a_memory_limit_with_a_mistaken_unit_is_refused_with_its_likely_meaning() {
+    for size in ["256m", "256"] {
+        let resources = json!({ "limits": { "memory": size, "cpu": "256m" } });
+        let sidecar = json!({ "name": "log", "image": "log", "resources": resources });
+        for spec in [
+            json!({ "pipeline": { "resources": resources } }),
+            json!({ "pipeline": { "installerResources": resources } }),
+            json!({ "pipeline": { "exporter": { "enabled": true, "resources": resources } } }),
+            json!({ "pipeline": { "podTemplate": { "spec": { "containers": [sidecar] } } } }),
+            json!({ "duke": { "resources": resources } }),
+        ] {
+            let found = problems(spec);
+            assert!(
+                found.len() == 1 && found[0].ends_with("write 256Mi"),
+                "{found:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_mistaken_unit_that_pods_can_run_with_only_warns() {
+    for (data, count) in [
+        (
+            json!({ "resources": { "requests": { "memory": "256m" } } }),
+            1,
+        ),
+        (json!({ "storage": { "size": "500m" } }), 1),
+        (
+            json!({ "exporter": { "enabled": false, "resources": { "limits": { "memory": "32m" } } } }),
+            1,
+        ),
+        // Kubernetes prints 1.2Gi like this.
+        (
+            json!({ "resources": { "limits": { "memory": "1288490188800m" } } }),
+            0,
+        ),
+        (json!({ "resources": { "limits": { "memory": "0" } } }), 0),
+    ] {
+        let spec = json!({ "pipeline": data });
+        good(spec.clone());
+        assert_eq!(warning::of(&pipeline(spec)).len(), count, "{data}");
+    }
+}

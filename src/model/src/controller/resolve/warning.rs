@@ -3,6 +3,7 @@
 use kube::api::ObjectMeta;
 use serde_json::Value;
 
+use super::size;
 use crate::api::{Pipeline, PipelineSpec};
 
 /// Where `kubectl apply` records the manifest, including the keys without a value that never reach the spec.
@@ -24,7 +25,8 @@ pub fn of_spec(metadata: &ObjectMeta, root: &str, spec: &PipelineSpec) -> Vec<St
     let applied = applied.filter(|it| it.contains("null"));
     let applied: Value = applied.and_then(|it| it.parse().ok()).unwrap_or_default();
     let (backup, standby) = (spec.backup.as_ref(), spec.standby.as_ref());
-    let mut warnings = Vec::new();
+    let sizes = size::mistakes(root, spec);
+    let mut warnings: Vec<String> = sizes.iter().map(ToString::to_string).collect();
     for (field, is_absent, effect) in [
         ("auth", spec.auth.is_none(), "clients need no password"),
         ("tls", spec.tls.is_none(), "traffic is not encrypted"),
