@@ -101,13 +101,16 @@ impl Executor<'_> {
         let (Maintenance { name, uid, task }, writer) = (maintenance, self.writer());
         let done = match task {
             Task::MarkPod(mark) => {
-                let metadata = json!({ "annotations": { (label::RESIZING): mark } });
+                let (state, template) = mark.split_once('-').unzip();
+                let metadata = json!({ "annotations": {
+                    (label::RESIZING): state.unwrap_or(mark), (label::FAILED_RESIZE): template,
+                } });
                 writer.mark_pod(name, uid, metadata).await
             }
             Task::ResizePod(resources) => writer.resize_pod(name, uid, resources).await,
             Task::FinishResize(revision) => {
                 let metadata = json!({
-                    "annotations": { (label::RESIZING): null },
+                    "annotations": { (label::RESIZING): null, (label::FAILED_RESIZE): null },
                     "labels": { "controller-revision-hash": revision },
                 });
                 writer.mark_pod(name, uid, metadata).await

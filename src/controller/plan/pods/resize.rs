@@ -2,7 +2,8 @@
 //!
 //! When a new pod template differs only in those values, the up-to-date pods are marked with the template's *shape*: a hash of
 //! everything else. A pod whose mark matches the StatefulSet is resized, then labelled with the new revision. Any other mark
-//! leaves the pod to the rolling update. All state is in the pods, so any operator can continue.
+//! leaves the pod to the rolling update, as does a failure until the values change again.
+//! All state is in the pods, so any operator can continue.
 //!
 //! [`crate::controller::plan::config::sizing`] derives `maxmemory` from the lowest limit of the spec and all pods.
 //! It therefore falls before the first limit does, and rises after the last one.
@@ -30,8 +31,8 @@ use crate::{
     render::hash,
 };
 
-/// The mark of a pod that could not be resized.
-const FAILED: &str = "failed";
+/// Begins the mark of a pod that could not be resized. The shape and a hash of the failed template follow.
+const FAILED: &str = "failed-";
 /// How often the API server may refuse a resize before the pod is replaced instead.
 const ATTEMPTS: u32 = 3;
 /// How long a kubelet may take before the pod is replaced instead.
@@ -56,6 +57,18 @@ fn shape(set: &StatefulSet) -> Option<String> {
     Some(hash::digest(&serde_json::to_vec(&template).ok()?))
 }
 
+fn failure(set: &StatefulSet) -> Option<String> {
+    let template = hash::digest(rendered(set)?.as_bytes());
+    Some(format!("{FAILED}{}-{template}", shape(set)?))
+}
+
+fn is_marked_for(mark: &str, set: &StatefulSet) -> bool {
+    shape(set).is_some_and(|shape| match mark.strip_prefix(FAILED) {
+        Some(rest) => rest.starts_with(&shape) && failure(set).as_deref() != Some(mark),
+        None => mark == shape,
+    })
+}
+
 fn is_resizable(now: &Situation<'_>, pod: &DataPod) -> bool {
     now.wanted.lifecycle.resize_policy == ResizePolicy::InPlace
         && pod.facts.is_living()
@@ -66,7 +79,7 @@ fn is_resizable(now: &Situation<'_>, pod: &DataPod) -> bool {
 pub(crate) fn covers(now: &Situation<'_>, pod: &DataPod) -> bool {
     pod.facts.resize.as_ref().is_some_and(|resize| {
         let live = now.seen.stateful_set(&now.wanted.names);
-        is_resizable(now, pod) && live.and_then(shape).as_ref() == Some(&resize.mark)
+        is_resizable(now, pod) && live.is_some_and(|live| is_marked_for(&resize.mark, live))
     })
 }
 
@@ -101,7 +114,7 @@ pub(crate) fn next(now: &Situation<'_>, memory: &Memory) -> Option<Result<Step, 
         let finish = Task::FinishResize(revision.to_owned());
         Ok(step(pod, finish, "was resized in place"))
     } else if is_stuck(now, resize) {
-        Ok(give_up(pod))
+        Ok(give_up(now, pod))
     } else {
         Err(format!("waiting for the kubelet to resize {name}"))
     })
@@ -125,7 +138,11 @@ fn request(
         let refusal = memory.refusals.get(&target);
         refusal.is_some_and(|it| it.content == content && it.failures >= ATTEMPTS)
     });
-    Ok(if is_refused { give_up(pod) } else { resize })
+    Ok(if is_refused {
+        give_up(now, pod)
+    } else {
+        resize
+    })
 }
 
 fn is_stuck(now: &Situation<'_>, resize: &ResizeFacts) -> bool {
@@ -133,9 +150,14 @@ fn is_stuck(now: &Situation<'_>, resize: &ResizeFacts) -> bool {
     resize.is_infeasible || resize.pending_since.is_some_and(is_late)
 }
 
-fn give_up(pod: &DataPod) -> Step {
+fn give_up(now: &Situation<'_>, pod: &DataPod) -> Step {
+    let mark = now.seen.stateful_set(&now.wanted.names).and_then(failure);
     let why = "cannot be resized in place and will be replaced";
-    step(pod, Task::MarkPod(FAILED.to_owned()), why)
+    step(
+        pod,
+        Task::MarkPod(mark.unwrap_or_else(|| FAILED.to_owned())),
+        why,
+    )
 }
 
 fn step(pod: &DataPod, task: Task, why: &str) -> Step {

@@ -393,3 +393,20 @@ fn without_automatic_failover_a_bootstrap_does_not_move_the_master_unasked() {
     scene.seen.order = Some("pipeline-tea-1".to_owned());
     assert!(scene.steps().concat().contains("Promote 10.0.0.2"));
 }
+
+#[test]
+fn a_failed_resize_of_the_only_copy_ends_when_the_spec_is_corrected() {
+    let single = |memory| {
+        let mut spec = limited(memory);
+        spec["pipeline"]["replicas"] = json!(1);
+        spec
+    };
+    for corrected in ["1Gi", "2Gi"] {
+        changing(&single("1Gi"), &single("2Ti"), |model| {
+            model.growth = Growth::NeedsRestart;
+            assert_settles(model, "ResizePod 0", "Updating RollingUpdate");
+            (model.growth, model.spec) = (Growth::Online, single(corrected));
+            assert_settles(model, "ResizePod 0", READY);
+        });
+    }
+}

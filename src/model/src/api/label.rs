@@ -76,6 +76,9 @@ pub const REFRESHED_AFTER: &str = "kubernetes.lol/refreshed-after";
 /// Annotation of a data pod during an in-place resize: the hash of its template without CPU and memory.
 #[doc(hidden)]
 pub const RESIZING: &str = "kubernetes.lol/resizing";
+/// On a data pod whose resize has failed: hashes of the template that it failed to reach.
+#[doc(hidden)]
+pub const FAILED_RESIZE: &str = "kubernetes.lol/failed-resize";
 /// Annotation of a StatefulSet that is about to be recreated with another claim template.
 #[doc(hidden)]
 pub const OUTDATED_CLAIMS: &str = "kubernetes.lol/outdated-claims";

@@ -14,7 +14,7 @@ use crate::{
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 #[doc(hidden)]
 pub struct ResizeFacts {
-    /// The value of the mark.
+    /// The value of the mark. After a failure, a hyphen and the hashes of the failed template follow.
     pub mark: String,
     /// What the pod's spec asks for.
     pub requested: Resources,
@@ -27,8 +27,15 @@ pub struct ResizeFacts {
 }
 
 pub(super) fn of(pod: &Pod) -> Option<ResizeFacts> {
-    let mark = pod.annotations().get(label::RESIZING)?.clone();
+    let mut mark = pod.annotations().get(label::RESIZING)?.clone();
+    if let Some(template) = pod.annotations().get(label::FAILED_RESIZE) {
+        mark.extend(["-", template]);
+    }
     let pending = trouble::condition(pod, "PodResizePending");
+    // Until the kubelet has seen a corrected request, the condition is about the previous one.
+    let pending = pending.filter(|it| {
+        it.observed_generation.is_none() || it.observed_generation >= pod.metadata.generation
+    });
     let unfinished = pending.or_else(|| trouble::condition(pod, "PodResizeInProgress"));
     Some(ResizeFacts {
         mark,
@@ -47,4 +54,39 @@ pub(super) fn memory_limit(pod: &Pod, requested: u64) -> u64 {
     actual
         .filter(|it| *it < requested || requested < quantity::PLAUSIBLE)
         .unwrap_or(requested)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::kubernetes::decode::Decode as _;
+
+    #[test]
+    fn a_failure_is_read_with_its_template() {
+        let annotations = json!({ (label::RESIZING): "failed", (label::FAILED_RESIZE): "a-b" });
+        let pod =
+            json!({ "metadata": { "annotations": annotations }, "spec": { "containers": [] } });
+        assert_eq!(
+            of(&Pod::decode_value(&pod).unwrap()).unwrap().mark,
+            "failed-a-b"
+        );
+    }
+
+    #[test]
+    fn the_refusal_of_an_earlier_request_is_ignored() {
+        for (observed, expected) in [(Some(2), false), (Some(3), true), (None, true)] {
+            let condition = json!({ "type": "PodResizePending", "reason": "Infeasible", "observedGeneration": observed });
+            let pod = json!({
+                "metadata": { "generation": 3, "annotations": { (label::RESIZING): "shape" } },
+                "spec": { "containers": [] },
+                "status": { "conditions": [condition] },
+            });
+            assert_eq!(
+                of(&Pod::decode_value(&pod).unwrap()).unwrap().is_infeasible,
+                expected
+            );
+        }
+    }
 }
