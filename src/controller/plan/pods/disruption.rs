@@ -12,7 +12,7 @@
 use pipeline_mover_api::link::{Cause, Status};
 
 use crate::{
-    api::{directive, follow::under_way, mover::Task},
+    api::{directive, follow::under_way, gate, mover::Task},
     controller::{
         observe::{DataPod, Hindrance, MainContainer},
         plan::{
@@ -36,6 +36,14 @@ const TIME_TO_SAVE: u32 = 3_600;
 const SAVES_SLOWLY: &str = "the only pod would be killed before it has saved its data; free space on its volume \
      if it is full, raise spec.pipeline.terminationGracePeriodSeconds, or set \
      spec.pipeline.replicas to 2";
+/// The scheduler's refusals that the removal of another pod can end.
+const CAUSED_BY_PODS: [&str; 5] = [
+    "Insufficient",
+    "Too many pods",
+    "anti-affinity",
+    "topology spread",
+    "free ports",
+];
 /// Why no pod of a group is evicted for the moment.
 const INCOMPLETE: &str = "the group cannot tolerate losing a pod now; see the Pipeline's status";
 
@@ -103,7 +111,55 @@ pub fn may_leave(now: &Situation<'_>, ordinal: u16) -> Result<(), String> {
     if let Some(master) = pod.filter(|pod| is_master(now, pod)) {
         return Err(format!("{} is master", master.facts.name));
     }
+    if frees_room(now) == Some(ordinal) {
+        return shard::may_disrupt(now, pod);
+    }
     each_who_stays(now, pod, keeps_a_copy)
+}
+
+/// The ordinal that a scale-down may remove although a remaining pod has no node or quota: that pod may be waiting for its place.
+///
+/// All other remaining pods must be in sync. The group is then at most one copy short of the spec, and still accepts writes.
+pub(super) fn frees_room(now: &Situation<'_>) -> Option<u16> {
+    let last = now.live_data().filter(|live| *live > now.wanted.data)? - 1;
+    the_dukes_hold(now).ok()?;
+    let pod = |ordinal: u16| now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
+    let has_copy = |ordinal: &u16| pod(*ordinal).is_some_and(|pod| holds(now, pod).is_ok());
+    let lacks_room = |ordinal: u16| match pod(ordinal) {
+        Some(DataPod { facts, .. }) => {
+            let refusal = facts.trouble.as_deref().unwrap_or_default();
+            facts.node.is_none() && CAUSED_BY_PODS.iter().any(|it| refusal.contains(it))
+        }
+        None => now
+            .seen
+            .warnings
+            .iter()
+            .any(|it| it.contains("exceeded quota")),
+    };
+    let (synced, waiting): (Vec<u16>, Vec<u16>) = (0..now.wanted.data).partition(has_copy);
+    let is_blocked =
+        !synced.is_empty() && !waiting.is_empty() && waiting.into_iter().all(lacks_room);
+    let copies = (0..last).filter(has_copy).count();
+    (is_blocked && copies + 1 >= usize::from(now.wanted.data) && copies > replicas_for_writes(now))
+        .then_some(last)
+}
+
+/// How many replicas the master needs to acknowledge writes.
+fn replicas_for_writes(now: &Situation<'_>) -> usize {
+    let configured = now
+        .wanted
+        .live
+        .get("min-replicas-to-write")
+        .filter(|_| !now.wanted.follow.read_only);
+    let confirming = now
+        .wanted
+        .durability
+        .is_confirmed()
+        .then(|| gate::confirmations(now.counted_pods()));
+    configured
+        .and_then(|it| it.parse().ok())
+        .max(confirming)
+        .unwrap_or(0)
 }
 
 /// Whether the master may be moved away from its pod, so that the pod can go afterwards.
@@ -112,6 +168,9 @@ pub fn may_leave(now: &Situation<'_>, ordinal: u16) -> Result<(), String> {
 /// Why it has to stay where it is, as a sentence for the status.
 pub fn may_hand_over(now: &Situation<'_>, master: &DataPod) -> Result<(), String> {
     nobody_else_leaves(now, Some(master))?;
+    if frees_room(now) == Some(master.ordinal) {
+        return shard::may_disrupt(now, Some(master));
+    }
     each_who_stays(now, Some(master), holds)
 }
 

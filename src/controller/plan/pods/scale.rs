@@ -7,21 +7,22 @@
 //!
 //! Where writes are confirmed they leave the lists one at a time, too: Dukes need as many witnesses as go with the pods of record.
 
-use super::disruption::{may_leave, those_who_stay_hold};
+use super::disruption::{frees_room, may_leave, those_who_stay_hold};
 use crate::controller::plan::situation::Situation;
 
 /// Below which ordinal data pods may be followed and promoted; the master may whatever its ordinal.
 #[must_use]
 pub fn of_record(now: &Situation<'_>) -> u16 {
     let wanted = now.wanted.data;
+    let room = frees_room(now);
     match now.live_data() {
         // As long as somebody who stays lacks data, one who is to leave may have the only copy.
-        Some(live) if live > wanted && those_who_stay_hold(now).is_err() => live,
+        Some(live) if live > wanted && room.is_none() && those_who_stay_hold(now).is_err() => live,
         Some(live) if live > wanted && now.wanted.durability.is_confirmed() => {
             let is_last_one_missed = now.seen.status.data_nodes.len() > usize::from(live);
             live.saturating_sub(u16::from(!is_last_one_missed))
         }
-        Some(_) | None => wanted,
+        Some(_) | None => room.unwrap_or(wanted),
     }
 }
 
@@ -42,7 +43,20 @@ pub fn waits(now: &Situation<'_>) -> Option<String> {
     let live = now.live_data().filter(|live| *live > now.wanted.data)?;
     let ordinal = live.saturating_sub(1);
     if let Err(why) = may_leave(now, ordinal) {
-        return Some(why);
+        let mut remaining = now
+            .seen
+            .data
+            .iter()
+            .filter(|pod| pod.ordinal < now.wanted.data);
+        let unscheduled =
+            remaining.find(|pod| pod.facts.node.is_none() && pod.facts.trouble.is_some());
+        return Some(match unscheduled {
+            Some(pod) => format!(
+                "{why}; make room for {}, for example by adding a node",
+                pod.facts.name
+            ),
+            None => why,
+        });
     }
     let pod = now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
     let address = pod?.address()?;

@@ -335,3 +335,78 @@ fn a_pod_that_is_to_leave_and_does_not_start_keeps_no_other_from_being_mended() 
     scene.pod(2).facts.revision = "r2".to_owned();
     assert_eq!(scene.deleted(), ["pipeline-tea-1"]);
 }
+
+/// A group that is scaled back by one pod, after that pod has taken the node of pod 1.
+fn displaced(wanted: u16) -> Scene {
+    let mut scene = Scene::settled(wanted + 1, 3);
+    scene.wanted.data = wanted;
+    unschedule(&mut scene, 1);
+    scene
+}
+
+fn unschedule(scene: &mut Scene, ordinal: u16) {
+    scene.strand(ordinal);
+    scene.pod(ordinal).facts.node = None;
+    scene.pod(ordinal).facts.trouble =
+        Some("3 node(s) didn't match pod anti-affinity rules".to_owned());
+}
+
+#[test]
+fn a_scale_down_frees_the_node_or_quota_that_a_remaining_pod_waits_for() {
+    let mut over_quota = displaced(3);
+    over_quota.seen.data.remove(1);
+    over_quota.seen.warnings = vec!["exceeded quota: pods".to_owned()];
+    for mut scene in [displaced(2), displaced(3), over_quota] {
+        assert_eq!(
+            data_now(&scene),
+            scene.wanted.data + 1,
+            "the Dukes still list it"
+        );
+        obey(&mut scene);
+        assert_eq!(data_now(&scene), scene.wanted.data);
+    }
+}
+
+#[test]
+fn a_master_that_occupies_the_node_of_a_remaining_pod_hands_over() {
+    let mut scene = displaced(3);
+    scene.data(0, follower(3, 100));
+    scene.data(2, follower(3, 100));
+    scene.data(3, master(100));
+    scene.dukes_know(3, 1, 6);
+    assert_eq!(data_now(&scene), 4);
+    assert_eq!(scene.steps().last().unwrap(), "FailOver by 10.0.1.1");
+}
+
+#[test]
+fn freeing_a_node_costs_no_copy_that_the_group_needs() {
+    let faults: [fn(&mut Scene); 9] = [
+        |scene| scene.crash(0),
+        |scene| scene.data(2, syncing(0)),
+        |scene| unschedule(scene, 2),
+        |scene| scene.pod(1).facts.node = Some("node-1".to_owned()),
+        |scene| scene.pod(1).facts.trouble = Some("unbound PersistentVolumeClaims".to_owned()),
+        |scene| scene.pod(1).facts.trouble = Some("volume node affinity conflict".to_owned()),
+        |scene| scene.pod(1).facts.trouble = Some("node affinity/selector".to_owned()),
+        |scene| scene.wanted.live = [("min-replicas-to-write".to_owned(), "2".to_owned())].into(),
+        |scene| scene.wanted.durability = Durability::Synchronous,
+    ];
+    for (index, fault) in faults.into_iter().enumerate() {
+        let mut scene = displaced(3);
+        fault(&mut scene);
+        obey(&mut scene);
+        assert_eq!(
+            (data_now(&scene), scene.report(0).nodes.len()),
+            (4, 4),
+            "fault {index}"
+        );
+    }
+}
+
+#[test]
+fn a_scale_down_that_cannot_free_a_node_names_the_remedy() {
+    let mut scene = displaced(3);
+    scene.wanted.durability = Durability::Acked;
+    let report = scene.plan().status.waiting_for.join("; ");
+    assert!(report.contains("make room for pipeline-tea-1"), "{report}");
+}
