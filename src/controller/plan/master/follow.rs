@@ -27,7 +27,7 @@ use crate::{
     api::{
         FollowStage, FollowStatus, Promote, REDIS_PORT, REDIS_TLS_PORT,
         condition::{ConditionType, Reason, Verdict},
-        follow::{Origin, OwnStore, REPLACE},
+        follow::{Origin, OwnStore, REPLACE, SPENT_STANDBY},
         label,
         mover::Task,
     },
@@ -277,7 +277,7 @@ impl Follow {
 
     /// Reads `accept-data-loss`, which cannot select a master while the group follows.
     pub(crate) fn order<'a>(&self, now: &Situation<'a>) -> Order<'a> {
-        let is_ours = now.is_following() || (may_replace(now) && self.verdict.is_some());
+        let is_ours = now.is_following() || may_replace(now);
         let Some(order) = now.seen.order.clone().filter(|_| is_ours) else {
             return data_loss::read(now);
         };
@@ -285,6 +285,10 @@ impl Follow {
             "the source's data replaces the data of this Pipeline"
         } else if !may_replace(now) {
             "a pod cannot be selected during a restore or in a standby; promote a standby with spec.standby.promote"
+        } else if self.verdict.is_none() && now.wanted.follow.has_standby {
+            SPENT_STANDBY
+        } else if self.verdict.is_none() {
+            "no restore or standby is waiting to replace the data; add spec.standby before the annotation"
         } else if self.progress.stage == FollowStage::Pending {
             return Order::None;
         } else {

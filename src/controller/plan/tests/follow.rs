@@ -542,3 +542,20 @@ fn a_standby_names_the_settings_that_applications_would_lose() {
         found[1].contains(r#"maxmemory-policy "volatile-lru", but this group has "noeviction""#)
     );
 }
+
+#[test]
+fn replace_is_never_taken_for_the_name_of_a_pod() {
+    for (has_standby, expected) in [
+        (true, "spec.standby is ignored"),
+        (false, "no restore or standby"),
+    ] {
+        let mut scene = Scene::settled(3, 3);
+        scene.wanted.follow.has_standby = has_standby;
+        scene.seen.order = Some("replace".to_owned());
+        let answer = scene.plan().answers.remove(0);
+        assert!(
+            !answer.granted && answer.note.starts_with(expected),
+            "{answer:?}"
+        );
+    }
+}

@@ -10,6 +10,10 @@ use super::{
 /// The value of `accept-data-loss` that lets a restore or a standby overwrite existing data.
 pub const REPLACE: &str = "replace";
 
+/// Why edits of a promoted `spec.standby` have no effect, and the remedy.
+pub const SPENT_STANDBY: &str = "spec.standby is ignored because the group was promoted; remove it, and to follow a source \
+                                 again, add it in a second change";
+
 /// The entry of `status.waitingFor` while a promotion lacks only the fence. The plugin waits for this exact text.
 pub const AWAITS_FENCE: &str = "waiting for the source to be fenced: set spec.readOnly on a source Pipeline, or \
                                        min-replicas-to-write 999 on every server of another source";

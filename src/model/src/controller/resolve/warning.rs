@@ -4,7 +4,7 @@ use kube::api::ObjectMeta;
 use serde_json::Value;
 
 use super::size;
-use crate::api::{Pipeline, PipelineSpec};
+use crate::api::{FollowStage, Pipeline, PipelineSpec, Promote, follow::SPENT_STANDBY};
 
 /// Where `kubectl apply` records the manifest, including the keys without a value that never reach the spec.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -12,7 +12,16 @@ const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 /// The warnings about a Pipeline, each with its remedy.
 #[must_use]
 pub fn of(pipeline: &Pipeline) -> Vec<String> {
-    of_spec(&pipeline.metadata, "spec", &pipeline.spec)
+    let mut warnings = of_spec(&pipeline.metadata, "spec", &pipeline.spec);
+    let stage = pipeline
+        .status
+        .as_ref()
+        .and_then(|it| Some(it.standby.as_ref()?.stage));
+    let promote = pipeline.spec.standby.as_ref().map(|it| it.promote);
+    if (stage, promote) == (Some(FollowStage::Promoted), Some(Promote::Never)) {
+        warnings.push(SPENT_STANDBY.to_owned());
+    }
+    warnings
 }
 
 /// The warnings about a `spec` at the path `root` of an object.
@@ -57,6 +66,26 @@ mod tests {
 
     use super::*;
     use crate::kubernetes::decode::Decode as _;
+
+    #[test]
+    fn a_promoted_group_whose_spec_asks_to_follow_is_reported() {
+        for (stage, promote, expected) in [
+            ("Promoted", "Never", true),
+            ("Promoted", "WhenFenced", false),
+            ("Following", "Never", false),
+        ] {
+            let object = json!({
+                "metadata": {},
+                "spec": { "standby": { "source": { "address": "old:6379" }, "promote": promote } },
+                "status": { "standby": { "stage": stage } },
+            });
+            assert_eq!(
+                of(&Pipeline::decode_value(&object).unwrap()) == [SPENT_STANDBY],
+                expected,
+                "{object}"
+            );
+        }
+    }
 
     #[test]
     fn a_bare_key_is_reported_only_while_its_section_is_missing() {
