@@ -13,6 +13,7 @@ use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::local::LocalFileSystem;
 use object_store::{Certificate, ClientOptions, ObjectStore, RetryConfig, path::Path};
 use pipeline_mover_api::{self as api, Cause, Failure};
+use tracing::warn;
 
 use super::Store;
 
@@ -171,8 +172,9 @@ fn settings<Key: FromStr>(
             format!("The store's Secret must contain {}", sets.join(" or "))
         ));
     }
-    if !has_keys {
-        check_identity(prefix, |name| env::var_os(name).is_some())?;
+    if !has_keys && let Some(warning) = identity_warning(prefix, |name| env::var_os(name).is_some())
+    {
+        warn!("{warning}");
     }
     let known = found
         .into_iter()
@@ -180,9 +182,9 @@ fn settings<Key: FromStr>(
     Ok(known.collect())
 }
 
-/// Fails unless the pod was given an identity. Without one, the client would fall back to the node's. GKE injects nothing,
+/// Warns unless the pod was given an identity. Without one, the client falls back to the node's. GKE injects nothing,
 /// because its metadata server answers for the pod.
-fn check_identity(prefix: &str, is_set: impl Fn(&str) -> bool) -> Result<(), Failure> {
+fn identity_warning(prefix: &str, is_set: impl Fn(&str) -> bool) -> Option<String> {
     let (variables, remedy): (&[&str], _) = match prefix {
         "AWS_" => (
             &[
@@ -192,8 +194,7 @@ fn check_identity(prefix: &str, is_set: impl Fn(&str) -> bool) -> Result<(), Fai
                 "AWS_ACCESS_KEY_ID",
                 "AWS_METADATA_ENDPOINT",
             ],
-            "annotate it with eks.amazonaws.com/role-arn, or create an EKS Pod Identity association. \
-             For the node's role or kube2iam, set AWS_METADATA_ENDPOINT in the pod template",
+            "annotate it with eks.amazonaws.com/role-arn, or create an EKS Pod Identity association",
         ),
         "AZURE_" => (
             &[
@@ -203,16 +204,16 @@ fn check_identity(prefix: &str, is_set: impl Fn(&str) -> bool) -> Result<(), Fai
                 "AZURE_STORAGE_SAS_TOKEN",
                 "AZURE_MSI_ENDPOINT",
             ],
-            "annotate it with azure.workload.identity/client-id, and label the pod azure.workload.identity/use=true. \
-             For a managed identity, set AZURE_MSI_ENDPOINT in the pod template",
+            "annotate it with azure.workload.identity/client-id, and label the pod azure.workload.identity/use=true",
         ),
-        _ => return Ok(()),
+        _ => return None,
     };
     if variables.iter().any(|name| is_set(name)) {
-        return Ok(());
+        return None;
     }
-    let message = format!("The store's ServiceAccount is bound to no cloud identity; {remedy}");
-    Err(Failure::new(Cause::StoreAccessDenied, message))
+    Some(format!(
+        "the store's ServiceAccount has no cloud identity, so the node's is used; if that is not intended, {remedy}"
+    ))
 }
 
 fn client(config: &api::Store) -> Result<ClientOptions> {
@@ -254,14 +255,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unbound_service_account_does_not_fall_back_to_the_node() {
+    fn an_unbound_service_account_is_accepted_with_a_warning() {
         for (prefix, variable) in [
             ("AWS_", "AWS_WEB_IDENTITY_TOKEN_FILE"),
             ("AZURE_", "AZURE_FEDERATED_TOKEN_FILE"),
         ] {
-            assert_eq!(check_identity(prefix, |name| name == variable), Ok(()));
-            let failure = check_identity(prefix, |_| false).unwrap_err();
-            assert!(failure.message.contains("annotate it"), "{failure}");
+            assert_eq!(identity_warning(prefix, |name| name == variable), None);
+            let warning = identity_warning(prefix, |_| false).unwrap();
+            assert!(warning.contains("annotate it"), "{warning}");
+            // This builds no client, so it cannot reach a metadata service.
+            let config = api::Store {
+                workload_identity: true,
+                ..api::Store::default()
+            };
+            assert_eq!(
+                settings::<String>(&config, prefix, &[&["KEY"]]).unwrap(),
+                []
+            );
         }
     }
 
