@@ -128,7 +128,7 @@ const GAUGES: [Gauge; 14] = [
     },
     Gauge {
         name: "pipeline_backup_max_age_seconds",
-        help: "Age at which the last verified backup is overdue; absent during hibernation",
+        help: "Age at which the last verified backup is overdue; absent while suspended or hibernated",
         value: |state| state.backup_age_max,
     },
     Gauge {

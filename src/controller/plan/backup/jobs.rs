@@ -141,11 +141,7 @@ impl<'a> Backups<'a> {
         };
         let message = format!("the last verified backup began at {time}{note}");
         if self.is_too_old() {
-            let remedy = if self.request.is_suspended {
-                "take a backup, or remove spec.backup.suspend".to_owned()
-            } else {
-                format!("check the Jobs of {}", self.id)
-            };
+            let remedy = format!("check the Jobs of {}", self.id);
             return (
                 Reason::BackupOverdue,
                 format!("{message}; the schedule calls for a newer one, so {remedy}"),

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::scene::{Scene, data_pod, node};
 use crate::{
-    api::{Phase, ShardSpec, label, mover::Task, shard::Shard},
+    api::{Phase, Pipeline, ShardSpec, label, mover::Task, shard::Shard},
     controller::{
         observe::{
             Answer, Hindrance, MainContainer,
@@ -20,6 +20,7 @@ use crate::{
             step::{Action, Removal},
         },
         report::event,
+        resolve::{Defaults, resolve},
     },
     kubernetes::{decode::Decode as _, kind::Object},
     redis_client::Error,
@@ -256,9 +257,29 @@ fn an_old_backup_is_overdue_although_the_cron_job_reports_no_later_run() {
         assert_eq!(reason(scene, "BackedUp"), expected);
         assert_eq!(starts(scene), expected != "AsWanted");
     }
-    request(scene).is_suspended = true;
-    assert_eq!(reason(scene, "BackedUp"), "BackupOverdue");
-    assert!(!starts(scene));
+}
+
+#[test]
+fn suspended_backups_are_never_overdue() {
+    for (suspend, expected) in [(false, "BackupOverdue"), (true, "AsWanted")] {
+        let backup = json!({ "store": { "url": "s3://bucket/tea", "secretName": "keys" }, "suspend": suspend });
+        let pipeline = Pipeline::decode_value(
+            &json!({ "metadata": { "name": "tea" }, "spec": { "backup": backup } }),
+        );
+        let resolved = resolve(&pipeline.unwrap(), &Defaults::default()).unwrap();
+        let scene = &mut scene(false);
+        let store = request(scene).store.clone();
+        *request(scene) = Request {
+            store,
+            ..Request::of(&resolved).unwrap()
+        };
+        succeed(scene, 500);
+        scene.seen.time = at(1_000_000);
+        assert_eq!(reason(scene, "BackedUp"), expected);
+        assert_eq!(starts(scene), !suspend);
+        // The alert also compares the last backup with this metric.
+        assert_eq!(request(scene).age_max.is_none(), suspend);
+    }
 }
 
 #[test]
