@@ -16,15 +16,21 @@ const REDIS: &[Row] = &[
 ];
 const VALKEY: &[Row] = &[((7, 2), COMMON), ((9, 0), 80)];
 
+/// The newest series that the tables cover.
+const LAST_REDIS: (u32, u32) = (8, 8);
+const LAST_VALKEY: (u32, u32) = (9, 1);
+
 /// An RDB format.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct RdbFormat {
     is_valkey: bool,
     version: u32,
+    /// Whether the release is newer than the tables, so that its real version may be higher.
+    is_minimum: bool,
 }
 
 impl RdbFormat {
-    /// The format that a release writes. Releases newer than the table count as its last row.
+    /// The format that a release writes. For a release newer than the table, only the family and a minimum are known.
     #[must_use]
     pub fn of_release(is_valkey: bool, version: &str) -> Option<Self> {
         let mut numbers = version.split(['-', '@']).next()?.split('.');
@@ -33,9 +39,17 @@ impl RdbFormat {
         let minor = numbers
             .next()
             .map_or(Some(u32::MAX), |it| it.parse().ok())?;
-        let rows = if is_valkey { VALKEY } else { REDIS };
+        let (rows, last) = if is_valkey {
+            (VALKEY, LAST_VALKEY)
+        } else {
+            (REDIS, LAST_REDIS)
+        };
         let row = rows.iter().rfind(|(first, _)| *first <= (major, minor));
-        row.map(|&(_, version)| Self { is_valkey, version })
+        row.map(|&(_, version)| Self {
+            is_valkey,
+            version,
+            is_minimum: (major, minor) > last,
+        })
     }
 
     /// The format that an image writes. Only tags of `redis` and `valkey` images name a version.
@@ -57,6 +71,7 @@ impl RdbFormat {
         Some(Self {
             is_valkey: valkey.is_some(),
             version: version.parse().ok()?,
+            is_minimum: false,
         })
     }
 
@@ -66,10 +81,11 @@ impl RdbFormat {
         self.is_valkey != is_valkey && self.version > COMMON
     }
 
-    /// Whether a server with this format can read the `written` one.
+    /// Whether a server with this format can read the `written` one. An unknown version is no reason to refuse.
     #[must_use]
     pub fn reads(self, written: Self) -> bool {
-        written.version <= self.version && !written.is_foreign_to(self.is_valkey)
+        (self.is_minimum || written.version <= self.version)
+            && !written.is_foreign_to(self.is_valkey)
     }
 }
 
@@ -90,6 +106,26 @@ mod tests {
         ] {
             let [reads, written] = [reader, writer].map(|it| RdbFormat::of_image(it).unwrap());
             assert_eq!(reads.reads(written), expected, "{reader} from {writer}");
+        }
+    }
+
+    #[test]
+    fn a_release_newer_than_the_table_may_read_any_format_of_its_family() {
+        for (image, header, expected) in [
+            ("redis:8.10", "REDIS0015", true),
+            ("redis:8", "REDIS0015", true),
+            ("redis:8.8.3", "REDIS0015", false),
+            ("redis:7", "REDIS0013", false),
+            ("redis:8.10", "VALKEY080", false),
+            ("valkey:10.0", "VALKEY081", true),
+            ("valkey:9.1", "VALKEY081", false),
+        ] {
+            let written = RdbFormat::of_header(header).unwrap();
+            assert_eq!(
+                RdbFormat::of_image(image).unwrap().reads(written),
+                expected,
+                "{image} from {header}"
+            );
         }
     }
 
