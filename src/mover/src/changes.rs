@@ -6,12 +6,14 @@ mod keys;
 pub(crate) mod pattern;
 
 use anyhow::{Context as _, Result};
+use pipeline_mover_api::Position;
 
 use self::command::{Command, Parser};
 use self::keys::KeyTable;
 use crate::connection::Connection;
 
 /// An undo publishes its start here in each of its transactions, by which a later undo recognises them.
+/// It repeats the message before each unit of keys between which data had moved.
 pub(crate) const UNDO_CHANNEL: &str = "__pipeline_undo__";
 
 /// A key that a command writes.
@@ -26,7 +28,7 @@ pub(crate) struct Written {
 pub(crate) struct Decoder {
     parser: Parser,
     table: KeyTable,
-    in_transaction: bool,
+    pub(crate) in_transaction: bool,
     /// The offset after the consumed bytes.
     pub(crate) offset: u64,
     /// The offset before the write, or before its transaction.
@@ -37,8 +39,10 @@ pub(crate) struct Decoder {
     /// The command's name, in lower case.
     pub(crate) name: Vec<u8>,
     pub(crate) keys: Vec<Written>,
-    /// What the transaction published to [`UNDO_CHANNEL`].
-    pub(crate) undo: Option<Vec<u8>>,
+    /// The offset that the transaction published to [`UNDO_CHANNEL`].
+    pub(crate) undo: Option<u64>,
+    /// Where the undo's current unit begins.
+    pub(crate) unit: Option<u64>,
 }
 
 impl Decoder {
@@ -55,6 +59,7 @@ impl Decoder {
             name: Vec::new(),
             keys: Vec::new(),
             undo: None,
+            unit: None,
         }
     }
 
@@ -70,6 +75,12 @@ impl Decoder {
     /// Whether the write empties or exchanges whole databases.
     pub(crate) fn is_flush(&self) -> bool {
         matches!(self.name.as_slice(), b"flushall" | b"flushdb" | b"swapdb")
+    }
+
+    /// Whether the write takes data out of one key and puts it into another. Blocking forms are replicated as these.
+    pub(crate) fn is_move(&self) -> bool {
+        let verbs = ["lmove", "move", "rename", "rpoplpush", "smove"];
+        verbs.iter().any(|it| self.name.starts_with(it.as_bytes()))
     }
 
     /// Consumes `input` up to the end of the next write. Returns false if the input ends first.
@@ -107,9 +118,10 @@ impl Decoder {
         match self.name.as_slice() {
             b"select" => self.database = Some(command.number(1).context("SELECT has no database")?),
             b"multi" => self.in_transaction = true,
-            b"exec" => (self.in_transaction, self.undo) = (false, None),
+            b"exec" => (self.in_transaction, self.undo, self.unit) = (false, None, None),
             b"publish" if self.in_transaction && command.word(1) == UNDO_CHANNEL.as_bytes() => {
-                self.undo = Some(command.word(2).to_vec());
+                self.unit = self.undo.and(Some(self.offset));
+                self.undo = command.number::<Position>(2).map(|it| it.offset);
             }
             b"ping" | b"replconf" | b"publish" | b"spublish" => {}
             _ => return Ok(true),

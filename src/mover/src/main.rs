@@ -193,7 +193,10 @@ async fn serve(folder: &Path, stop: &CancellationToken) -> Result<ExitCode> {
         match request? {
             Request::Drill(drill) => drill::run(&drill, &mut session, stop).await,
             Request::Search(search) => search::run(&search, folder, &mut session).await,
-            Request::Undo(undo) => Box::pin(undo::run(&undo, folder, &mut session)).await,
+            Request::Undo(undo) => Box::pin(undo::run(&undo, &[], folder, &mut session)).await,
+            Request::UndoDatabases { undo, databases } => {
+                Box::pin(undo::run(&undo, &databases, folder, &mut session)).await
+            }
             Request::Rollback(it) => Box::pin(undo::rollback::run(&it, folder, &mut session)).await,
         }
     });

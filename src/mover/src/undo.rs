@@ -4,37 +4,41 @@
 //! is lost, because each batch runs in this order:
 //!
 //! 1. `WATCH` its keys, and read the master's offset.
-//! 2. Follow the stream to that offset, and drop the keys that it wrote.
+//! 2. Follow the stream to that offset, and drop the keys that it wrote, each with its unit.
 //! 3. Write the rest in a transaction, which the master discards if a key was written since step 1.
 
 mod copy;
 mod damage;
+mod expiry;
 mod follower;
+mod plan;
 pub(crate) mod rollback;
 
+use std::collections::HashSet;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
 use pipeline_mover_api::Position;
 use pipeline_mover_api::restore::Target;
-use pipeline_mover_api::session::{Action, Counts, Event, Key, Start, Undo, UndoPlan};
+use pipeline_mover_api::session::{Action, Counts, Event, Start, Undo};
 
-use self::copy::{
-    BATCH_KEYS, Copier, Item, Scan, batches, check_room, databases, exist, measure, select,
-};
-use self::damage::{Damage, State};
+use self::copy::{BATCH_KEYS, Copier, Item, Scan, Value, batches, databases, select};
+use self::damage::Damage;
 use self::follower::{Follower, GAP, Pacer, current_archive, position_of};
+use self::plan::{Listing, Work, plan};
 use crate::changes::archive::{Archive, end_of, position};
-use crate::changes::command::quote;
 use crate::connection::Connection;
 use crate::scratch::Scratch;
 use crate::session::Session;
 use crate::store::Store;
 
-/// The keys to write, each with its database. Deletions come first, because they free memory.
-type Work = Vec<(u32, Vec<Item>)>;
-
-pub(crate) async fn run(undo: &Undo, folder: &Path, session: &mut Session) -> Result<Event> {
+/// `selected` lists the databases to repair, and is empty for all.
+pub(crate) async fn run(
+    undo: &Undo,
+    selected: &[u32],
+    folder: &Path,
+    session: &mut Session,
+) -> Result<Event> {
     let store = Store::open(&undo.store)?;
     let mut master = Connection::to_master(&undo.live).await?;
     let archive = current_archive(&store, &mut master, session).await?;
@@ -47,7 +51,8 @@ pub(crate) async fn run(undo: &Undo, folder: &Path, session: &mut Session) -> Re
     restored.context("restoring the state at --from")?;
     let mut earlier = scratch.connect().await?;
     let database = stream_database(&mut earlier).await?;
-    let mut follower = Follower::new(scratch.connect().await?, &start, database, &undo.patterns);
+    let damage = Damage::new(undo, selected, start);
+    let mut follower = Follower::new(scratch.connect().await?, database, damage);
     follower.read(&archive, &end, session).await?;
     add_flushed_keys(&mut follower.damage, &mut earlier).await?;
     follower.damage.end_period();
@@ -115,7 +120,7 @@ async fn stream_database(scratch: &mut Connection) -> Result<u32> {
 
 async fn add_flushed_keys(damage: &mut Damage<'_>, scratch: &mut Connection) -> Result<()> {
     for database in databases(scratch).await? {
-        if damage.is_flushed(database) {
+        if damage.first_flush(database).is_some() {
             select(scratch, database).await?;
             let mut scan = Scan::new();
             while let Some(keys) = scan.next(scratch).await? {
@@ -128,112 +133,12 @@ async fn add_flushed_keys(damage: &mut Damage<'_>, scratch: &mut Connection) -> 
     Ok(())
 }
 
-fn is_due(undo: &Undo, state: Option<State>) -> bool {
-    match state {
-        Some(State::Damaged(_)) => true,
-        Some(State::Rewritten) => undo.overwrite,
-        Some(State::Repaired) | None => false,
-    }
-}
-
-/// Decides what happens to each key, and lists the keys.
-async fn plan(
-    undo: &Undo,
-    damage: &Damage<'_>,
-    copier: &mut Copier,
-    session: &mut Session,
-) -> Result<(Work, UndoPlan)> {
-    let (mut work, mut listing, mut repaired) = (Work::new(), Listing::new(undo), 0);
-    for (&database, states) in &damage.keys {
-        let mut keys: Vec<_> = states.iter().collect();
-        keys.sort_unstable_by_key(|(key, _)| *key);
-        let mut due = Vec::new();
-        for (key, &state) in keys {
-            if is_due(undo, Some(state)) {
-                due.push(key);
-            } else if state == State::Repaired {
-                repaired += 1;
-            } else {
-                listing.add(Action::Keep, database, key, session).await;
-            }
-        }
-        copier.select(database).await?;
-        let mut items = Vec::new();
-        for keys in due.chunks(BATCH_KEYS) {
-            let present = exist(&mut copier.master, keys).await?;
-            for (item, is_present) in measure(&mut copier.scratch, keys)
-                .await?
-                .into_iter()
-                .zip(present)
-            {
-                let action = match item.bytes {
-                    Some(_) => Action::Restore,
-                    None if is_present => Action::Delete,
-                    None => continue,
-                };
-                listing.add(action, database, &item.key, session).await;
-                items.push(item);
-            }
-        }
-        let (restored, deleted): (Vec<_>, Vec<_>) =
-            items.into_iter().partition(|it| it.bytes.is_some());
-        work.insert(0, (database, deleted));
-        work.push((database, restored));
-    }
-    let added: u64 = work
-        .iter()
-        .flat_map(|(_, items)| items)
-        .filter_map(|it| it.bytes)
-        .sum();
-    if added > 0 {
-        let memory = copier.master.info("memory").await?;
-        check_room(
-            &memory,
-            memory.number("used_memory").unwrap_or(0) + added,
-            session,
-        )
-        .await;
-    }
-    let plan = UndoPlan {
-        counts: listing.counts,
-        repaired,
-        keyless: damage.keyless,
-    };
-    Ok((work, plan))
-}
-
-/// Counts keys by action, and sends the first of each to the plugin.
-struct Listing {
-    counts: Counts,
-    limit: u64,
-}
-
-impl Listing {
-    fn new(undo: &Undo) -> Self {
-        Self {
-            counts: Counts::default(),
-            limit: undo.listed.map_or(u64::MAX, |it| it as u64),
-        }
-    }
-
-    async fn add(&mut self, action: Action, database: u32, key: &[u8], session: &mut Session) {
-        let count = match action {
-            Action::Restore => &mut self.counts.restore,
-            Action::Delete => &mut self.counts.delete,
-            Action::Keep => &mut self.counts.keep,
-        };
-        *count += 1;
-        if *count <= self.limit {
-            let key = quote(key);
-            session
-                .queue(&Event::Key(Key {
-                    action,
-                    database,
-                    key,
-                }))
-                .await;
-        }
-    }
+/// Whether a unit or a single key can still be repaired as planned.
+fn is_repairable(damage: &Damage<'_>, unit: &[Value<'_>]) -> bool {
+    let names: HashSet<_> = unit.iter().map(|it| &it.item.name).collect();
+    names.iter().all(|name| {
+        damage.is_due(name) && damage.partners(name).iter().all(|it| names.contains(it))
+    })
 }
 
 /// A confirmed undo.
@@ -251,10 +156,9 @@ struct Repair<'a> {
 impl Repair<'_> {
     async fn run(mut self, work: &Work, planned: Counts, session: &mut Session) -> Result<Counts> {
         let total = planned.restore + planned.delete;
-        for (database, items) in work {
-            self.copier.select(*database).await?;
+        for items in work {
             for batch in batches(items) {
-                self.write(*database, batch, session).await?;
+                self.write(batch, session).await?;
                 self.pacer.pace(&mut self.copier.master, session).await?;
                 let done = self.copier.counts.restore + self.copier.counts.delete;
                 session
@@ -268,36 +172,30 @@ impl Repair<'_> {
         })
     }
 
-    async fn write(&mut self, database: u32, batch: &[Item], session: &mut Session) -> Result<()> {
+    async fn write(&mut self, batch: &[Item], session: &mut Session) -> Result<()> {
         let mut values = self.copier.read(batch).await?;
         // Each discarded transaction leads to at least one key being dropped.
         for _ in 0..=2 * BATCH_KEYS {
             if values.is_empty() {
                 return Ok(());
             }
-            let master = &mut self.copier.master;
             if !self.undo.overwrite {
-                let keys = values.iter().map(|value| value.key);
-                master.queue(
-                    &[b"WATCH".as_slice()]
-                        .into_iter()
-                        .chain(keys)
-                        .collect::<Vec<_>>(),
-                );
+                self.copier.watch(&values);
             }
-            let present = position_of(&master.info("replication").await?)?;
+            let present = position_of(&self.copier.master.info("replication").await?)?;
             self.follower.catch_up(&mut self.stream, &present).await?;
-            let (undo, damage) = (self.undo, &self.follower.damage);
-            let (due, written): (Vec<_>, Vec<_>) = values
-                .into_iter()
-                .partition(|value| is_due(undo, damage.state(database, value.key)));
-            values = due;
-            for value in written {
-                self.kept
-                    .add(Action::Keep, database, value.key, session)
-                    .await;
+            let damage = &self.follower.damage;
+            for unit in std::mem::take(&mut values).chunk_by(|one, two| one.item.joins(two.item)) {
+                if is_repairable(damage, unit) {
+                    values.extend_from_slice(unit);
+                    continue;
+                }
+                for value in unit {
+                    self.kept.add(Action::Keep, &value.item.name, session).await;
+                }
             }
-            if self.copier.commit(&values, Some(damage.marker())).await? {
+            let marker = damage.start.to_string();
+            if self.copier.commit(&values, Some(&marker)).await? {
                 return Ok(());
             }
         }

@@ -28,6 +28,25 @@ pub enum Request {
     Undo(Undo),
     /// Replace all data with a stored state.
     Rollback(Rollback),
+    /// An undo in some databases. An older mover refuses this request, whereas it would ignore a new field of [`Undo`].
+    UndoDatabases {
+        /// The period and the keys.
+        undo: Undo,
+        /// The numbers of the databases.
+        databases: Vec<u32>,
+    },
+}
+
+impl Request {
+    /// An undo in these databases, or in all if there are none.
+    #[must_use]
+    pub fn undo(undo: Undo, databases: &[u32]) -> Self {
+        if databases.is_empty() {
+            return Self::Undo(undo);
+        }
+        let databases = databases.to_vec();
+        Self::UndoDatabases { undo, databases }
+    }
 }
 
 /// How to reach the running group.
@@ -241,7 +260,7 @@ pub enum Action {
     Restore,
     /// It did not exist before the period, or would have expired by now.
     Delete,
-    /// It was written after the period, and stays as it is.
+    /// It stays as it is: it was written after the period, or is part of a move that cannot be undone whole.
     Keep,
 }
 
@@ -275,7 +294,7 @@ pub struct Counts {
 pub struct UndoPlan {
     /// The keys.
     pub counts: Counts,
-    /// The keys that an earlier undo from the same start has repaired.
+    /// The keys that an earlier undo has repaired.
     pub repaired: u64,
     /// The commands in the period that changed no key, such as `FUNCTION LOAD`. They are not undone.
     pub keyless: u64,

@@ -1,10 +1,14 @@
 //! Copies keys from the scratch server to the master, in transactions of bounded size.
 
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use duke_resp::Frame;
 use pipeline_mover_api::session::{Counts, Event};
 
+use super::damage::Name;
 use crate::changes::UNDO_CHANNEL;
 use crate::changes::command::quote;
 use crate::client::Info;
@@ -19,14 +23,23 @@ const REPLICA_WAIT_MILLIS: &str = "1000";
 
 /// A key to copy or delete.
 pub(super) struct Item {
-    pub(super) key: Vec<u8>,
+    pub(super) name: Name,
+    /// Shared by adjacent items that must be written in one transaction.
+    pub(super) unit: Option<NonZeroUsize>,
     /// Its memory in the scratch server. `None` if it is absent or has expired there.
     pub(super) bytes: Option<u64>,
 }
 
+impl Item {
+    pub(super) fn joins(&self, other: &Self) -> bool {
+        self.unit.is_some() && self.unit == other.unit
+    }
+}
+
 /// A key's earlier state.
+#[derive(Clone)]
 pub(super) struct Value<'a> {
-    pub(super) key: &'a [u8],
+    pub(super) item: &'a Item,
     /// The output of `DUMP`. `None` deletes the key.
     payload: Option<Bytes>,
     /// The expiry time in milliseconds, or 0.
@@ -90,34 +103,102 @@ pub(super) async fn exist(server: &mut Connection, keys: &[impl AsRef<[u8]>]) ->
 /// Looks keys up in the scratch server's selected database.
 pub(super) async fn measure(
     scratch: &mut Connection,
-    keys: &[impl AsRef<[u8]>],
+    database: u32,
+    keys: Vec<impl AsRef<[u8]> + Into<Arc<[u8]>>>,
 ) -> Result<Vec<Item>> {
-    let present = exist(scratch, keys).await?;
-    for key in keys {
+    let present = exist(scratch, &keys).await?;
+    for key in &keys {
         scratch.queue(&[b"MEMORY".as_slice(), b"USAGE", key.as_ref()]);
     }
     let sizes = scratch.replies().await?;
-    let found = keys.iter().zip(present).zip(sizes);
+    let found = keys.into_iter().zip(present).zip(sizes);
     let items = found.map(|((key, is_present), size)| Item {
-        key: key.as_ref().to_vec(),
+        name: (database, key.into()),
+        unit: None,
         bytes: is_present.then(|| size.as_integer().unwrap_or(0).unsigned_abs()),
     });
     Ok(items.collect())
 }
 
-/// Splits items into transactions. A large key gets one of its own.
+/// Splits items into transactions. A large key or unit gets one of its own.
 pub(super) fn batches(items: &[Item]) -> Vec<&[Item]> {
     let (mut batches, mut start, mut bytes) = (Vec::new(), 0, 0);
-    for (index, item) in items.iter().enumerate() {
-        let size = item.bytes.unwrap_or(0);
-        if index > start && (index - start == BATCH_KEYS || bytes + size > BATCH_BYTES) {
+    let mut index = 0;
+    for unit in items.chunk_by(Item::joins) {
+        let size: u64 = unit.iter().filter_map(|it| it.bytes).sum();
+        if index > start && (index - start + unit.len() > BATCH_KEYS || bytes + size > BATCH_BYTES)
+        {
             batches.push(&items[start..index]);
             (start, bytes) = (index, 0);
         }
         bytes += size;
+        index += unit.len();
     }
     batches.extend(Some(&items[start..]).filter(|rest| !rest.is_empty()));
     batches
+}
+
+enum Step<'a> {
+    Context,
+    /// Creates a key, if it is absent, for the following deletion.
+    Placeholder,
+    Delete,
+    Restore(&'a [u8]),
+}
+
+/// Queues the commands of a transaction. Returns the purpose of each.
+fn queue_writes<'a>(
+    master: &mut Connection,
+    values: &[Value<'a>],
+    marker: Option<&str>,
+) -> Vec<Step<'a>> {
+    let mut database = values.first().map_or(0, |it| it.item.name.0);
+    if !values.is_empty() {
+        master.queue(&["SELECT", &database.to_string()]);
+    }
+    master.queue(&["MULTI"]);
+    let mut steps = Vec::new();
+    let mut queue = |step, words: &[&[u8]]| {
+        master.queue(words);
+        steps.push(step);
+    };
+    let publish = marker.map(|it| ["PUBLISH", UNDO_CHANNEL, it].map(str::as_bytes));
+    if let Some(words) = &publish {
+        queue(Step::Context, words);
+    }
+    let mut unit = None;
+    for value in values {
+        let (item, key) = (value.item, &*value.item.name.1);
+        if std::mem::replace(&mut unit, item.unit) != item.unit
+            && let Some(words) = &publish
+        {
+            queue(Step::Context, words);
+        }
+        if std::mem::replace(&mut database, item.name.0) != item.name.0 {
+            queue(Step::Context, &[b"SELECT", database.to_string().as_bytes()]);
+        }
+        if let Some(payload) = &value.payload {
+            let deadline = value.deadline.to_string();
+            queue(
+                Step::Restore(key),
+                &[
+                    b"RESTORE",
+                    key,
+                    deadline.as_bytes(),
+                    payload,
+                    b"REPLACE",
+                    b"ABSTTL",
+                ],
+            );
+            continue;
+        }
+        // A later undo must see the whole unit, but the deletion of an absent key is not replicated.
+        if unit.is_some() {
+            queue(Step::Placeholder, &[b"SETNX", key, b""]);
+        }
+        queue(Step::Delete, &[b"UNLINK", key]);
+    }
+    steps
 }
 
 /// Warns if the master, described by `INFO memory`, may not have room for this much data.
@@ -176,16 +257,16 @@ impl Copier {
         select(&mut self.master, database).await
     }
 
-    /// Reads the earlier state of a batch, without the keys that the master would refuse for their size.
+    /// Reads the earlier state of a batch, without the keys that the master would refuse for their size, and their units.
     pub(super) async fn read<'a>(&mut self, batch: &'a [Item]) -> Result<Vec<Value<'a>>> {
-        for item in batch {
-            self.scratch.queue(&[b"DUMP".as_slice(), &item.key]);
-            self.scratch.queue(&[b"PEXPIRETIME".as_slice(), &item.key]);
+        for Item { name, .. } in batch {
+            self.scratch.queue(&["SELECT", &name.0.to_string()]);
+            self.scratch.queue(&[b"DUMP".as_slice(), &name.1]);
+            self.scratch.queue(&[b"PEXPIRETIME".as_slice(), &name.1]);
         }
         let replies = self.scratch.replies().await?;
-        let mut values = Vec::new();
-        for (Item { key, .. }, [payload, deadline]) in batch.iter().zip(replies.as_chunks::<2>().0)
-        {
+        let (mut values, mut refused) = (Vec::new(), Vec::new());
+        for (item, [_, payload, deadline]) in batch.iter().zip(replies.as_chunks::<3>().0) {
             // -2 means that the key expired between the two commands.
             let deadline = deadline.as_integer().unwrap_or(-2);
             let payload = payload.as_text().filter(|_| deadline != -2).cloned();
@@ -193,16 +274,32 @@ impl Copier {
                 .as_ref()
                 .is_some_and(|it| it.len() > self.payload_max)
             {
-                self.too_large.push(quote(key));
+                let unit = item
+                    .unit
+                    .map_or("", |_| " (skipped with the other keys of its move)");
+                self.too_large.push(quote(&item.name.1) + unit);
+                refused.push(item);
             } else {
                 values.push(Value {
-                    key,
+                    item,
                     payload,
                     deadline: deadline.max(0),
                 });
             }
         }
+        values.retain(|value| !refused.iter().any(|it| it.joins(value.item)));
         Ok(values)
+    }
+
+    /// Queues a `WATCH` of the keys on the master.
+    pub(super) fn watch(&mut self, values: &[Value<'_>]) {
+        for run in values.chunk_by(|one, two| one.item.name.0 == two.item.name.0) {
+            self.master
+                .queue(&["SELECT", &run[0].item.name.0.to_string()]);
+            let mut words = vec![b"WATCH".as_slice()];
+            words.extend(run.iter().map(|it| &*it.item.name.1));
+            self.master.queue(&words);
+        }
     }
 
     /// Writes values in one transaction. Returns false if a watched key has changed, so that nothing was written.
@@ -215,29 +312,7 @@ impl Copier {
             self.evicted = Some(self.evictions().await?);
         }
         let master = &mut self.master;
-        master.queue(&["MULTI"]);
-        if let Some(marker) = marker {
-            master.queue(&["PUBLISH", UNDO_CHANNEL, marker]);
-        }
-        for Value {
-            key,
-            payload,
-            deadline,
-        } in values
-        {
-            let deadline = deadline.to_string();
-            match payload {
-                Some(payload) => master.queue(&[
-                    b"RESTORE".as_slice(),
-                    key,
-                    deadline.as_bytes(),
-                    payload,
-                    b"REPLACE",
-                    b"ABSTTL",
-                ]),
-                None => master.queue(&[b"UNLINK".as_slice(), key]),
-            }
-        }
+        let steps = queue_writes(master, values, marker);
         let reply = master.call(&["EXEC"]).await.map_err(|error| {
             let is_full = error.to_string().contains("OOM");
             error.context(if is_full {
@@ -249,19 +324,25 @@ impl Copier {
         let Some(results) = reply.as_array() else {
             return Ok(false);
         };
-        for (value, result) in values.iter().zip(&results[usize::from(marker.is_some())..]) {
-            if let Some(error) = result.as_error() {
-                bail!(
-                    "the master refused the key {}: {}",
-                    quote(value.key),
-                    String::from_utf8_lossy(error)
-                );
-            }
-            match value.payload {
-                Some(_) => self.counts.restore += 1,
-                None => self.counts.delete += 1,
+        let mut placeholders = 0;
+        for (step, result) in steps.into_iter().zip(results) {
+            match (
+                step,
+                result.as_error().map(|it| String::from_utf8_lossy(it)),
+            ) {
+                (Step::Restore(key), Some(error)) => {
+                    bail!("the master refused the key {}: {error}", quote(key))
+                }
+                (_, Some(error)) => bail!("the master refused a command: {error}"),
+                (Step::Restore(_), None) => self.counts.restore += 1,
+                (Step::Delete, None) => self.counts.delete += 1,
+                (Step::Placeholder, None) => {
+                    placeholders += u64::from(result.as_integer() == Some(1));
+                }
+                (Step::Context, None) => {}
             }
         }
+        self.counts.delete -= placeholders;
         self.wait_for_replicas().await.map(|()| true)
     }
 
@@ -325,7 +406,8 @@ mod tests {
     fn batches_are_bounded_in_keys_and_bytes() {
         let lengths = |sizes: &[u64]| {
             let item = |size: &u64| Item {
-                key: Vec::new(),
+                name: Name::default(),
+                unit: None,
                 bytes: Some(*size),
             };
             let items: Vec<_> = sizes.iter().map(item).collect();
@@ -337,5 +419,16 @@ mod tests {
         assert_eq!(lengths(&[]), [0; 0]);
         assert_eq!(lengths(&[1; BATCH_KEYS + 1]), [BATCH_KEYS, 1]);
         assert_eq!(lengths(&[1, 1, 2 * BATCH_BYTES, 1]), [2, 1, 1]);
+    }
+
+    #[test]
+    fn a_unit_is_never_split() {
+        let items = [1, 1, 2, 2, 2, 2].map(|unit| Item {
+            name: Name::default(),
+            unit: NonZeroUsize::new(unit),
+            bytes: Some(BATCH_BYTES / 3),
+        });
+        let lengths: Vec<_> = batches(&items).iter().map(|it| it.len()).collect();
+        assert_eq!(lengths, [2, 4]);
     }
 }

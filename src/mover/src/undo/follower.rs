@@ -122,19 +122,14 @@ pub(super) struct Follower<'a> {
 }
 
 impl<'a> Follower<'a> {
-    /// `database` is the one that the stream has selected at `start`.
-    pub(super) fn new(
-        scratch: Connection,
-        start: &Position,
-        database: u32,
-        patterns: &'a [String],
-    ) -> Self {
+    /// `database` is the one that the stream has selected at the start of the period.
+    pub(super) fn new(scratch: Connection, database: u32, damage: Damage<'a>) -> Self {
         let mut decoder = Decoder::new(scratch);
-        decoder.seek(start.offset, Some(database));
+        decoder.seek(damage.start.offset, Some(database));
         Self {
             decoder,
-            history: start.history.clone(),
-            damage: Damage::new(patterns, start.to_string()),
+            history: damage.start.history.clone(),
+            damage,
         }
     }
 

@@ -58,7 +58,7 @@ pub(crate) async fn run(
         copier.select(database).await?;
         let mut scan = Scan::new();
         while let Some(keys) = scan.next(&mut copier.scratch).await? {
-            let items = measure(&mut copier.scratch, &keys).await?;
+            let items = measure(&mut copier.scratch, database, keys).await?;
             for batch in batches(&items) {
                 let values = copier.read(batch).await?;
                 copier.commit(&values, None).await?;

@@ -105,6 +105,9 @@ pub(super) struct UndoArguments {
     /// Only keys that match this glob pattern. Repeatable.
     #[arg(long = "match", value_name = "PATTERN", value_hint = ValueHint::Other)]
     pub(super) patterns: Vec<String>,
+    /// Only keys in this database. Repeatable.
+    #[arg(long = "database", visible_alias = "db", value_name = "NUMBER", value_delimiter = ',', value_hint = ValueHint::Other)]
+    pub(super) databases: Vec<u32>,
     /// Also replace keys that were written after the period, which discards those writes.
     #[arg(long)]
     pub(super) overwrite: bool,

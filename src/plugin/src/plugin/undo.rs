@@ -43,7 +43,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: &UndoArguments) -> anyhow:
         "Planning the undo of the writes from {start} to {}.",
         show(to)
     ));
-    let request = Request::Undo(Undo {
+    let undo = Undo {
         live: worker.live,
         store: worker.store,
         server: worker.server,
@@ -52,7 +52,8 @@ pub(super) async fn run(cluster: &Cluster, arguments: &UndoArguments) -> anyhow:
         patterns: arguments.patterns.clone(),
         overwrite: arguments.overwrite,
         listed: (!arguments.list).then_some(LISTED),
-    });
+    };
+    let request = Request::undo(undo, &arguments.databases);
     let mut has_begun = false;
     let result = session::run(cluster, &worker.pod, &request, async |session| {
         let (keys, Event::UndoPlanned(plan)) = listed(session).await? else {
@@ -75,7 +76,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: &UndoArguments) -> anyhow:
         ) = apply(session).await?;
         say(&key_table(&keys))?;
         let kept = (keep > 0)
-            .then(|| format!(" Left {keep} more alone, which were written since the plan."));
+            .then(|| format!(" Left {keep} more alone, because of writes since the plan."));
         say(&format!(
             "Restored {restore} keys and deleted {delete}.{}\n",
             kept.unwrap_or_default()
@@ -211,10 +212,14 @@ fn describe(keys: &[Key], plan: &UndoPlan, arguments: &UndoArguments) -> String 
             format!("This restores {restore} keys and deletes {delete} in pipeline/{name}."),
         ),
         (
-            keep > 0,
+            keep > 0 && !arguments.overwrite,
             format!(
-                "It keeps {keep} that were written after the period; --overwrite replaces them too."
+                "It keeps {keep} because of later writes or moved data; --overwrite discards later writes."
             ),
+        ),
+        (
+            keep > 0 && arguments.overwrite,
+            format!("It keeps {keep} because of moved data."),
         ),
         (
             !is_idle && arguments.overwrite,

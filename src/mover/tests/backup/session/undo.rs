@@ -1,5 +1,9 @@
 //! An undo repairs exactly the keys of its period, and a rollback all keys, in the running group.
 
+mod model;
+mod moves;
+mod random;
+
 use std::fs;
 use std::os::unix::net::UnixStream;
 use std::thread;
@@ -27,7 +31,11 @@ pub(super) fn request(bed: &Bed, from: Timestamp, to: Timestamp) -> Undo {
 }
 
 pub(super) fn plan(undo: &Undo) -> (Session, Vec<Key>, UndoPlan) {
-    let mut session = Session::start(&Request::Undo(undo.clone()));
+    plan_in(undo, &[])
+}
+
+fn plan_in(undo: &Undo, databases: &[u32]) -> (Session, Vec<Key>, UndoPlan) {
+    let mut session = Session::start(&Request::undo(undo.clone(), databases));
     let (keys, event) = session.listed();
     let Event::UndoPlanned(plan) = event else {
         panic!("{event:?}");
@@ -134,6 +142,60 @@ fn later_writes_are_kept_unless_asked_and_a_repetition_changes_nothing() {
         values(),
         ["value:1", "value:2", "value:3", "newer", "value:5", "good"]
     );
+}
+
+#[test]
+fn an_undo_can_be_repeated_with_another_start() {
+    let bed = Bed::new("");
+    let archiver = bed.archive();
+    let [early, late, to] = ["good", "bad1", "bad2"].map(|value| {
+        bed.master.run(&format!("MSET a {value} b {value}"));
+        boundary(&bed, &archiver)
+    });
+    let undo = |from| {
+        plan(&request(&bed, from, to)).0.apply();
+        bed.master.query::<Vec<String>>("MGET a b").unwrap()
+    };
+    assert_eq!(undo(late), ["bad1", "bad1"]);
+    bed.master.run("SET b newer");
+    assert_eq!(undo(early), ["good", "newer"]);
+    let warnings = plan(&request(&bed, late, to)).0.warnings.concat();
+    assert!(warnings.contains("has repaired 1 of"), "{warnings}");
+    assert_eq!(undo(late), ["bad1", "newer"]);
+}
+
+#[test]
+fn reads_and_expiries_are_not_later_writes() {
+    let bed = Bed::new("");
+    let archiver = bed.archive();
+    let expire_field = |key: &str| {
+        bed.master.run(&if bed.master.has_field_expiry() {
+            format!("HPEXPIRE {key} 700 FIELDS 1 a")
+        } else {
+            format!("PEXPIRE {key} 700")
+        });
+    };
+    bed.master.run("PFADD visitors a; HSET hash a 1 b 2");
+    let before = bed.master.contents();
+    bed.master.run("HSET brief a 1");
+    expire_field("brief");
+    let from = boundary(&bed, &archiver);
+    bed.master.run("PFADD visitors b; HSET brief b 2");
+    expire_field("hash");
+    let to = boundary(&bed, &archiver);
+    bed.master.run("PFCOUNT visitors");
+    until("the fields have expired", || {
+        ["HLEN hash", "HLEN brief"]
+            .iter()
+            .all(|it| bed.master.query::<u32>(it).unwrap() < 2)
+    });
+    let mut undo = request(&bed, from, to);
+    plan(&undo).0.apply();
+    (undo.overwrite, undo.patterns) = (true, vec!["brief".to_owned()]);
+    plan(&undo).0.apply();
+    until("the earlier state is back", || {
+        bed.master.contents() == before
+    });
 }
 
 /// The undo that a search's summary suggests.
