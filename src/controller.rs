@@ -56,6 +56,7 @@ mod pacing;
 mod pass;
 pub mod plan;
 pub mod report;
+pub(crate) mod router;
 pub(crate) mod shard_access;
 
 #[doc(inline)]
@@ -114,6 +115,7 @@ struct Group {
     switched: Mutex<Option<Instant>>,
     passwords: Mutex<Option<KnownPasswords>>,
     certificates: Mutex<Known>,
+    routing: Mutex<router::Progress>,
     connections: Pool,
     wake: Notify,
 }

@@ -32,7 +32,7 @@ pub struct LeaseTiming {
 }
 
 impl LeaseTiming {
-    /// Nine seconds: Sentinel clients fail over without the operator, so only Services and labels
+    /// Nine seconds: Dukes fail over without the operator and a standby updates the Services, so clients do not
     /// wait for a takeover, and an API server that stalls for some seconds causes none. One write every
     /// two seconds is all that it sees at rest.
     pub const DEFAULT: Self = Self {

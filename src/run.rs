@@ -14,7 +14,7 @@ use tracing::{error, info, warn};
 
 use crate::{
     cli::Run,
-    controller::{Setup, namespaces::Controllers, resolve::Defaults},
+    controller::{Setup, namespaces::Controllers, resolve::Defaults, router},
     kubernetes,
     leadership::{Leader, LeaseLost, isolation::Isolation},
     metrics::Metrics,
@@ -143,6 +143,7 @@ async fn lead(
         tokio::select! {
             () = stop.cancelled() => return,
             () = leader.stand(|| readiness.set_ready()) => {}
+            () = Box::pin(router::run(setup, namespaces)) => return,
         }
         let mut controller = Controllers::new(setup, namespaces);
         loop {

@@ -44,6 +44,9 @@ pub(crate) trait Reconciler: Send + Sync + 'static {
     /// How many reconciles run at once. 0 leaves the limit to [`Self::reconcile`].
     const CONCURRENCY: u16;
 
+    /// Whether an object that cannot be parsed gets an event.
+    const REPORTS_UNREADABLE: bool = true;
+
     fn services(&self) -> Services<'_>;
 
     /// The span of one reconcile. `object` is `NAMESPACE/NAME`.
@@ -143,7 +146,9 @@ pub(crate) async fn reconcile<R: Reconciler>(
             recorder: services.recorder,
             subject: object.object_ref(&()),
         };
-        event::publish(&sink, R::unreadable(&error.error)).await;
+        if R::REPORTS_UNREADABLE {
+            event::publish(&sink, R::unreadable(&error.error)).await;
+        }
         services
             .metrics
             .reconciled(Outcome::Error, started.elapsed());

@@ -45,6 +45,7 @@ pub(crate) use claim::VolumeFacts;
 pub use kubelet::{Kubelet, ask as ask_kubelets};
 pub(crate) use pipeline_model::controller::observe::ResizeFacts;
 pub use pipeline_model::controller::observe::{Answer, Hindrance, MainContainer, Phase, PodFacts};
+pub(crate) use switch::observe_dukes;
 pub use switch::observe_urgently;
 
 pub(crate) mod gate;

@@ -90,7 +90,10 @@ fn goes_on(pipeline: &ObjectMeta) -> bool {
 }
 
 /// The newest version of a Pipeline; none once its group goes with it.
-fn newest(key: &NamespacedName, context: &Context) -> Result<Option<Box<Pipeline>>, Error> {
+pub(super) fn newest(
+    key: &NamespacedName,
+    context: &Context,
+) -> Result<Option<Box<Pipeline>>, Error> {
     let (namespace, name) = key;
     let Some(found) = context.caches.pipelines.get(namespace, name) else {
         return Ok(None);
@@ -100,6 +103,29 @@ fn newest(key: &NamespacedName, context: &Context) -> Result<Option<Box<Pipeline
     })?;
     // Boxed, or the future of every queued pass would reserve the space.
     Ok(Some(Box::new(pipeline)).filter(|it| goes_on(&it.metadata)))
+}
+
+/// Follows the events of all Dukes that have an address.
+pub(super) fn listen(
+    key: &NamespacedName,
+    context: &Context,
+    seen: &observe::Observation,
+    credentials: Option<&Credentials>,
+) {
+    let Some(credentials) = credentials else {
+        return;
+    };
+    let dukes: BTreeSet<_> = seen
+        .dukes
+        .iter()
+        .filter(|pod| pod.facts.is_living())
+        .filter_map(observe::DukePod::address)
+        .collect();
+    let targets = Targets {
+        credentials: credentials.only_for(&dukes),
+        dukes,
+    };
+    context.listeners.follow(key, targets);
 }
 
 /// One Pipeline at one moment.
@@ -212,7 +238,12 @@ impl Pass<'_> {
             seen = self.ask_agents(&desired.wanted, seen, questions.credentials.as_ref()) => seen,
         };
         debug!(seen = seen.summary(), "observed");
-        self.listen(&seen, questions.credentials.as_ref());
+        listen(
+            self.key,
+            self.context,
+            &seen,
+            questions.credentials.as_ref(),
+        );
         let plan = {
             let mut memory = self.group.memory();
             plan::plan(&desired.wanted, &seen, &desired, &mut memory)
@@ -349,7 +380,12 @@ impl Pass<'_> {
         renderer: &impl plan::RenderSlices,
     ) -> Result<Action, Error> {
         let seen = self.observe(wanted, questions).await;
-        self.listen(&seen, questions.credentials.as_ref());
+        listen(
+            self.key,
+            self.context,
+            &seen,
+            questions.credentials.as_ref(),
+        );
         let plan = {
             let mut memory = self.group.memory();
             self.sparing_orphans(plan::halt(wanted, &seen, renderer, why, &mut memory))
@@ -358,24 +394,6 @@ impl Pass<'_> {
         self.carry_out(&plan, questions.credentials.as_ref())
             .await?;
         Ok(self.requeue(requeue))
-    }
-
-    /// Follows the events of all Dukes that have an address.
-    fn listen(&self, seen: &observe::Observation, credentials: Option<&Credentials>) {
-        let Some(credentials) = credentials else {
-            return;
-        };
-        let dukes: BTreeSet<_> = seen
-            .dukes
-            .iter()
-            .filter(|pod| pod.facts.is_living())
-            .filter_map(observe::DukePod::address)
-            .collect();
-        let targets = Targets {
-            credentials: credentials.only_for(&dukes),
-            dukes,
-        };
-        self.context.listeners.follow(self.key, targets);
     }
 
     /// Applies a plan and reports it.

@@ -46,6 +46,7 @@ pub(crate) mod mode;
 pub mod objects;
 pub mod order;
 mod pods;
+pub(crate) mod route;
 mod selection;
 pub(crate) mod shard;
 pub mod situation;

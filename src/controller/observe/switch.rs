@@ -11,7 +11,7 @@ use super::{ANSWER_LIMIT, Answer, Observation, Questions, ask_duke, read};
 use crate::{
     api::Pipeline,
     kubernetes::store::Caches,
-    redis_client::{Pool, duke::DukeReport},
+    redis_client::{Credentials, Pool, duke::DukeReport},
 };
 
 /// How long Dukes may take when one of them has just published a new master.
@@ -36,6 +36,33 @@ pub async fn observe_urgently(
     .await;
     for (pod, answer) in seen.dukes.iter_mut().zip(answers) {
         pod.answer = answer;
+    }
+    seen
+}
+
+/// Reads the caches, and then asks the Dukes until their answers are enough.
+pub(crate) async fn observe_dukes(
+    caches: &Caches,
+    pipeline: &Pipeline,
+    credentials: &Credentials,
+    is_enough: impl Fn(&Observation) -> bool,
+) -> Observation {
+    let mut seen = read(caches, pipeline);
+    let (dukes, pool) = (seen.dukes.clone(), &Pool::default());
+    let mut pending = FuturesUnordered::new();
+    for (index, pod) in dukes.into_iter().enumerate() {
+        pending.push(async move {
+            (
+                index,
+                ask_duke(&pod, pool, Some(credentials), ANSWER_LIMIT).await,
+            )
+        });
+    }
+    while let Some((index, answer)) = pending.next().await {
+        seen.dukes[index].answer = answer;
+        if is_enough(&seen) {
+            break;
+        }
     }
     seen
 }

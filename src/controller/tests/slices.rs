@@ -1,11 +1,17 @@
 //! The master's Service as seen by a proxy that processes EndpointSlices one at a time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use serde_json::{Value, json};
 
 use super::{Api, Fault, PIPELINE, cluster, key, operator, pass, settle};
-use crate::api::label;
+use crate::{
+    api::label,
+    controller::{observe::PodFacts, pass::newest, plan::route::Route, router},
+};
 
 const MASTER: &str = "127.0.0.1";
 const MANAGED: &str = "/apis/discovery.k8s.io/v1/namespaces/tea/endpointslices/pipeline-oolong-x7k";
@@ -85,4 +91,30 @@ async fn a_restarted_operator_completes_an_interrupted_refresh() {
     assert_eq!(backends(&api), [""; 0], "emptying alone drops the master");
     settle(&operator(&api), &api).await;
     assert_eq!(backends(&api), [MASTER]);
+}
+
+#[tokio::test]
+async fn a_standby_changes_no_label_after_another_operator_has_written() {
+    const POD: &str = "/api/v1/namespaces/tea/pods/pipeline-oolong-0";
+    for changed in [None, Some(PIPELINE), Some(POD)] {
+        let api = group().await;
+        let standby = operator(&api);
+        let pipeline = newest(&key(), &standby).unwrap().unwrap();
+        let pod = standby.caches.pods.get("tea", "pipeline-oolong-0").unwrap();
+        let route = Route {
+            grace: Duration::ZERO,
+            status: pipeline.status.clone().unwrap(),
+            slice: None,
+            labels: vec![(PodFacts::of(&pod).unwrap(), Some(label::ROLE_MASTER))],
+        };
+        if let Some(path) = changed {
+            api.edit(path, |it| {
+                it["metadata"]["labels"]["changed"] = json!("yes");
+            });
+        }
+        let written = Box::pin(router::write(&key(), &standby, &pipeline, &route)).await;
+        assert_eq!(written.is_err_and(|it| it.is_stale()), changed.is_some());
+        let is_labelled = api.objects()[POD]["metadata"]["labels"][label::ROLE] == "master";
+        assert_eq!(is_labelled, changed.is_none());
+    }
 }

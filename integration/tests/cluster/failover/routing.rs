@@ -1,12 +1,17 @@
 //! Clients of the master Service reach a master about as soon as Sentinel clients do.
 
-use anyhow::{Result, ensure};
-use integration::{client::probe::Report, scene::patiently};
+use anyhow::{Context as _, Result, bail, ensure};
+use integration::{
+    client::probe::Report,
+    cluster::operator::{DEPLOYMENT, REPLICAS},
+    scene::patiently,
+};
+use kube::ResourceExt as _;
 use serde_json::json;
 
 use crate::{
     bed::{Bed, SETTLE},
-    support::{Group, figure},
+    support::{CLIENTS, Group, figure},
 };
 
 /// Writes through the Service and through the Dukes during a fault, and prints both gaps. Returns the Service client's report.
@@ -49,4 +54,65 @@ async fn late_probes_leave_the_master_and_the_dukes_in_their_services() -> Resul
     let report = compare(&group, "late probes", fault).await?;
     ensure!(!report.gaps.iter().any(|it| it.is_outage), "{report:?}");
     group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_routes_clients_when_the_master_is_lost_with_the_leading_operator() -> Result<()>
+{
+    let bed = Bed::alone().await?;
+    let node = isolate_leader(&bed).await?;
+    // That node needs a data pod, and at most one Duke.
+    let spec = json!({ "hardAntiAffinity": true });
+    let group = Group::whole(&bed, "standby-routes", &spec).await?;
+    group.master_on(&node).await?;
+    let master = group.settled().await?;
+    let fault = async || {
+        bed.cut(&node).await?;
+        group.has_another_master(&master.name).await?;
+        bed.lease_is_renewed(2).await
+    };
+    let outcome = compare(&group, "node lost with the leader", fault).await;
+    bed.heal(&node).await?;
+    outcome?;
+    let successor = bed.leading_operator().await?.name_any();
+    let log = bed
+        .kubectl(&["logs", "-n", DEPLOYMENT.1, &successor])
+        .await?;
+    let is_route = |line: &str| {
+        line.contains("the standby routed clients") && line.contains(&group.scene.namespace)
+    };
+    ensure!(log.lines().any(is_route), "{log}");
+    group.end().await
+}
+
+/// Replaces operators until the leader shares its node with neither the standby nor the clients. Returns that node.
+async fn isolate_leader(bed: &Bed) -> Result<String> {
+    for _ in 0..5 {
+        let leader = bed.leading_operator().await?;
+        let name = leader.name_any();
+        let node = leader
+            .spec
+            .and_then(|it| it.node_name)
+            .context("the leader has no node")?;
+        let selector = "--selector=app.kubernetes.io/name=pipelineoperator";
+        let nodes = bed
+            .kubectl(&[
+                "get",
+                "pod",
+                "-A",
+                selector,
+                "-o=jsonpath={..spec.nodeName}",
+            ])
+            .await?;
+        if node != CLIENTS && nodes.matches(&node).count() == 1 {
+            return Ok(node);
+        }
+        bed.cordoned(&[&node], async || {
+            bed.kubectl(&["delete", "pod", "-n", DEPLOYMENT.1, &name])
+                .await?;
+            bed.scale_operator(REPLICAS).await
+        })
+        .await?;
+    }
+    bail!("the leader still shares its node")
 }

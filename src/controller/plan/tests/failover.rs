@@ -12,6 +12,7 @@ use crate::{
 mod cut_off;
 mod late_probes;
 mod planned;
+mod route;
 
 /// Pod 1 is master in epoch 7, after pod 0 in epoch 5.
 fn changed() -> Scene {

@@ -1,0 +1,112 @@
+//! Decides whether a standby operator routes clients to a new master. Pure.
+
+use std::time::Duration;
+
+use super::{
+    RenderSlices,
+    master::roles,
+    situation::{Situation, positive},
+    status,
+    step::Action,
+};
+use crate::{
+    api::{PipelineStatus, label::ROLE_MASTER},
+    controller::{
+        memory::Memory,
+        observe::{DataPod, PodFacts},
+    },
+    kubernetes::kind::Object,
+};
+
+/// How long the leader gets to follow a failover.
+pub(super) const FAILOVER_GRACE: Duration = Duration::from_millis(200);
+/// The same while the old master runs. Its agent forwards clients, and only the leader can record why it was replaced.
+pub(super) const SWITCHOVER_GRACE: Duration = Duration::from_secs(3);
+
+/// The writes that route clients to a new master, in order.
+#[derive(Debug)]
+pub(crate) struct Route {
+    /// How long to leave them to the leader.
+    pub(crate) grace: Duration,
+    /// Without it, a leader that cannot reach the Dukes would restore the old labels.
+    pub(crate) status: PipelineStatus,
+    /// The bridging EndpointSlice, with the version that it replaces.
+    pub(crate) slice: Option<Object>,
+    /// Data pods and their new roles, the old master first.
+    pub(crate) labels: Vec<(PodFacts, Option<&'static str>)>,
+}
+
+/// Whether a majority of the Dukes reports the same master in the newest epoch that any of them knows.
+pub(crate) fn is_agreed(now: &Situation<'_>) -> bool {
+    let newest = now.agreed.map(|it| (it.generation, it.epoch));
+    let reports = now.agreeing_reports();
+    reports
+        .filter(|it| Some((it.generation, it.config_epoch)) == newest)
+        .count()
+        >= now.majority()
+}
+
+/// The route to write, if any. `begun` is the epoch of one that this operator could not complete.
+pub(crate) fn plan(
+    now: &Situation<'_>,
+    renderer: &dyn RenderSlices,
+    begun: Option<i64>,
+) -> Option<Route> {
+    let (seen, agreed, master) = (now.seen, now.agreed?, now.master?);
+    let recorded = positive(seen.status.epoch);
+    // Only the leader bootstraps a generation.
+    if !is_agreed(now)
+        || agreed.generation != positive(seen.status.seed_generation)
+        || agreed.epoch < recorded
+    {
+        return None;
+    }
+    let is_labelled =
+        |pod: &DataPod| pod.facts.role.as_deref() == Some(ROLE_MASTER) && !pod.facts.is_over();
+    let former = seen
+        .data
+        .iter()
+        .find(|pod| is_labelled(pod) && pod.facts.uid != master.facts.uid);
+    // A missing label alone is no reason: the leader removes it from a master whose server has restarted.
+    let is_unfinished = begun.is_some() && begun == seen.status.epoch && !is_labelled(master);
+    if agreed.epoch == recorded && former.is_none() && !is_unfinished {
+        return None;
+    }
+    let is_served = former.map_or_else(
+        || is_labelled(master),
+        |pod| now.most_find(pod, |node| node.up),
+    );
+    let labels = roles::label(now).into_iter().filter_map(|step| {
+        let Action::LabelPod { uid, role, .. } = step.action else {
+            return None;
+        };
+        let pod = seen.data.iter().find(|pod| pod.facts.uid == uid)?;
+        Some((pod.facts.clone(), role))
+    });
+    Some(Route {
+        grace: if is_served {
+            SWITCHOVER_GRACE
+        } else {
+            FAILOVER_GRACE
+        },
+        status: status::announced(now, &Memory::default()).with_deprecated_fields(),
+        slice: bridge(now, renderer),
+        labels: labels.collect(),
+    })
+}
+
+fn bridge(now: &Situation<'_>, renderer: &dyn RenderSlices) -> Option<Object> {
+    let (endpoints, name) = (roles::endpoints(now), now.wanted.names.redis_slice());
+    let slice = renderer
+        .render_slices(&endpoints)
+        .into_iter()
+        .find(|it| it.id().name == name)?;
+    let live = now
+        .seen
+        .live
+        .get(&slice.id())
+        .filter(|live| live.hash() != slice.hash())?;
+    let mut slice = slice.over(live);
+    slice.meta_mut().resource_version = Some(live.resource_version().to_owned());
+    Some(slice)
+}
