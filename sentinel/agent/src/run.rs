@@ -307,6 +307,7 @@ impl Agent {
                 never = Box::pin(full_disk.run(&monitor)) => never,
                 never = script_cache::run(&link, &status) => never,
                 never = stale_reads::run(&link, &monitor, &supervisor) => never,
+                never = supervisor.shed_clients(&link) => never,
             }
         });
         guards

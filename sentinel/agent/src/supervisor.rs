@@ -20,6 +20,7 @@ mod modules;
 mod output;
 mod process;
 mod reading;
+mod shedding;
 
 use std::ffi::OsString;
 use std::io;
@@ -28,8 +29,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use rustix::process::{Pid, Signal};
-use tokio::runtime::Handle;
+use rustix::process::Signal;
 use tokio::sync::{Mutex as Gate, MutexGuard as Closed};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
@@ -42,9 +42,11 @@ use self::diagnosis::{Finding, REJECTED_LOGIN};
 use self::memory::Memory;
 use self::output::Output;
 pub(crate) use self::process::Process;
+use self::shedding::Shedding;
+use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
-use crate::readiness::{Contact, Knowledge};
+use crate::readiness::{Contact, Knowledge, Replication, Role};
 use crate::settings::Settings;
 
 /// When a server is told again to stop. One that cannot save its data goes on, and does not try again by itself.
@@ -66,6 +68,7 @@ pub(crate) struct Supervisor {
     server: Mutex<Option<Child>>,
     output: Mutex<Option<Output>>,
     memory: Arc<Memory>,
+    shedding: Shedding,
     /// Passed for each start.
     gate: Gate<()>,
     metrics: Arc<Metrics>,
@@ -75,6 +78,7 @@ pub(crate) struct Supervisor {
 impl Supervisor {
     /// For the server of these settings, which is not started yet.
     pub(crate) fn new(settings: &Settings, metrics: Arc<Metrics>) -> io::Result<Self> {
+        let memory = Arc::new(Memory::new(&settings.cgroup, Arc::clone(&metrics.status)));
         Ok(Self {
             command: [
                 settings.command.clone(),
@@ -86,7 +90,12 @@ impl Supervisor {
             reaper: Reaper::start()?,
             server: Mutex::default(),
             output: Mutex::default(),
-            memory: Arc::new(Memory::new(&settings.cgroup, Arc::clone(&metrics.status))),
+            shedding: Shedding {
+                server: settings.server.clone(),
+                users: settings.users.clone(),
+                pressure: memory.socket_pressure.subscribe(),
+            },
+            memory,
             gate: Gate::default(),
             metrics,
             is_shard: false,
@@ -172,7 +181,10 @@ impl Supervisor {
         loop {
             let server = self.start(before_start()).await?;
             let started = Instant::now();
-            let code = server.ended().await;
+            let (code, was_overloaded) = self.guard(&server, monitor, started).await?;
+            if was_overloaded {
+                backoff.excuse();
+            }
             let (ended, known) = (Instant::now(), monitor.knowledge());
             // Whoever was writing a snapshot for it would put that over the next server's.
             server.end_group(Signal::KILL).await;
@@ -193,6 +205,37 @@ impl Supervisor {
             };
             sleep_until(ended + pause).await;
             self.metrics.restart_server();
+        }
+    }
+
+    /// Guards the memory of `server` until it exits. Also returns whether the guard killed it after it had served its whole data.
+    async fn guard(
+        &self,
+        server: &Child,
+        monitor: &Monitor,
+        started: Instant,
+    ) -> io::Result<(ExitCode, bool)> {
+        let guard = Arc::clone(&self.memory).guard(server.clone())?;
+        let serving = async {
+            monitor.wait_until(|it| it.told_role >= Some(started)).await;
+            guard.server_has_loaded();
+            let in_sync = Some(Role::Replica(Replication::InSync));
+            monitor
+                .wait_until(|it| it.is_master() || it.role() == in_sync)
+                .await;
+        };
+        Ok(tokio::select! {
+            code = server.ended() => (code, false),
+            () = serving => (server.ended().await, guard.has_killed()),
+        })
+    }
+
+    /// Sheds clients whenever socket buffers threaten to exhaust the memory limit.
+    pub(crate) async fn shed_clients(&self, link: &KeptLink) -> ! {
+        let status = &self.metrics.status;
+        tokio::select! {
+            never = Box::pin(self.shedding.limit_replies(link, status)) => never,
+            never = Box::pin(self.shedding.disconnect_stalled(status)) => never,
         }
     }
 
@@ -265,25 +308,20 @@ impl Supervisor {
             io::Error::new(error.kind(), text)
         })?;
         *self.server() = Some(server.clone());
-        *self.output() = Some(Output::follow(log, self.log_handler(server.pid))?);
+        *self.output() = Some(Output::follow(log, self.log_handler())?);
         Ok(server)
     }
 
-    /// Acts on the log of the server in this process `group`. Scripts can write to that log, so process ids are verified.
-    fn log_handler(&self, group: Pid) -> impl Fn(Finding) + Send + use<> {
+    /// Acts on the server's log.
+    fn log_handler(&self) -> impl Fn(Finding) + Send + use<> {
         let (memory, status) = (Arc::clone(&self.memory), Arc::clone(&self.metrics.status));
-        let (runtime, is_shard) = (Handle::current(), self.is_shard);
+        let is_shard = self.is_shard;
         move |finding| match finding {
             // In Cluster mode the Dukes detach a server by giving it an invalid login.
             Finding::Incident(_, detail) if is_shard && detail == REJECTED_LOGIN => {}
             Finding::Incident(kind, detail) => status.record(kind, detail),
             Finding::ForkKilled => {
                 memory.explain_kill("the server's fork for a snapshot, AOF rewrite or full sync");
-            }
-            Finding::Forked(pid) => {
-                if let Some(fork) = Process::open(pid, group).filter(Process::is_running_fork) {
-                    runtime.spawn(Arc::clone(&memory).guard_fork(fork));
-                }
             }
         }
     }

@@ -37,6 +37,11 @@ impl Backoff {
         }
     }
 
+    /// Keeps the next exit from using up the restarts, because clients caused it and the server itself is healthy.
+    pub(super) fn excuse(&mut self) {
+        self.in_a_row = self.in_a_row.min(self.allowed / 2);
+    }
+
     /// The pause after this life; nothing if there is to be no other.
     pub(super) fn after(&mut self, life: Life) -> Option<Duration> {
         if life.length >= STEADY {
@@ -72,6 +77,21 @@ mod tests {
         assert_eq!(pauses(5, &[1; 9]), [100, 200, 400, 800, 1600]);
         assert_eq!(pauses(99, &[1; 99]).last(), Some(&5000));
         assert!(pauses(0, &[3600]).is_empty());
+    }
+
+    #[test]
+    fn excused_exits_use_up_no_restarts_unless_there_are_none() {
+        for (allowed, expected) in [(5, Some(400)), (1, Some(100)), (0, None)] {
+            let (mut backoff, mut pause) = (Backoff::new(allowed), None);
+            for _ in 0..20 {
+                backoff.excuse();
+                pause = backoff.after(Life {
+                    length: Duration::ZERO,
+                    came_up: true,
+                });
+            }
+            assert_eq!(pause, expected.map(Duration::from_millis));
+        }
     }
 
     #[test]

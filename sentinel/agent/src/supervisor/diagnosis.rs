@@ -22,8 +22,6 @@ pub(crate) enum Fault {
 #[derive(Debug, Eq, PartialEq)]
 pub(super) enum Finding {
     Incident(Kind, String),
-    /// The server forked a process with this id.
-    Forked(i32),
     /// A fork received SIGKILL.
     ForkKilled,
 }
@@ -96,10 +94,7 @@ impl Diagnosis {
         let has_any = |patterns: &[&str]| patterns.iter().any(|it| line.contains(it));
         let incident = |kind, detail: &str| Some(Finding::Incident(kind, detail.to_owned()));
         self.follow_load(line);
-        if let Some((_, rest)) = line.split_once(" started by pid ") {
-            let pid = rest.split(|it: char| !it.is_ascii_digit()).next()?;
-            pid.parse().ok().map(Finding::Forked)
-        } else if line.contains("terminated by signal 9") {
+        if line.contains("terminated by signal 9") {
             Some(Finding::ForkKilled)
         } else if line.contains("for overcoming of output buffer limits") {
             match overrun(line) {
@@ -210,7 +205,7 @@ mod tests {
             let mut diagnosis = Diagnosis::default();
             let kinds = log.lines().filter_map(|line| match diagnosis.read(line)? {
                 Finding::Incident(kind, _) => Some(kind),
-                Finding::Forked(_) | Finding::ForkKilled => None,
+                Finding::ForkKilled => None,
             });
             assert_eq!(kinds.collect::<Vec<_>>(), expected, "{log}");
         }

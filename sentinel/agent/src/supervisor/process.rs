@@ -35,7 +35,9 @@ pub(crate) struct Process {
 #[derive(Debug, Eq, PartialEq)]
 struct Stat {
     state: char,
+    parent: i32,
     group: i32,
+    threads: u32,
     flags: u32,
     /// User and system time.
     ticks: u64,
@@ -51,9 +53,50 @@ impl Stat {
         Some(Self {
             state: field(3)?.parse().ok()?,
             ticks: ticks(14)?.saturating_add(ticks(15)?),
+            parent: field(4)?.parse().ok()?,
+            threads: field(20)?.parse().ok()?,
             group: field(5)?.parse().ok()?,
             flags: field(9)?.parse().ok()?,
             resident_pages: field(24)?.parse().ok()?,
+        })
+    }
+}
+
+/// The server's size and its fork, whatever that is for. A server has one fork at a time.
+#[derive(Debug)]
+pub(super) struct Family {
+    pub(super) resident_bytes: u64,
+    /// Includes a fork that is exiting, until its memory is free.
+    pub(super) fork: Option<Process>,
+}
+
+impl Family {
+    /// Searches the process `group`. The server is its largest process with threads, which rules out a wrapper script's shells.
+    pub(super) fn of(group: Pid) -> Option<Self> {
+        let member = |entry: fs::DirEntry| {
+            let process = Process::open(entry.file_name().to_str()?.parse().ok()?, group)?;
+            Some((process.stat().filter(|it| it.state != 'Z')?, process))
+        };
+        let members: Vec<_> = fs::read_dir("/proc")
+            .ok()?
+            .flatten()
+            .filter_map(member)
+            .collect();
+        let is_fork = |stat: &Stat| stat.flags & PF_FORKNOEXEC != 0;
+        let servers = members
+            .iter()
+            .filter(|(stat, _)| stat.threads > 1 && !is_fork(stat));
+        let (stat, server) = servers.max_by_key(|(stat, _)| stat.resident_pages)?;
+        let (pid, resident_bytes) = (
+            server.pid.as_raw_pid(),
+            (stat.resident_pages * page_size()) as u64,
+        );
+        let fork = members
+            .into_iter()
+            .find(|(stat, _)| is_fork(stat) && stat.parent == pid);
+        Some(Self {
+            resident_bytes,
+            fork: fork.map(|(_, process)| process),
         })
     }
 }
@@ -78,11 +121,6 @@ impl Process {
         (process.stat()?.group == group.as_raw_pid()).then_some(process)
     }
 
-    pub(super) fn is_running_fork(&self) -> bool {
-        self.stat()
-            .is_some_and(|it| it.flags & (PF_FORKNOEXEC | PF_EXITING) == PF_FORKNOEXEC)
-    }
-
     pub(crate) fn is_alive(&self) -> bool {
         self.stat().is_some_and(|it| it.flags & PF_EXITING == 0)
     }
@@ -104,7 +142,7 @@ impl Process {
         Some(Suspension(self))
     }
 
-    fn signal(&self, signal: Signal) {
+    pub(super) fn signal(&self, signal: Signal) {
         if self.is_alive()
             && let Err(error) = kill_process(self.pid, signal)
         {
@@ -172,6 +210,8 @@ mod tests {
         let expected = Stat {
             state: 'S',
             ticks: 2,
+            parent: 1,
+            threads: 5,
             group: 6,
             flags: 4_194_308,
             resident_pages: 321,

@@ -1,11 +1,12 @@
 //! What `/status` reports when replication, the disk or memory fails.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::symlink;
 
 use duke_resp::Frame;
+use duke_testkit::wire::{command, texts};
 
 use crate::fill;
 use crate::port::free_port;
@@ -161,7 +162,7 @@ fn write_cgroup(name: &str, version: u8, used_mib: u64, kills: u8) {
 fn saving(name: &str, version: u8) -> Process {
     write_cgroup(name, version, 500, 1);
     let agent = Pod {
-        lines: &format!("{SLOW_FORK}save 3600 1\n"),
+        lines: &format!("{SLOW_FORK}save 3600 1\nloglevel warning\n"),
         options: &["--cgroup", "."],
         ..Pod::named(name)
     }
@@ -209,4 +210,101 @@ fn a_fork_is_stopped_near_the_memory_limit_and_writes_continue() {
         agent.waits_for_info("rdb_bgsave_in_progress:0");
         assert_eq!(agent.ask(&["SET", "a", "1"]), Some(Frame::ok()));
     }
+}
+
+/// Replaces the statistics of a cgroup v2 with memory of this `kind`.
+fn charge(name: &str, kind: &str, mib: u64) {
+    let root = folder(name);
+    fs::write(
+        root.join("draft"),
+        format!("anon 4096\n{kind} {}\n", mib << 20),
+    )
+    .unwrap();
+    fs::rename(root.join("draft"), root.join("memory.stat")).unwrap();
+}
+
+/// A master in an empty cgroup v2 without swap, whose agent would give up after two crashes.
+fn limited(name: &str) -> Process {
+    write_cgroup(name, 2, 0, 0);
+    for file in ["memory.swap.max", "memory.swap.current"] {
+        fs::write(folder(name).join(file), "0\n").unwrap();
+    }
+    let options = &["--cgroup", ".", "--restarts", "1"];
+    let agent = Pod {
+        options,
+        ..Pod::named(name)
+    }
+    .start();
+    agent.becomes(200, "master");
+    agent
+}
+
+#[test]
+fn the_agent_kills_and_restarts_a_server_at_the_memory_limit_however_often() {
+    let agent = limited("limit");
+    let mut used = 1000;
+    for count in 1..=3 {
+        let server = agent.children()[0];
+        // The guard acts only on growth, which must therefore end with this process.
+        wait_for("the kill", || {
+            used += 1;
+            let is_gone = !agent.children().contains(&server);
+            if !is_gone {
+                charge("limit", "kernel", used);
+            }
+            is_gone
+        });
+        charge("limit", "kernel", 0);
+        let restarted = format!("restarts_total {count}\n");
+        wait_for("the restart", || {
+            agent.get("/metrics").1.contains(&restarted)
+        });
+        agent.becomes(200, "master");
+    }
+    assert!(
+        agent
+            .reports("OutOfMemory")
+            .starts_with("killed the server")
+    );
+}
+
+#[test]
+fn socket_pressure_sheds_stalled_clients_and_large_replies_until_it_ends() {
+    let agent = limited("sockets");
+    let limits = || {
+        texts(
+            &agent
+                .ask(&["CONFIG", "GET", "client-output-buffer-limit"])
+                .unwrap(),
+        )
+    };
+    let configured = limits();
+    let [mut healthy, mut stalled, mut replica] =
+        [(); 3].map(|()| TcpStream::connect(agent.server).unwrap());
+    agent.ask(&["CONFIG", "SET", "rdbcompression", "no"]);
+    agent.ask(&["SETRANGE", "large", "20000000", "x"]);
+    replica.write_all(&command(&["SYNC"])).unwrap();
+    agent.waits_for_info("state=send_bulk");
+    // Fits into the socket's buffer, where the server's own limits do not see it.
+    stalled
+        .write_all(&command(&["GETRANGE", "large", "0", "1000000"]))
+        .unwrap();
+    stalled.peek(&mut [0]).unwrap();
+
+    charge("sockets", "sock", 800);
+    agent.logs("disconnected 1 stalled clients");
+    let end = io::copy(&mut stalled, &mut io::sink());
+    // A container's seccomp profile may forbid the reset.
+    assert_eq!(
+        end.is_err(),
+        agent.log().contains("socket buffers of 1"),
+        "{end:?}"
+    );
+    wait_for("the lower limit", || limits() != configured);
+    assert_eq!(agent.ask(&["GETRANGE", "large", "0", "200000"]), None);
+    assert_eq!(ask(&mut healthy, &["SET", "a", "1"]), Some(Frame::ok()));
+    assert!(agent.info().contains("state=send_bulk"));
+
+    charge("sockets", "sock", 0);
+    wait_for("the configured limit", || limits() == configured);
 }

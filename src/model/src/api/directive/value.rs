@@ -117,6 +117,9 @@ pub fn default_value(directive: &str) -> Option<&'static str> {
         .map(|(_, value)| *value)
 }
 
+/// The buffer limits that an agent sets while it sheds clients. It restores the previous ones itself.
+const SHEDDING_LIMITS: [&str; 3] = ["65536", "0", "26381"];
+
 /// Whether a server that answers `present` to `CONFIG GET` has what `wanted` asks for.
 ///
 /// Servers answer in their own spelling: bytes for `50mb`, flags in their own order, all classes of
@@ -126,9 +129,11 @@ pub fn is_same(directive: &str, wanted: &str, present: &str) -> bool {
     match directive {
         "client-output-buffer-limit" => {
             let (wanted, present) = (classes(wanted), classes(present));
-            wanted
-                .iter()
-                .all(|(class, limits)| present.get(class) == Some(limits))
+            wanted.iter().all(|(class, limits)| {
+                present
+                    .get(class)
+                    .is_some_and(|it| it == limits || *it == SHEDDING_LIMITS)
+            })
         }
         "notify-keyspace-events" => flags(wanted) == flags(present),
         _ => words(wanted) == words(present),
@@ -243,6 +248,11 @@ mod tests {
             ("maxmemory", "1g", "1000000000"),
             ("maxmemory-policy", "AllKeys-LRU", "allkeys-lru"),
             ("save", "", ""),
+            (
+                "client-output-buffer-limit",
+                "normal 30mb 0 0",
+                "normal 65536 0 26381",
+            ),
             ("save", "900 1  300 10", "900 1 300 10"),
             ("notify-keyspace-events", "KEA", "AKE"),
             (

@@ -1,0 +1,141 @@
+//! Decides what to give up as memory nears the limit: stalled clients, a fork, and last the server. Pure.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::cgroup::Usage;
+
+#[cfg(test)]
+mod tests;
+
+const MIB: u64 = 1 << 20;
+/// More than one thread can fill with new pages in a millisecond.
+const BYTES_PER_MILLISECOND: u64 = 4 * MIB;
+/// Growth is measured over two periods of a CPU quota, so that throttling does not hide it.
+const WINDOW: Duration = Duration::from_millis(200);
+/// With less free memory than this, the code of the server and the agent no longer fits into the page cache.
+const KILL_MARGIN_MIN: u64 = 2 * MIB;
+const KILL_MARGIN_MAX: u64 = 32 * MIB;
+const FORK_MARGIN_MIN: u64 = 16 * MIB;
+/// Two replicas in a full sync can fill this much.
+const SOCKETS_MIN: u64 = 8 * MIB;
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Action {
+    StopFork,
+    KillServer,
+}
+
+#[derive(Debug)]
+struct Fork {
+    pid: i32,
+    /// The used bytes before it was first seen.
+    baseline: u64,
+    /// The anonymous bytes when it was first seen.
+    anonymous: u64,
+    is_stopped: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Policy {
+    /// The time and used bytes of the samples within [`WINDOW`], oldest first.
+    recent: VecDeque<(Duration, u64)>,
+    fork: Option<Fork>,
+}
+
+impl Policy {
+    /// Whether the decision can depend on the server's processes, which are costly to list.
+    pub(super) fn needs_processes(&self, usage: Usage) -> bool {
+        let has_grown = self
+            .recent
+            .back()
+            .is_none_or(|(_, used)| usage.used > *used);
+        is_near(usage) && (has_grown || self.fork.is_some())
+    }
+
+    /// Leaves out copy-on-write near the limit. That is a reason to stop the fork, not to shed clients.
+    pub(super) fn without_fork(&self, usage: Usage) -> Usage {
+        let copied = self
+            .fork
+            .as_ref()
+            .map_or(0, |it| usage.anonymous.saturating_sub(it.anonymous));
+        Usage {
+            used: usage.used.saturating_sub(copied),
+            ..usage
+        }
+    }
+
+    /// Takes a sample, with the process ID of the server's `fork` and the server's `resident` bytes.
+    pub(super) fn decide(
+        &mut self,
+        now: Duration,
+        usage: Usage,
+        fork: Option<i32>,
+        resident: u64,
+    ) -> Option<Action> {
+        let previous = self.recent.back().map_or(usage.used, |(_, used)| *used);
+        while self
+            .recent
+            .front()
+            .is_some_and(|(at, _)| *at + WINDOW < now)
+        {
+            self.recent.pop_front();
+        }
+        let oldest = self.recent.front().map_or(previous, |(_, used)| *used);
+        self.recent.push_back((now, usage.used));
+        // What the present growth would add while the scheduler keeps the guard waiting.
+        let overshoot = (usage.used.saturating_sub(oldest) / 8).min(kill_margin_max(usage.limit));
+
+        self.fork.take_if(|it| Some(it.pid) != fork);
+        if let Some(pid) = fork {
+            let fork = self.fork.get_or_insert_with(|| Fork {
+                pid,
+                baseline: previous.min(usage.used),
+                anonymous: usage.anonymous,
+                is_stopped: false,
+            });
+            let is_due = !fork.is_stopped
+                && usage.used + overshoot > fork_threshold(fork.baseline, usage.limit);
+            fork.is_stopped |= is_due;
+            // The server may fit once its fork is gone.
+            return is_due.then_some(Action::StopFork);
+        }
+        let margin = (KILL_MARGIN_MIN + overshoot).min(kill_margin_max(usage.limit));
+        // Otherwise another process in the cgroup is the cause.
+        let is_largest = resident > usage.anonymous / 2;
+        (usage.free() < margin && usage.used > previous && is_largest).then_some(Action::KillServer)
+    }
+}
+
+/// The time until the next sample: too short to use up the free memory.
+pub(super) fn pause(usage: Usage) -> Duration {
+    Duration::from_millis((usage.free() / BYTES_PER_MILLISECOND).clamp(1, 100))
+}
+
+fn is_near(usage: Usage) -> bool {
+    usage.free() < 2 * fork_margin(usage.limit) + kill_margin_max(usage.limit)
+}
+
+/// Pressure begins when sockets hold more than is free, in the last quarter of the limit. It ends well short of that.
+pub(super) fn has_socket_pressure(usage: Usage, had_pressure: bool) -> bool {
+    let free = if had_pressure {
+        usage.free() / 2
+    } else {
+        usage.free()
+    };
+    usage.sockets > free.max(SOCKETS_MIN) && free < usage.limit / 4
+}
+
+fn kill_margin_max(limit: u64) -> u64 {
+    (limit / 16).min(KILL_MARGIN_MAX)
+}
+
+fn fork_margin(limit: u64) -> u64 {
+    (limit / 20).max(FORK_MARGIN_MIN)
+}
+
+/// The usage at which to stop a fork that began at `baseline`. The server retries at once, so each fork may use at least half of
+/// the free memory: a nearly full server would otherwise fork in a tight loop.
+fn fork_threshold(baseline: u64, limit: u64) -> u64 {
+    limit - fork_margin(limit).min(limit.saturating_sub(baseline) / 2)
+}

@@ -1,0 +1,160 @@
+//! Tables of memory samples and the decisions that they lead to.
+
+use super::Action::{KillServer, StopFork};
+use super::*;
+
+/// A sample in a container of 256 MiB.
+fn usage(used: u64, sockets: u64) -> Usage {
+    Usage {
+        used: used * MIB,
+        anonymous: (used - sockets) * MIB,
+        sockets: sockets * MIB,
+        limit: 256 * MIB,
+    }
+}
+
+/// The actions for samples that are `step` milliseconds apart, each with the used MiB that caused it. A fork of 0 is none.
+fn actions(step: u64, samples: &[u64], forks: &[i32], resident: u64) -> Vec<(u64, Action)> {
+    let (mut policy, mut now) = (Policy::default(), Duration::ZERO);
+    let decide = |(index, used): (usize, &u64)| {
+        now += Duration::from_millis(step);
+        let fork = forks.get(index).copied().filter(|it| *it != 0);
+        Some((
+            *used,
+            policy.decide(now, usage(*used, 0), fork, resident * MIB)?,
+        ))
+    };
+    samples.iter().enumerate().filter_map(decide).collect()
+}
+
+#[test]
+fn only_a_server_that_is_running_into_the_limit_is_killed() {
+    for (name, step, samples, resident, expected) in [
+        ("a burst", 20, &[100, 200, 239, 245][..], 200, Some(245)),
+        (
+            "a burst that ends in time",
+            20,
+            &[10, 200, 240, 240, 100],
+            200,
+            None,
+        ),
+        (
+            "a small burst near the limit",
+            1,
+            &[240, 245, 250, 252],
+            200,
+            None,
+        ),
+        (
+            "slow growth",
+            150,
+            &[240, 245, 250, 252, 253, 255],
+            200,
+            Some(255),
+        ),
+        ("an old burst", 150, &[100, 239, 239, 245], 200, None),
+        ("full but steady", 1, &[255, 255, 255], 200, None),
+        ("shrinking", 1, &[256, 255], 200, None),
+        ("another process", 20, &[100, 200, 255], 90, None),
+    ] {
+        let expected = expected.map(|used| (used, KillServer));
+        assert_eq!(
+            actions(step, samples, &[], resident),
+            expected.as_slice(),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn a_fork_is_stopped_once_and_before_the_server() {
+    for (name, samples, forks, expected) in [
+        ("it fits", [150, 200, 230, 150], [0, 7, 7, 0], &[][..]),
+        (
+            "it is still exiting",
+            [200, 241, 255, 200],
+            [0, 7, 7, 0],
+            &[(241, StopFork)],
+        ),
+        (
+            "a retry",
+            [200, 241, 200, 242],
+            [7, 7, 8, 8],
+            &[(241, StopFork), (242, StopFork)],
+        ),
+        (
+            "a full server",
+            [244, 246, 249, 251],
+            [0, 7, 7, 7],
+            &[(251, StopFork)],
+        ),
+        (
+            "the server grows",
+            [200, 241, 245, 255],
+            [7, 7, 0, 0],
+            &[(241, StopFork), (255, KillServer)],
+        ),
+    ] {
+        assert_eq!(actions(150, &samples, &forks, 200), expected, "{name}");
+    }
+}
+
+#[test]
+fn a_fork_always_gets_half_of_the_free_memory() {
+    for (baseline, limit, expected) in [
+        (1000, 2000, 1900),
+        (50, 100, 84),
+        (1980, 2000, 1990),
+        (101, 100, 100),
+    ] {
+        assert_eq!(fork_threshold(baseline << 20, limit << 20) >> 20, expected);
+    }
+}
+
+#[test]
+fn socket_pressure_needs_full_sockets_and_little_free_memory() {
+    for (used, sockets, begins, continues) in [
+        (210, 50, true, true),
+        (190, 50, false, true),
+        (180, 170, false, true),
+        (120, 110, false, false),
+        (190, 20, false, false),
+        (254, 6, false, false),
+    ] {
+        let found = [false, true].map(|had| has_socket_pressure(usage(used, sockets), had));
+        assert_eq!(
+            found,
+            [begins, continues],
+            "{used} MiB with {sockets} in sockets"
+        );
+    }
+}
+
+#[test]
+fn the_guard_works_harder_near_the_limit() {
+    for (used, milliseconds, near) in [(16, 60, false), (216, 10, true), (300, 1, true)] {
+        let usage = usage(used, 0);
+        assert_eq!(
+            (pause(usage).as_millis(), is_near(usage)),
+            (milliseconds, near)
+        );
+    }
+}
+
+#[test]
+fn a_growing_fork_causes_no_socket_pressure() {
+    let mut policy = Policy::default();
+    policy.decide(Duration::ZERO, usage(210, 25), Some(7), 0);
+    let pressure = [25, 50]
+        .map(|sockets| has_socket_pressure(policy.without_fork(usage(235, sockets)), false));
+    assert_eq!(pressure, [false, true]);
+}
+
+#[test]
+fn the_processes_of_an_idle_server_are_not_listed() {
+    for (fork, used, expected) in [(None, 220, false), (None, 221, true), (Some(7), 220, true)] {
+        let mut policy = Policy::default();
+        policy.decide(Duration::ZERO, usage(220, 0), fork, 0);
+        assert_eq!(policy.needs_processes(usage(used, 0)), expected);
+    }
+}
