@@ -1,0 +1,266 @@
+//! The loads that a container with a memory limit has to survive. Runs in the guest.
+
+use std::{fmt::Display, path::Path, process::Command, time::Instant};
+
+use anyhow::{Result, ensure};
+use duke_testkit::wire::{Wire, command};
+
+use super::container::{CGROUPS, Container, ask, connect};
+use crate::progress::print;
+
+type Case = fn(&Container) -> Result<()>;
+
+/// Hides the cgroup from the agent, to show that the kernel does kill such a container.
+const UNGUARDED: &str = "unguarded";
+pub(super) const CASES: [(&str, Case); 8] = [
+    (UNGUARDED, unguarded),
+    ("slow-readers", slow_readers),
+    ("slow-subscribers", slow_subscribers),
+    ("allocating-script", allocating_script),
+    ("fitting-script", fitting_script),
+    ("huge-broadcast", huge_broadcast),
+    ("growing-fork", growing_fork),
+    ("churn", churn),
+];
+
+/// Holds `ARGV[1]` MiB in Lua's heap.
+const ALLOCATE: &str =
+    "local all, mb = {}, ('v'):rep(1024):rep(1024) for i = 1, ARGV[1] do all[i] = i .. mb end";
+/// Writes values of 96 KiB to the keys from `ARGV[1]` to `ARGV[2]`.
+const WRITE: &str = "local value = ('v'):rep(98):rep(1000) for i = ARGV[1], ARGV[2] do redis.call('SET', i, value) end";
+const EXITED: &str = "the server exited";
+const SHEDDING: &str = "socket buffers are filling";
+
+/// Runs the `selected` cases, or all, and reports like libtest.
+pub(super) fn run(server: &Path, selected: &[String]) -> bool {
+    let (mut passed, mut failed) = (0, 0);
+    for (name, case) in CASES {
+        if !selected.is_empty() && !selected.iter().any(|it| it == name) {
+            continue;
+        }
+        let start = Instant::now();
+        if let Err(error) = run_case(server, name, case) {
+            failed += 1;
+            print(&format!("Error: {error:#}\ntest {name} ... FAILED"));
+        } else {
+            passed += 1;
+            print(&format!(
+                "test {name} ... ok ({} s)",
+                start.elapsed().as_secs()
+            ));
+        }
+    }
+    let verdict = if failed == 0 { "ok" } else { "FAILED" };
+    print(&format!(
+        "test result: {verdict}. {passed} passed; {failed} failed"
+    ));
+    failed == 0
+}
+
+fn run_case(server: &Path, name: &str, case: Case) -> Result<()> {
+    let is_guarded = name != UNGUARDED;
+    let container = Container::start(server, if is_guarded { CGROUPS } else { "/absent" })?;
+    let result = container.wait_until_ready().and_then(|()| {
+        case(&container)?;
+        ensure!(
+            !is_guarded || container.oom_kills()? == 0,
+            "the container was OOM-killed"
+        );
+        Ok(())
+    });
+    print(&format!("  at the end: {}", container.memory()));
+    let (log, kernel) = (
+        container.log(),
+        Command::new("dmesg").arg("-c").output()?.stdout,
+    );
+    print_last(
+        8,
+        log.lines()
+            .filter(|it| it.contains("incident") && !it.contains("a client ")),
+    );
+    if result.is_err() {
+        print_last(30, log.lines());
+        print_last(
+            80,
+            String::from_utf8_lossy(&kernel)
+                .lines()
+                .skip_while(|it| !it.contains("oom-killer")),
+        );
+    }
+    result
+}
+
+fn print_last(count: usize, lines: impl Iterator<Item = impl Display>) {
+    let lines: Vec<_> = lines.collect();
+    for line in &lines[lines.len().saturating_sub(count)..] {
+        print(&format!("  {line:.260}"));
+    }
+}
+
+fn write(first: u32, count: u32) -> Result<()> {
+    ask(&[
+        "EVAL",
+        WRITE,
+        "0",
+        &first.to_string(),
+        &(first + count - 1).to_string(),
+    ])
+    .map(drop)
+}
+
+fn subscribers(count: usize) -> Result<Vec<Wire>> {
+    let subscribe = |_| {
+        let mut subscriber = connect()?;
+        subscriber.ask(&["SUBSCRIBE", "news"])?;
+        Ok(subscriber)
+    };
+    (0..count).map(subscribe).collect()
+}
+
+fn unguarded(container: &Container) -> Result<()> {
+    ensure!(ask(&["EVAL", ALLOCATE, "0", "1000"]).is_err());
+    ensure!(
+        container.oom_kills()? > 0,
+        "the kernel spared the container"
+    );
+    Ok(())
+}
+
+fn slow_readers(container: &Container) -> Result<()> {
+    write(0, 1000)?;
+    let (mut healthy, mut readers) = (connect()?, Vec::new());
+    healthy.ask(&["SETRANGE", "large", "1000000", "x"])?;
+    for count in 1..=1000 {
+        let mut reader = connect()?;
+        reader.send(&command(&["GET", "large"]))?;
+        readers.push(reader);
+        if count % 10 == 0 {
+            healthy.ask(&["STRLEN", "large"])?;
+        }
+        if count % 200 == 0 {
+            print(&format!("  {count} readers: {}", container.memory()));
+        }
+    }
+    container.wait_for("shedding", || Ok(container.log().contains(SHEDDING)))?;
+    let mut late = connect()?;
+    late.send(&command(&["GET", "large"]))?;
+    ensure!(late.closed()?, "a large reply still reaches its socket");
+    drop(readers);
+    container.wait_for("large replies", || {
+        Ok(ask(&["GET", "large"])?.ends_with('x'))
+    })?;
+    healthy.ask(&["PING"]).map(drop)
+}
+
+/// Small messages pass the reply limit, and collect in the sockets.
+fn slow_subscribers(container: &Container) -> Result<()> {
+    write(0, 1000)?;
+    let (mut publisher, mut waves) = (connect()?, Vec::new());
+    let message = "m".repeat(15_000);
+    while !container.log().contains(SHEDDING) {
+        ensure!(waves.len() < 20, "the agent shed no client");
+        waves.push(subscribers(150)?);
+        for _ in 0..25 {
+            publisher.ask(&["PUBLISH", "news", &message])?;
+        }
+        print(&format!("  wave {}: {}", waves.len(), container.memory()));
+    }
+    container.wait_for("the subscribers to be shed", || {
+        Ok(ask(&["PUBLISH", "news", &message])? == "0")
+    })?;
+    publisher.ask(&["PING"]).map(drop)
+}
+
+fn allocating_script(container: &Container) -> Result<()> {
+    for count in 1..=2 {
+        ensure!(ask(&["EVAL", ALLOCATE, "0", "1000"]).is_err());
+        container.wait_for("the server's exit", || {
+            Ok(container.log().matches(EXITED).count() == count)
+        })?;
+        container.wait_until_ready()?;
+    }
+    Ok(())
+}
+
+/// Takes the container to nine tenths of its limit at full speed.
+fn fitting_script(container: &Container) -> Result<()> {
+    let room = 230 - (container.number("memory.stat", "anon")? >> 20);
+    ask(&["EVAL", ALLOCATE, "0", &room.to_string()])?;
+    no_guard_acted(container)
+}
+
+/// A server that shares the message among its subscribers survives this. Any other is restarted.
+fn huge_broadcast(container: &Container) -> Result<()> {
+    let _subscribers = subscribers(100)?;
+    if ask(&["PUBLISH", "news", &"m".repeat(5_000_000)]).is_err() {
+        container.wait_for("the server's exit", || Ok(container.log().contains(EXITED)))?;
+    }
+    container.wait_until_ready()
+}
+
+fn growing_fork(container: &Container) -> Result<()> {
+    ask(&[
+        "CONFIG",
+        "SET",
+        "maxmemory",
+        "0",
+        "rdb-key-save-delay",
+        "900000",
+    ])?;
+    write(0, 1500)?;
+    ask(&["BGSAVE"])?;
+    write(0, 1500)?;
+    container.wait_for("the fork's end", || {
+        Ok(container.log().contains("ForkStopped"))
+    })?;
+    ensure!(ask(&["DBSIZE"])? == "1500");
+    Ok(())
+}
+
+/// A full cache replaces a third of its keys during each snapshot, and its AOF fills the page cache.
+fn churn(container: &Container) -> Result<()> {
+    ask(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"])?;
+    ask(&[
+        "CONFIG",
+        "SET",
+        "appendfsync",
+        "no",
+        "appendonly",
+        "yes",
+        "auto-aof-rewrite-percentage",
+        "0",
+    ])?;
+    container.wait_for("the AOF", || {
+        Ok(ask(&["INFO"])?.contains("aof_rewrite_in_progress:0"))
+    })?;
+    let mut batches = (0..).step_by(50);
+    batches
+        .by_ref()
+        .take(30)
+        .try_for_each(|first| write(first, 50))?;
+    for _ in 0..3 {
+        ask(&["BGSAVE"])?;
+        batches
+            .by_ref()
+            .take(9)
+            .try_for_each(|first| write(first, 50))?;
+        container.wait_for("the snapshot", || {
+            Ok(ask(&["INFO"])?.contains("rdb_bgsave_in_progress:0"))
+        })?;
+    }
+    let info = ask(&["INFO"])?;
+    ensure!(
+        info.contains("rdb_last_bgsave_status:ok") && !info.contains("evicted_keys:0"),
+        "{info}"
+    );
+    ensure!(
+        container.number("memory.events", "max")? > 0,
+        "the page cache never reached the limit"
+    );
+    no_guard_acted(container)
+}
+
+fn no_guard_acted(container: &Container) -> Result<()> {
+    ensure!(!container.log().contains("incident"), "a guard acted");
+    Ok(())
+}
