@@ -174,7 +174,7 @@ impl Dukes {
         None
     }
 
-    fn known(&self) -> MutexGuard<'_, BTreeSet<SocketAddr>> {
+    pub(crate) fn known(&self) -> MutexGuard<'_, BTreeSet<SocketAddr>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -109,6 +109,13 @@ impl Gate {
         }
     }
 
+    /// The ports on which the gate listens; none while it is closed.
+    pub(crate) fn ports(&self) -> Vec<u16> {
+        let config = self.orders.borrow().config;
+        let tls = self.settings.tls_port.and(config).map(|it| it.tls_port);
+        config.map(|it| it.port).into_iter().chain(tls).collect()
+    }
+
     /// The server has begun to exit. Its sockets can stay open for as long as the kernel needs to free its memory.
     pub(crate) fn note_exit(&self) {
         self.orders.send_modify(|orders| orders.exits += 1);

@@ -34,6 +34,7 @@ use crate::monitor::{Monitor, upstream::Upstream};
 use crate::peers::Peers;
 use crate::readiness::{Knowledge, Replication, Role};
 use crate::recovery::Recovery;
+use crate::relay::forwarder::{self, Registration, Report};
 use crate::relay::{self, LateClients, Relay};
 use crate::settings::{Environment, Settings};
 use crate::shard::Shard;
@@ -110,8 +111,14 @@ struct Agent {
 pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     let mut signals = Signals::hear()?;
     let pre_stop = PreStop::listen(settings.pre_stop.as_deref());
-    let data_lock = tokio::select! {
-        lock = data_lock::acquire(settings.data.as_deref()) => lock,
+    let claims = async {
+        tokio::join!(
+            data_lock::acquire(settings.data.as_deref()),
+            Registration::reclaim_ports()
+        )
+    };
+    let (data_lock, registration) = tokio::select! {
+        claimed = claims => claimed,
         () = signals.next() => return Ok(ExitCode::SUCCESS),
         // The agent must outlive the hook, or the kubelet reports the hook as failed.
         hook = pre_stop.called() => {
@@ -121,6 +128,7 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
         }
     };
     let agent = Agent::start(settings, Environment::read()?)?;
+    agent.report_to_forwarder(registration);
     let guards = agent.start_guards();
     let hook = tokio::select! {
         biased;
@@ -165,13 +173,15 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     Ok(agent.end(code).await)
 }
 
-/// Does nothing until it is told to stop.
+/// Waits until it is told to stop. With `DUKE_AGENT_FORWARDER`, it forwards clients whenever a master's agent is killed.
 ///
 /// # Errors
 ///
 /// When the signals of the operating system cannot be heard.
 pub async fn idle() -> io::Result<ExitCode> {
-    Signals::hear()?.next().await;
+    let mut signals = Signals::hear()?;
+    tokio::spawn(forwarder::run());
+    signals.next().await;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -275,6 +285,23 @@ impl Agent {
             status,
             is_ephemeral: environment.is_ephemeral,
         })
+    }
+
+    fn report_to_forwarder(&self, registration: Option<Registration>) {
+        let Some(registration) = registration else {
+            return;
+        };
+        let (settings, dukes, gate) =
+            (self.settings.clone(), self.dukes.clone(), self.gate.clone());
+        let report = move || {
+            Report::new(
+                &settings,
+                &dukes,
+                gate.as_deref().map(Gate::ports).unwrap_or_default(),
+            )
+        };
+        let monitor = Arc::clone(&self.monitor);
+        tokio::spawn(async move { registration.run(&monitor, report).await });
     }
 
     /// Starts the tasks that guard against overload, and against reads from an empty server. Dropping the result ends them.

@@ -177,6 +177,7 @@ Options:
 
 Environment:
   DUKE_AGENT_EPHEMERAL=true            Skip the final snapshot, and delete an outdated one, if another master has the data
+  DUKE_AGENT_FORWARDER=SOCKET          Unix socket on which `idle` listens, and to which the agent connects
   DUKE_AGENT_MASTER_SERVICE=HOST:PORT  After a switchover, forward clients while this address still routes here
   DUKE_AGENT_SHARD_ID=HEX              Run a server of this shard in Cluster mode; 40 hexadecimal digits
   DUKE_AGENT_SLOTS=FILE                File with the shard's slots, such as 0-5460,6000; required for a shard
@@ -184,7 +185,7 @@ Environment:
 
 Commands:
   install   Copy this program into FOLDER
-  idle      Wait for SIGTERM or SIGINT
+  idle      Wait for SIGTERM or SIGINT; with DUKE_AGENT_FORWARDER, forward clients when a master's agent is killed
   pre-stop  Ask the agent at SOCKET to switch over, and wait for it; a signal to the agent then stops the server at once
 ";
 

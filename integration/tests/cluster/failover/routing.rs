@@ -11,8 +11,64 @@ use serde_json::json;
 
 use crate::{
     bed::{Bed, SETTLE},
-    support::{CLIENTS, Group, figure},
+    support::{Group, figure, group::CLIENTS, nothing_lost},
 };
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_are_forwarded_when_the_masters_container_is_killed() -> Result<()> {
+    let bed = Bed::get().await?;
+    let synchronous = json!({ "durability": "Synchronous", "tls": { "plaintext": "Allowed" } });
+    for (name, spec) in [
+        ("killed-container", json!({})),
+        ("killed-gate", synchronous),
+    ] {
+        let group = Group::whole(&bed, name, &spec).await?;
+        let is_synchronous = spec.get("durability").is_some();
+        if is_synchronous {
+            group.says(&["Synchronous=True InForce"], SETTLE).await?;
+        }
+        let fault = async || {
+            // On a busy machine, the container can restart before the election ends.
+            for _ in 0..3 {
+                if kill_master(&group, if is_synchronous { 2 } else { 0 }).await? {
+                    return Ok(());
+                }
+            }
+            bail!("no installer forwarded clients")
+        };
+        let report = compare(&group, name, fault).await?;
+        if is_synchronous {
+            nothing_lost("a client of the Service", &report)?;
+        }
+        group.end().await?;
+    }
+    Ok(())
+}
+
+/// Kills the master's container, and waits for the group to recover. Returns whether its installer forwarded clients.
+async fn kill_master(group: &Group<'_>, gate_ports: usize) -> Result<bool> {
+    let (bed, master) = (group.bed, group.settled().await?.name);
+    let logs = [
+        "logs",
+        "-n",
+        &group.scene.namespace,
+        &master,
+        "-c",
+        "installer",
+    ];
+    let armed = format!(r#""is_master":true,"gate_ports":{gate_ports}"#);
+    patiently("the agent reports to the installer", SETTLE, async || {
+        let log = bed.kubectl(&logs).await?;
+        ensure!(log.contains(&armed), "{log}");
+        Ok(())
+    })
+    .await?;
+    bed.quiet(&group.scene).await?;
+    bed.kill_container(&group.scene, &master).await?;
+    group.has_another_master(&master).await?;
+    group.settled().await?;
+    Ok(bed.kubectl(&logs).await?.contains("forwarding clients"))
+}
 
 /// Writes through the Service and through the Dukes during a fault, and prints both gaps. Returns the Service client's report.
 async fn compare(

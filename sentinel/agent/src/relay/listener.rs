@@ -187,7 +187,7 @@ impl Tunnels {
 ///
 /// To close a socket with an unread request only resets it. The client's node then keeps its translation of the Service's address
 /// for ten seconds, and sends the next connection from that port to this pod, which may be gone (Linux, `nf_conntrack`).
-struct Caller(TcpStream);
+pub(super) struct Caller(pub(super) TcpStream);
 
 impl Drop for Caller {
     fn drop(&mut self) {
@@ -277,14 +277,14 @@ async fn is_still_master(monitor: &Monitor) -> bool {
     known.is_master() && known.heard >= Some(now)
 }
 
-async fn connect(server: SocketAddr) -> io::Result<TcpStream> {
+pub(super) async fn connect(server: SocketAddr) -> io::Result<TcpStream> {
     let stream = timeout(CONNECT_PATIENCE, TcpStream::connect(server)).await??;
     stream.set_nodelay(true)?;
     Ok(stream)
 }
 
 /// How many connections there is room for. Asks for more open files first, if that is needed and allowed.
-fn places() -> usize {
+pub(super) fn places() -> usize {
     let limit = getrlimit(Resource::Nofile);
     let wanted = CONNECTIONS_MAX * FILES;
     let raised = limit.maximum.map_or(wanted, |most| most.min(wanted));

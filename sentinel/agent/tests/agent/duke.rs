@@ -42,7 +42,7 @@ impl Duke {
         let (successor, refusals) = (Arc::clone(&duke.successor), Arc::clone(&duke.refusals));
         let successor = move || *successor.lock().unwrap();
         let answer = move |words: &[&str]| match words {
-            ["DUKE", "GROUP"] => {
+            ["DUKE", "GROUP", ..] => {
                 asked.fetch_add(1, Ordering::Relaxed);
                 let master = has_moved
                     .load(Ordering::Relaxed)

@@ -12,6 +12,8 @@ use crate::hello::hello;
 use crate::port::free_port;
 use crate::process::{PATIENCE, Pod, Process, answer, ask, children, folder, send, wait_for};
 
+mod forwarder;
+
 /// A master with its agent, and the replica that is to take its place.
 struct Scene {
     agent: Process,

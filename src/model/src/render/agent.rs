@@ -84,11 +84,22 @@ pub fn command(resolved: &resolved::Resolved) -> Vec<String> {
 /// Settings that an older agent image must be able to ignore.
 pub(super) fn variables(resolved: &resolved::Resolved) -> Vec<EnvVar> {
     let service = format!("{}:{REDIS_PORT}", resolved.names.data());
-    let mut variables = vec![pod::variable("DUKE_AGENT_MASTER_SERVICE", service)];
+    let mut variables = vec![
+        pod::variable("DUKE_AGENT_MASTER_SERVICE", service),
+        forwarder(),
+    ];
     if matches!(resolved.data.storage, resolved::Storage::EmptyDir(_)) {
         variables.push(pod::variable("DUKE_AGENT_EPHEMERAL", "true".to_owned()));
     }
     variables
+}
+
+/// The socket at which the agent reaches the forwarder in the [`installer`] container.
+fn forwarder() -> EnvVar {
+    pod::variable(
+        "DUKE_AGENT_FORWARDER",
+        format!("{SHARED_FOLDER}/forwarder.sock"),
+    )
 }
 
 /// What the agent needs in the server's container, besides what the server has there.

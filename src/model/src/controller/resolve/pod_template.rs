@@ -50,6 +50,7 @@ const CONTAINER_FIELDS: [&str; 6] = [
 /// features, so that enabling one never invalidates a template.
 const VARIABLES: &[&str] = &[
     "DUKE_AGENT_EPHEMERAL",
+    "DUKE_AGENT_FORWARDER",
     "DUKE_AGENT_MASTER_SERVICE",
     "DUKE_HOST",
     "DUKE_INSTANCE",

@@ -1,7 +1,9 @@
 //! The container that leaves a copy of the agent's program in a volume, for the server's container to be started by.
 //!
 //! It is the pod's first container, and the kubelet starts no other before its `postStart` hook has made the copy. After that
-//! it does nothing. An init container would be plainer, and has every start of a pod take a second longer: kubelets look once
+//! it only forwards clients when a master's container is killed.
+//!
+//! An init container would be plainer, and has every start of a pod take a second longer: kubelets look once
 //! a second for containers that have ended. If its image cannot be pulled the kubelet tries the others all the same, in vain,
 //! with growing pauses.
 
@@ -12,10 +14,10 @@ use k8s_openapi::{
     apimachinery::pkg::api::resource::Quantity,
 };
 
-use super::{SHARED, SHARED_FOLDER};
+use super::{SHARED, SHARED_FOLDER, USERS_FOLDER, forwarder};
 use crate::{
     api::{PullPolicy, resolved},
-    render::pod,
+    render::{pod, tls},
 };
 
 /// The container's name.
@@ -41,7 +43,17 @@ pub fn container(data: &resolved::Data) -> Container {
         resources: asked.unwrap_or_else(|| resources(&data.container.resources)),
     };
     let mut container = pod::container(NAME, &program);
-    container.volume_mounts = Some(vec![pod::mount(SHARED, SHARED_FOLDER, false)]);
+    // The forwarder queries the Dukes with the agent's credentials.
+    let mut mounts = vec![
+        pod::mount(SHARED, SHARED_FOLDER, false),
+        pod::mount(super::NAME, USERS_FOLDER, true),
+    ];
+    mounts.extend(
+        data.speaks_tls
+            .then(|| pod::mount(tls::VOLUME, tls::FOLDER, true)),
+    );
+    container.volume_mounts = Some(mounts);
+    container.env = Some(vec![forwarder()]);
     container.lifecycle = Some(Lifecycle {
         post_start: Some(pod::exec(&[PROGRAM, "install", SHARED_FOLDER])),
         ..Lifecycle::default()

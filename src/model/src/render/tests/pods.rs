@@ -86,7 +86,7 @@ fn a_data_pod_sees_no_password_but_what_its_containers_need() {
     assert_eq!(
         seen,
         [
-            named("installer", &[]),
+            named("installer", &["agent", user::USERS_ACL]),
             named(
                 "pipeline",
                 &[

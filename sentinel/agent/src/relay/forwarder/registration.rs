@@ -1,0 +1,78 @@
+//! The agent's connection to the forwarder. The agent runs the same if the forwarder is missing, restarts or stalls.
+
+use std::convert::Infallible;
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde_json::Value;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::UnixStream;
+use tokio::time::{sleep, timeout};
+use tracing::{debug, warn};
+
+use super::report::Report;
+use super::socket_path;
+use crate::monitor::Monitor;
+use crate::relay::TIME;
+
+/// The interval between attempts to connect, and between checks for a changed report.
+const PERIOD: Duration = Duration::from_secs(1);
+const RELEASE_TIMEOUT: Duration = TIME.saturating_add(Duration::from_secs(1));
+
+#[derive(Debug)]
+pub(crate) struct Registration {
+    path: PathBuf,
+    stream: Option<UnixStream>,
+}
+
+impl Registration {
+    /// Waits until the forwarder has released the ports. `None` if none is configured.
+    pub(crate) async fn reclaim_ports() -> Option<Self> {
+        let path = socket_path()?;
+        let mut stream = UnixStream::connect(&path).await.ok();
+        if let Some(stream) = &mut stream
+            && timeout(RELEASE_TIMEOUT, stream.read_u8()).await.is_err()
+        {
+            warn!("the forwarder does not respond; starting the server anyway");
+        }
+        Some(Self { path, stream })
+    }
+
+    /// Keeps the forwarder informed. It must run until the process exits, because a closed connection reports that exit.
+    pub(crate) async fn run(mut self, monitor: &Monitor, report: impl Fn() -> Report) -> ! {
+        loop {
+            if let Some(stream) = self.stream.take() {
+                let Err(error) = send_reports(stream, monitor, &report).await;
+                debug!(%error, "lost the connection to the forwarder");
+            }
+            sleep(PERIOD).await;
+            self.stream = UnixStream::connect(&self.path).await.ok();
+        }
+    }
+}
+
+async fn send_reports(
+    mut stream: UnixStream,
+    monitor: &Monitor,
+    report: &impl Fn() -> Report,
+) -> io::Result<Infallible> {
+    let mut sent = Value::Null;
+    loop {
+        let is_needed = monitor.knowledge().was_followed;
+        let current = if is_needed {
+            report().json()
+        } else {
+            Value::Null
+        };
+        if current != sent {
+            stream.write_all(format!("{current}\n").as_bytes()).await?;
+            sent = current;
+        }
+        tokio::select! {
+            read = stream.read_u8() => { read?; }
+            () = monitor.wait_until(|it| it.was_followed != is_needed) => {}
+            () = sleep(PERIOD), if is_needed => {}
+        }
+    }
+}
