@@ -1,5 +1,5 @@
 //! Identifies the chart that a set of values belongs to. Many charts share keys such as `auth.enabled`,
-//! so values that do not identify exactly one supported chart are refused.
+//! so values that do not identify exactly one supported chart are refused, unless they resemble Bitnami's.
 
 use serde_json::Value;
 
@@ -118,6 +118,67 @@ const SIGNATURES: [Signature; 6] = [
         keys: "",
     },
 ];
+
+/// Paths in Bitnami's charts that other charts have too.
+const BITNAMI_HINTS: &str = "architecture commonConfiguration master primary replica slave usePassword cluster.enabled \
+    sentinel.enabled auth.enabled auth.password auth.existingSecret global.redis global.valkey metrics.enabled tls.enabled";
+/// Paths that point to another chart, such as that of a database or an application.
+const FOREIGN_HINTS: &str = "auth.database auth.postgresPassword auth.rootPassword auth.username data global.redis.host haMode \
+    ingress persistence readReplicas replicaCount replicas secondary storage";
+
+fn has_one_of(values: &Value, paths: &str) -> bool {
+    paths
+        .split_whitespace()
+        .any(|it| tree::get(values, it).is_some())
+}
+
+fn resembles_bitnami(values: &Value) -> bool {
+    let is_typical = has_one_of(values, "commonConfiguration replica.replicaCount");
+    server::may_be_server(values)
+        && has_one_of(values, BITNAMI_HINTS)
+        && (is_typical || !has_one_of(values, FOREIGN_HINTS))
+}
+
+/// Whether the named chart's values are at the top, although `section` has the chart's name.
+pub(super) fn is_at_top(values: &Value, section: &Value) -> bool {
+    let is_chart = |values: &Value| {
+        resembles_bitnami(values)
+            || SIGNATURES
+                .iter()
+                .any(|it| it.fits(values, &Reference::default()))
+    };
+    is_chart(values) && !is_chart(section) && !has_one_of(section, "enabled image")
+}
+
+/// The Bitnami chart that unidentified values most likely belong to, and a note for the user.
+pub(super) fn assume(values: &Value, reference: &Reference) -> Option<(KnownChart, String)> {
+    let is_contested = values[KEY].is_string()
+        || SIGNATURES
+            .iter()
+            .any(|it| it.fits(values, &Reference::default()) || values[it.name()].is_object());
+    // An unknown repository may be a mirror, or publish a similar chart.
+    let is_plausible =
+        reference.repository.is_empty() || has_one_of(values, "architecture replica.replicaCount");
+    if is_contested || !is_plausible || !resembles_bitnami(values) {
+        return None;
+    }
+    let image = tree::first_text(values, &["image.repository"]).unwrap_or_default();
+    let is_valkey = match reference.name.as_str() {
+        "redis" => false,
+        "valkey" => true,
+        "" => image.contains("valkey") || has_one_of(values, "primary global.valkey"),
+        _ => return None,
+    };
+    let (chart, choice) = if is_valkey {
+        (KnownChart::BitnamiValkey, "Valkey rather than Redis")
+    } else {
+        (KnownChart::BitnamiRedis, "Redis rather than Valkey")
+    };
+    let note = format!(
+        "Bitnami's chart for {choice} is assumed; add `{KEY}: bitnami/redis` or `{KEY}: bitnami/valkey` to confirm"
+    );
+    Some((chart, note))
+}
 
 /// Whether a supported chart has this name.
 pub(super) fn is_name(name: &str) -> bool {

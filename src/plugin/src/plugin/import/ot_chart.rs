@@ -21,6 +21,9 @@ const UNNEEDED: &str = "recreateStatefulSetOnUpdateInvalid maxMemoryPercentOfLim
 const COPIED: &str = "TLS acl affinity env initContainer nodeSelector pdb podManagementPolicy podSecurityContext \
     priorityClassName redisExporter securityContext sentinel serviceAccountName sidecars tolerations topologySpreadConstraints";
 
+/// The charts' default for `externalConfig.data`.
+const EXTERNAL_CONFIG: &str = "tcp-keepalive 400\nslowlog-max-len 158\nstream-node-max-bytes 2048";
+
 const IMAGE: &str = "opstree/redis";
 const SERVER: &str = "spec.kubernetesConfig";
 
@@ -97,6 +100,9 @@ fn storage(job: &mut Conversion) {
 /// Converts the objects that the charts render in addition to the resource.
 fn extra_objects(job: &mut Conversion) {
     if job.is_enabled("externalConfig", false) {
+        if job.peek("externalConfig.data").is_none() {
+            job.default_to("externalConfig.data", EXTERNAL_CONFIG);
+        }
         let lines = server::directives(job, "externalConfig.data");
         job.replace(ADDITIONAL, lines.into());
     }

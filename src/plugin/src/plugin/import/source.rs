@@ -77,6 +77,11 @@ fn unsupported_kind(kind: &str) -> &'static str {
 fn convert_release(release: &Release, omitted: &mut Omissions) -> Vec<Conversion> {
     let mut subcharts = Vec::new();
     find_subcharts(release, &release.origin, &release.values, &mut subcharts);
+    // An assumption about a section must not hide a chart that is identified.
+    let is_identified = |it: &Release| known_chart::identify(&it.values, &it.chart).is_ok();
+    if is_identified(release) && !subcharts.iter().any(is_identified) {
+        subcharts.clear();
+    }
     let (mut found, mut refused) = (Vec::new(), Vec::new());
     for subchart in subcharts {
         match convert_values(&subchart) {
@@ -100,13 +105,22 @@ fn convert_release(release: &Release, omitted: &mut Omissions) -> Vec<Conversion
 }
 
 fn convert_values(release: &Release) -> Result<Conversion, String> {
-    let known = known_chart::identify(&release.values, &release.chart)?;
+    let (known, note) = match known_chart::identify(&release.values, &release.chart) {
+        Ok(known) => (known, None),
+        Err(why) => {
+            let (known, note) = known_chart::assume(&release.values, &release.chart).ok_or(why)?;
+            (known, Some(note))
+        }
+    };
     let mut job = Conversion::new(
         release.origin.clone(),
         release.values.clone(),
         release.metadata.clone(),
     );
     job.discard(known_chart::KEY);
+    if let Some(note) = note {
+        job.omit(known_chart::KEY, note);
+    }
     job.helm_name.clone_from(&release.helm_name);
     if known_chart::is_versioned(known, &release.values, &release.chart) {
         job.default_series = server_version::series(known, &release.chart.version);
@@ -139,6 +153,7 @@ fn find_subcharts(parent: &Release, origin: &str, values: &Value, found: &mut Ve
         if let Some(title) = parent.values[known_chart::KEY].as_str()
             && title.trim().rsplit('/').next() == Some(key.as_str())
             && inner[known_chart::KEY].is_null()
+            && !known_chart::is_at_top(&parent.values, inner)
         {
             tree::insert(&mut values, known_chart::KEY, title.into());
         }

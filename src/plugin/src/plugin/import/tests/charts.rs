@@ -35,7 +35,11 @@ fn values_of_other_charts_are_refused() {
 #[test]
 fn ambiguous_values_need_the_name_of_their_chart() {
     let values = "image: {tag: 8.0.2}\nauth: {existingSecret: login}\nreplica: {replicaCount: 1, disableCommands: []}\n";
-    assert!(refusal(values).contains("`chart: bitnami/redis`"));
+    check(
+        values,
+        "pipeline: {image: 'docker.io/library/redis:8.0'}",
+        &["`chart: bitnami/redis`"],
+    );
     check(
         &format!("{values}chart: bitnami/valkey"),
         "{auth: {secret: {keys: [valkey-password]}}, pipeline: {image: 'docker.io/valkey/valkey:8.0'}}",
@@ -334,4 +338,47 @@ fn labels_that_the_operator_sets_stay_on_the_pipeline_only() {
     let expected = "metadata: {labels: {app.kubernetes.io/name: shop}}
 inheritedMetadata: {labels: {app.kubernetes.io/name: null, team: tea}}";
     check(text, expected, &[]);
+}
+
+#[test]
+fn short_bitnami_values_are_converted_with_a_note() {
+    let values =
+        "architecture: replication, sentinel: {enabled: true}, auth: {existingSecret: shop-login}";
+    for (text, note) in [
+        (
+            format!("{{{values}, replica: {{replicaCount: 3}}}}"),
+            "Redis rather than Valkey is assumed",
+        ),
+        (
+            format!("valkey: {{{values}}}"),
+            "Valkey rather than Redis is assumed",
+        ),
+    ] {
+        let expected = "{auth: {secret: {name: shop-login}}, pipeline: {replicas: 3}}";
+        check(
+            &text,
+            expected,
+            &[note, "version is unknown", "disableCommands"],
+        );
+    }
+}
+
+#[test]
+fn a_stray_section_with_the_name_of_the_chart_hides_no_values() {
+    let values = "chart: bitnami/redis
+architecture: standalone
+image: {tag: 7.4.1}
+auth: {existingSecret: shop-login}
+redis: {maxmemory: 100mb}";
+    let expected = "{auth: {secret: {name: shop-login}}, pipeline: {replicas: 1, image: 'docker.io/library/redis:7.4'}}";
+    check(values, expected, &["redis.maxmemory", "disableCommands"]);
+}
+
+#[test]
+fn the_external_config_of_an_ot_chart_has_default_directives() {
+    check(
+        "{redisReplication: {clusterSize: 3, tag: v7.2.6}, externalConfig: {enabled: true}}",
+        "pipeline: {customConfig: [appendonly yes, tcp-keepalive 400, slowlog-max-len 158, stream-node-max-bytes 2048]}",
+        &[],
+    );
 }
