@@ -148,18 +148,76 @@ fn parse_kind<K: Decode + Resource<DynamicType = ()>>(
         };
         bail!(mistakes.iter().map(describe).collect::<Vec<_>>().join("; "));
     }
-    let pipeline = K::decode_value(object).context("the Pipeline is invalid")?;
+    let mut object = without_empty_values(object);
+    let mut notes = bare_sections(&object);
+    notes.extend(
+        namespace
+            .into_iter()
+            .flat_map(|it| relocate(&mut object, it)),
+    );
+    let pipeline = K::decode_value(&object).context("the Pipeline is invalid")?;
     ensure!(
         pipeline.meta().name.is_some(),
         "the Pipeline has no metadata.name"
     );
-    if let Some((written, given)) = pipeline.namespace().zip(namespace) {
-        ensure!(
-            written.is_empty() || written == given,
-            "the Pipeline is in namespace {written}, but -n selects {given}; omit -n, or change the manifest"
-        );
+    for line in &notes {
+        note(line);
     }
     Ok(pipeline)
+}
+
+/// A field of a Pipeline's spec, or of the template of a `ShardedPipeline`.
+fn setting<'a>(object: &'a Value, path: &str) -> Option<&'a Value> {
+    let spec = &object["spec"];
+    path.split('.')
+        .try_fold(spec.get("template").unwrap_or(spec), |outer, name| {
+            outer.get(name)
+        })
+}
+
+fn bare_sections(object: &Value) -> Vec<String> {
+    let paths = ["auth", "tls", "backup.continuous"].into_iter();
+    let bare = paths.filter(|path| setting(object, path).is_some_and(Value::is_null));
+    bare.map(|path| {
+        format!("{path} has no value. It counts as enabled here, but kubectl apply drops it; remove it if the original ran without.")
+    }).collect()
+}
+
+/// Applies `-n` to a manifest that names another namespace, and returns the notes for the user.
+fn relocate(object: &mut Value, given: &str) -> Vec<String> {
+    let written = object["metadata"]["namespace"].as_str();
+    let Some(written) = written.filter(|it| !it.is_empty() && *it != given) else {
+        return Vec::new();
+    };
+    let mut notes = vec![format!(
+        "-n {given} overrides the manifest's namespace {}, and omits its labels and annotations. Its Secrets and PVCs must exist there.",
+        written.escape_debug()
+    )];
+    // A GitOps tool would prune a copy that has the labels of a live Pipeline.
+    object["metadata"] = json!({ "name": object["metadata"]["name"], "namespace": given });
+    for path in ["networking.external", "services.additional"] {
+        if setting(object, path).is_some() {
+            notes.push(format!("Warning: a copy of that name keeps {path}, and may get the original's clients. --into omits it."));
+        }
+    }
+    notes
+}
+
+/// Drops fields without a value, as `kubectl apply` does. A bare `auth:`, `continuous:` or `tls:` turns a feature on,
+/// and a `podTemplate` is a patch, so those stay as written.
+fn without_empty_values(value: &Value) -> Value {
+    if let Some(fields) = value.as_object() {
+        let kept = fields.iter().filter_map(|(name, it)| match name.as_str() {
+            "auth" | "continuous" | "tls" if it.is_null() => Some((name.clone(), Value::Null)),
+            "podTemplate" if !it.is_null() => Some((name.clone(), it.clone())),
+            _ => (!it.is_null()).then(|| (name.clone(), without_empty_values(it))),
+        });
+        kept.collect()
+    } else if let Some(items) = value.as_array() {
+        items.iter().map(without_empty_values).collect()
+    } else {
+        value.clone()
+    }
 }
 
 fn extended(path: &[String], step: &dyn fmt::Display) -> Vec<String> {
@@ -345,6 +403,39 @@ items:
     }
 
     #[test]
+    fn the_namespace_option_overrides_the_manifest() {
+        let sharded = "kind: ShardedPipeline\nmetadata: { name: cart, namespace: basket }\nspec: { shards: 2 }";
+        for text in [LIST, sharded] {
+            let manifest = parse_either(text, None, Some("staging")).unwrap();
+            assert_eq!(manifest.namespace().as_deref(), Some("staging"));
+        }
+    }
+
+    #[test]
+    fn a_copy_in_another_namespace_has_no_labels_and_gets_warnings() {
+        assert!(
+            parse(LIST, None, Some("staging"))
+                .unwrap()
+                .labels()
+                .is_empty()
+        );
+        let spec = json!({ "auth": null, "tls": {}, "networking": { "external": {} } });
+        for spec in [json!({ "template": spec }), spec] {
+            let mut object = json!({ "metadata": { "namespace": "basket" }, "spec": spec });
+            assert!(relocate(&mut object, "staging")[1].contains("networking.external"));
+            assert!(matches!(&bare_sections(&object)[..], [only] if only.starts_with("auth ")));
+        }
+    }
+
+    #[test]
+    fn a_field_without_a_value_is_accepted() {
+        let text = "kind: Pipeline\nmetadata: { name: shop, annotations: { description: } }\n\
+            spec: { auth: , duke: , inheritedMetadata: { labels: { team: } } }";
+        let pipeline = parse(text, None, None).unwrap();
+        assert!(pipeline.annotations().is_empty() && pipeline.spec.auth.is_some());
+    }
+
+    #[test]
     fn a_sharded_manifest_is_checked_against_its_own_schema() {
         let sharded = "kind: ShardedPipeline\nmetadata: { name: cart }\nspec: { shards: 2, template: { paused: true } }\n";
         let both = format!("{LIST}---\n{sharded}");
@@ -390,11 +481,6 @@ items:
             ("      config", "\tconfig", "line 12 is indented with a tab"),
             ("lol/v1", "lol/v2", "apiVersion must be"),
             ("name: shop, ", "", "no metadata.name"),
-            (
-                "basket",
-                "other",
-                "in namespace other, but -n selects basket",
-            ),
             ("tekton.dev", "kubernetes.lol", "several Pipelines"),
         ] {
             let error = parse(&LIST.replace(right, wrong), None, Some("basket")).unwrap_err();

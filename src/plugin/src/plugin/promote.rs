@@ -47,7 +47,8 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
     );
     service::check(cluster, &pipeline, &arguments.services).await?;
     if !progress::has_begun(&pipeline) {
-        let warnings = obstacles::check(&service::extended(&pipeline, &arguments.services))?;
+        let extended = service::extended(&pipeline, &arguments.services);
+        let warnings = obstacles::check(&extended, arguments.force)?;
         if arguments.force {
             let warnings = warnings.iter().map(|it| ["Warning: ", it, "\n"].concat());
             confirm(
@@ -55,6 +56,9 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
                 arguments.yes,
             )?;
             request(cluster, &pipeline, Promote::Force).await?;
+            say(&format!(
+                "The request stays in effect if you interrupt this command. To withdraw it: kubectl pipeline promote {name} --cancel\n"
+            ))?;
         } else if standby.promote == Promote::Never {
             say(&progress::check(&pipeline, &warnings, arguments.yes)?)?;
             request(cluster, &pipeline, Promote::WhenFenced).await?;

@@ -13,9 +13,10 @@ use crate::{
 /// with their old settings.
 ///
 /// # Errors
-/// With every obstacle and its remedy.
-pub(super) fn check(pipeline: &Pipeline) -> anyhow::Result<Vec<String>> {
-    let (mut refusals, mut warnings) = (own(pipeline)?, Vec::new());
+/// With every obstacle and its remedy. With `force`, these are warnings too.
+pub(super) fn check(pipeline: &Pipeline, force: bool) -> anyhow::Result<Vec<String>> {
+    let mut refusals = own(pipeline).unwrap_or_else(|error| vec![format!("{error:#}")]);
+    let mut warnings = Vec::new();
     let spec = &pipeline.spec;
     if let Some(source) = spec.standby.as_ref().map(|it| &it.source) {
         let services = &spec.services.additional;
@@ -33,6 +34,9 @@ pub(super) fn check(pipeline: &Pipeline) -> anyhow::Result<Vec<String>> {
             }
             .extend(found);
         }
+    }
+    if force {
+        return Ok([refusals, warnings].concat());
     }
     ensure!(
         refusals.is_empty(),
@@ -132,7 +136,11 @@ mod tests {
 
     use super::*;
 
-    fn checked(mut spec: Value, keeps_service: bool) -> anyhow::Result<Vec<String>> {
+    fn checked(spec: Value, keeps_service: bool) -> anyhow::Result<Vec<String>> {
+        check(&standby(spec, keeps_service), false)
+    }
+
+    fn standby(mut spec: Value, keeps_service: bool) -> Pipeline {
         let sentinel = json!({ "addresses": ["old:26379"], "masterName": "sessions" });
         spec["standby"] = json!({ "source": { "sentinel": sentinel } });
         if spec["duke"].is_null() {
@@ -141,7 +149,20 @@ mod tests {
         if keeps_service {
             spec["services"] = json!({ "additional": [{ "name": "old", "target": "Discovery" }] });
         }
-        check(&Pipeline::new("shop", serde_json::from_value(spec)?))
+        Pipeline::new("shop", serde_json::from_value(spec).unwrap())
+    }
+
+    #[test]
+    fn force_turns_every_refusal_into_a_warning() {
+        for (spec, remedy) in [
+            (json!({ "readOnly": true }), "spec.readOnly"),
+            (json!({ "auth": {} }), "remove spec.auth"),
+            (json!({ "duke": { "replicas": 2 } }), "spec.duke.replicas"),
+        ] {
+            let pipeline = standby(spec, true);
+            assert!(check(&pipeline, false).is_err());
+            assert!(check(&pipeline, true).unwrap().concat().contains(remedy));
+        }
     }
 
     #[test]
