@@ -192,22 +192,32 @@ impl Gate {
         }
     }
 
-    /// Keeps the worker informed of the server's connection limit and replication login.
+    /// Keeps the worker informed of the server's connection settings and replication login.
     async fn follow_server(&self, server: &KeptLink) -> ! {
         loop {
-            let request = ["CONFIG", "GET", "maxclients", "masteruser", "masterauth"];
+            let request = [
+                "CONFIG",
+                "GET",
+                "maxclients",
+                "masteruser",
+                "masterauth",
+                "tcp-keepalive",
+            ];
             let Ok(reply) = server.order(&request).await else {
                 sleep(SHORT_PERIOD).await;
                 continue;
             };
             let max_clients = setting(&reply, "maxclients").and_then(|it| it.parse().ok());
+            let keepalive = setting(&reply, "tcp-keepalive").and_then(|it| it.parse().ok());
             let login = Login {
                 user: setting(&reply, "masteruser").unwrap_or_default(),
                 password: setting(&reply, "masterauth").unwrap_or_default(),
             };
             self.orders.send_if_modified(|orders| {
-                let is_new = (orders.max_clients, &orders.login) != (max_clients, &login);
-                (orders.max_clients, orders.login) = (max_clients, login);
+                let is_new = (orders.max_clients, orders.keepalive, &orders.login)
+                    != (max_clients, keepalive, &login);
+                (orders.max_clients, orders.keepalive, orders.login) =
+                    (max_clients, keepalive, login);
                 is_new
             });
             sleep(PERIOD).await;

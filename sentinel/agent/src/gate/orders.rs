@@ -19,6 +19,8 @@ pub(super) struct Orders {
     /// Where the clients of a reign that has ended go, and the number of that reign. Without one they wait.
     pub(super) detour: Option<(u64, Detour)>,
     pub(super) max_clients: Option<usize>,
+    /// The server's `tcp-keepalive`, in seconds.
+    pub(super) keepalive: Option<u64>,
     pub(super) login: Login,
     /// How often a server was seen to begin its exit.
     pub(super) exits: u64,

@@ -171,6 +171,32 @@ fn is_silent(client: &Wire) -> bool {
     peeked.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
 }
 
+/// The seconds until the gate's next keepalive probe on a connection; 0 without a timer, and `None` while another timer runs.
+fn keepalive_seconds(client: &Wire) -> Option<u64> {
+    let [gate, own] = [client.stream.peer_addr(), client.stream.local_addr()]
+        .map(|it| format!(":{:04X}", it.unwrap().port()));
+    let table = fs::read_to_string("/proc/net/tcp").unwrap();
+    let mut rows = table
+        .lines()
+        .map(|it| it.split_whitespace().collect::<Vec<_>>());
+    let row = rows.find(|it| it[1].ends_with(&gate) && it[2].ends_with(&own))?;
+    let (timer, ticks) = row[5].split_once(':')?;
+    matches!(timer, "00" | "02").then_some(u64::from_str_radix(ticks, 16).ok()? / 100)
+}
+
+#[test]
+fn new_connections_follow_the_servers_tcp_keepalive() {
+    let group = Group::start("keepalive", "");
+    for (value, expected) in [("30", 20..31), ("0", 0..1)] {
+        group.pods[0]
+            .ask(&["CONFIG", "SET", "tcp-keepalive", value])
+            .unwrap();
+        wait_for(value, || {
+            keepalive_seconds(&group.admitted(0)).is_some_and(|it| expected.contains(&it))
+        });
+    }
+}
+
 #[test]
 fn pipelines_transactions_and_a_half_closed_connection_pass_unchanged() {
     let group = Group::start("transparent", "");

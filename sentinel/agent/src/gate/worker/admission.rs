@@ -25,8 +25,10 @@ const PAUSE: Duration = Duration::from_millis(10);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval at which a waiting connection checks whether its client has given up.
 const CLIENT_CHECK: Duration = Duration::from_millis(100);
-/// The servers' default of `tcp-keepalive`. Their own probes reach only the gate.
-const KEEPALIVE: Duration = Duration::from_mins(5);
+/// The operator's default of `tcp-keepalive`, used until the server has reported its value.
+const KEEPALIVE_SECONDS: u64 = 60;
+/// Linux refuses a longer time.
+const KEEPALIVE_SECONDS_MAX: u64 = 32_767;
 /// Bounds what the kernel queues for a slow reader. The kernel doubles a receive buffer's size.
 const KERNEL_BYTES: u32 = 128 << 10;
 const FULL: &[u8] = b"-ERR max number of clients reached\r\n";
@@ -110,7 +112,8 @@ enum Admitted {
 async fn serve(client: &mut TcpStream, ports: Ports, shared: &Shared) -> io::Result<()> {
     client.set_nodelay(true)?;
     let socket = SockRef::from(&*client);
-    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
+    let keepalive = shared.worker.orders.borrow().keepalive;
+    keep_alive(&socket, keepalive.unwrap_or(KEEPALIVE_SECONDS))?;
     socket.set_tcp_notsent_lowat(KERNEL_BYTES)?;
     socket.set_recv_buffer_size(KERNEL_BYTES as usize)?;
     // The boxes keep the task of an established connection small.
@@ -125,6 +128,21 @@ async fn serve(client: &mut TcpStream, ports: Ports, shared: &Shared) -> io::Res
             Box::pin(forward(client, (master, ports.gate).into(), round, shared)).await
         }
     }
+}
+
+/// Applies `tcp-keepalive` as the server does, whose own probes reach only the gate.
+fn keep_alive(socket: &SockRef<'_>, seconds: u64) -> io::Result<()> {
+    if seconds == 0 {
+        return Ok(());
+    }
+    let idle = Duration::from_secs(seconds.min(KEEPALIVE_SECONDS_MAX));
+    let interval = (idle / 3).max(Duration::from_secs(1));
+    socket.set_tcp_keepalive(
+        &TcpKeepalive::new()
+            .with_time(idle)
+            .with_interval(interval)
+            .with_retries(3),
+    )
 }
 
 /// Returns when a client that had to wait has closed its connection. Its requests must not run later, after its retries.
