@@ -128,6 +128,14 @@ async fn a_wrong_spec_is_refused_with_the_field_and_the_remedy() -> Result<()> {
             json!({ "tls": { "secretName": "mine", "issuerRef": { "name": "theirs" } } }),
             "mutually exclusive",
         ),
+        (
+            json!({ "pipeline": { "storage": { "size": "10GB" } } }),
+            "such as 10Gi",
+        ),
+        (
+            json!({ "pipeline": { "config": { "cluster-enabled": "yes" } } }),
+            "cluster-enabled, create a ShardedPipeline",
+        ),
         (json!({ "pipelin": {} }), "pipelin"),
     ];
     for (spec, word) in cases {

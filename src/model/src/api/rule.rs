@@ -242,7 +242,8 @@ pub(crate) fn config_directives() -> Rule {
         prefixes.join("') || key.startsWith('")
     );
     Rule::new(rule).message(Message::Message(format!(
-        "must not set directives that the operator manages or that would break the group: {}, {}*",
+        "must not set directives that the operator manages or that would break the group. Instead of \
+         cluster-enabled, create a ShardedPipeline. The reserved directives are {}, {}*",
         names.join(", "),
         prefixes.join("*, ")
     )))
@@ -280,4 +281,10 @@ pub(crate) fn storage_shorthand() -> Rule {
          !has(self.storageClassName)",
     )
     .message(STORAGE_SHORTHAND)
+}
+
+/// Adds an example to the API server's refusal, which otherwise only quotes the field's pattern.
+pub(crate) fn storage_unit() -> Rule {
+    Rule::new("!has(self.size) || self.size.matches('^[0-9.]+[MGTP]i?$')")
+        .message("size must be a number with a Kubernetes unit, such as 10Gi or 500Mi")
 }

@@ -13,7 +13,7 @@ use crate::api::rule;
 /// Where a data pod keeps its data: on an empty directory, or on a volume of its own.
 #[derive(Clone, Debug, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = rule::one_storage(), validation = rule::storage_shorthand())]
+#[x_kube(validation = rule::one_storage(), validation = rule::storage_shorthand(), validation = rule::storage_unit())]
 pub struct StorageSpec {
     /// Keep the PVCs when the Pipeline or its StatefulSet is deleted.
     #[serde(default = "yes")]
