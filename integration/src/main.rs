@@ -118,6 +118,8 @@ enum Verb {
     },
     /// Tests several shards with real Dukes, agents and servers, without Kubernetes.
     Shards(verify::shards::Plan),
+    /// Tests the agent's memory guards on a cgroup v2 kernel, under QEMU.
+    Cgroup(verify::cgroup::Plan),
     /// Moves masters on loopback, with three servers and in both kinds of groups, and checks that no write is lost.
     Switchovers,
     /// Takes client libraries through failovers, ordered moves and replaced Dukes.
@@ -295,6 +297,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::Mixed { names } => return Ok(verdict(mixed::run(&names).await?)),
         Verb::Mover { bench } => return Ok(verdict(verify::mover::run(bench).await?)),
         Verb::Shards(plan) => return Ok(verdict(Box::pin(verify::shards::run(&plan)).await?)),
+        Verb::Cgroup(plan) => return Ok(verdict(Box::pin(verify::cgroup::run(&plan)).await?)),
         Verb::Switchovers => return Ok(verdict(switchovers::run().await?)),
         Verb::Clients(plan) => return Ok(verdict(Box::pin(clients::run(&plan)).await?)),
         Verb::Nemesis(plan) => return Ok(verdict(Box::pin(nemesis::run(&plan)).await?)),

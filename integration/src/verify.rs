@@ -18,6 +18,8 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
+#[doc(hidden)]
+pub mod cgroup;
 pub mod clients;
 mod complaints;
 pub mod mixed;

@@ -206,6 +206,21 @@ pub async fn ensure_for_dockerfile() -> Result<()> {
     ensure_all(FOR_DOCKERFILE).await
 }
 
+/// The same for the emulated machine with cgroup v2.
+pub(crate) async fn ensure_for_guest() -> Result<()> {
+    ensure_all(&[
+        Package {
+            name: "qemu-system-x86",
+            files: &["/usr/bin/qemu-system-x86_64"],
+        },
+        Package {
+            name: "e2fsprogs",
+            files: &["/sbin/mke2fs"],
+        },
+    ])
+    .await
+}
+
 async fn ensure_all(packages: &[Package]) -> Result<()> {
     let missing: Vec<&str> = packages
         .iter()

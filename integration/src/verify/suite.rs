@@ -409,6 +409,7 @@ pub(super) const SUITES: &[Suite] = &[
     tests("mover", 45, "testbed mover").full(),
     check("bench-mover", 90, "testbed mover --bench").long(),
     tests("shards", 30, "testbed shards").full(),
+    tests("cgroup", 30, "testbed cgroup").full(),
     check("bench-shards", 30, "testbed shards --bench").long(),
     tests("nemesis-shard", 30, "testbed nemesis --sentinel shard").full(),
     tests("mixed", 30, "testbed mixed").full(),
