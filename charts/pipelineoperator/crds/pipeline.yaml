@@ -2426,7 +2426,15 @@ spec:
                     maxProperties: 128
                     type: object
                     x-kubernetes-validations:
-                    - message: "must not set directives that the operator manages or that would break the group: aclfile, appenddirname, appendfilename, bind, bind-source-addr, daemonize, dbfilename, dir, enable-debug-command, enable-module-command, enable-protected-configs, include, masterauth, masteruser, pidfile, port, primaryauth, primaryuser, protected-mode, rename-command, replica-announce-ip, replica-announce-port, replica-announced, replica-ignore-maxmemory, replica-read-only, replicaof, requirepass, slaveof, supervised, unixsocket, unixsocketperm, user, cluster-*, tls-*"
+                    - message: >-
+                        must not set directives that the operator manages or that would break the
+                        group. Instead of cluster-enabled, create a ShardedPipeline. The reserved directives
+                        are aclfile, appenddirname, appendfilename, bind, bind-source-addr, daemonize,
+                        dbfilename, dir, enable-debug-command, enable-module-command,
+                        enable-protected-configs, include, masterauth, masteruser, pidfile, port, primaryauth, primaryuser,
+                        protected-mode, rename-command, replica-announce-ip, replica-announce-port,
+                        replica-announced, replica-ignore-maxmemory, replica-read-only, replicaof, requirepass,
+                        slaveof, supervised, unixsocket, unixsocketperm, user, cluster-*, tls-*
                       rule: "!self.exists(key, key in ['aclfile', 'appenddirname', 'appendfilename', 'bind', 'bind-source-addr', 'daemonize', 'dbfilename', 'dir', 'enable-debug-command', 'enable-module-command', 'enable-protected-configs', 'include', 'masterauth', 'masteruser', 'pidfile', 'port', 'primaryauth', 'primaryuser', 'protected-mode', 'rename-command', 'replica-announce-ip', 'replica-announce-port', 'replica-announced', 'replica-ignore-maxmemory', 'replica-read-only', 'replicaof', 'requirepass', 'slaveof', 'supervised', 'unixsocket', 'unixsocketperm', 'user'] || key.startsWith('cluster-') || key.startsWith('tls-'))"
                   customConfig:
                     description: |-
@@ -3276,6 +3284,8 @@ spec:
                         set only one of size, emptyDir and persistentVolumeClaim; storageClassName
                         needs size
                       rule: "has(self.size) ? !has(self.emptyDir) && !has(self.persistentVolumeClaim) : !has(self.storageClassName)"
+                    - message: size must be a number with a Kubernetes unit, such as 10Gi or 500Mi
+                      rule: "!has(self.size) || self.size.matches('^[0-9.]+[MGTP]i?$')"
                   terminationGracePeriodSeconds:
                     description: |-
                       Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
@@ -4280,7 +4290,9 @@ spec:
                       nullable: true
                       type: string
                     zone:
-                      description: Zone of the node. Before Kubernetes 1.35, the operator needs permission to get Nodes for this.
+                      description: >-
+                        Zone of the node. Before Kubernetes 1.35, the operator needs permission to get
+                        Nodes for this.
                       nullable: true
                       type: string
                   required:
@@ -4307,7 +4319,9 @@ spec:
                 nullable: true
                 type: string
               phaseReason:
-                description: Why the phase is not `Ready`, and the remedy. With `Ready`, any caveat, such as `readOnly`.
+                description: >-
+                  Why the phase is not `Ready`, and the remedy. With `Ready`, any caveat, such as
+                  `readOnly`.
                 nullable: true
                 type: string
               readyDukes:
