@@ -13,7 +13,7 @@ use integration::{
     demo,
     fault::Direction,
     image, place, progress,
-    verify::{self, clients, mixed, nemesis, switchovers, upstream},
+    verify::{self, clients, mixed, nemesis, simulator, switchovers, upstream},
 };
 
 /// A real Kubernetes on this machine, to try the operator on and to test it.
@@ -98,6 +98,12 @@ enum Verb {
     Measure(bench::figures::Plan),
     /// Runs a tier of checks and tests.
     Verify(verify::Choice),
+    /// Runs Duke's simulator without a release build.
+    Simulate {
+        /// The simulator's arguments.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        words: Vec<String>,
+    },
     /// Runs the Sentinel tests that Redis and Valkey publish, with Duke in the sentinel's place.
     Upstream(upstream::Plan),
     /// Unpacks the programs of a stock server, and prints the folder they are in.
@@ -285,6 +291,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         }
         Verb::Measure(plan) => Box::pin(bench::figures::run(&plan)).await?,
         Verb::Verify(choice) => return Box::pin(verify_or_record(&choice)).await,
+        Verb::Simulate { words } => return pass(simulator::command().await?.args(words)).await,
         Verb::Bench(plan) => Box::pin(bench::run(name, &plan)).await?,
         Verb::BenchLoad(plan) => Box::pin(bench::load::run(name, &plan)).await?,
         Verb::Fleet(plan) => Box::pin(bench::fleet::run(&plan)).await?,

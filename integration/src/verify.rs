@@ -28,6 +28,7 @@ pub mod nemesis;
 mod operator;
 pub mod policy;
 pub mod shards;
+pub mod simulator;
 mod suite;
 pub mod switchovers;
 mod test_list;

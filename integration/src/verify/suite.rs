@@ -266,7 +266,7 @@ pub(super) const SUITES: &[Suite] = &[
     tests(
         "unit",
         60,
-        "test --workspace --exclude duke-sim --locked --no-fail-fast --lib \
+        "test --workspace --exclude duke-sim --exclude duke-fuzz --locked --no-fail-fast --lib \
          --bin pipeline-mover --test tidy --test generated --test compatibility --",
     )
     .quick()
@@ -276,13 +276,13 @@ pub(super) const SUITES: &[Suite] = &[
         "test",
         60,
         // Process tests mostly wait for servers.
-        "test --workspace --exclude duke-sim --locked --no-fail-fast -- --test-threads=4",
+        "test --workspace --exclude duke-sim --exclude duke-fuzz --locked --no-fail-fast -- --test-threads=4",
     )
     .skip(EXHAUSTIVE_TESTS),
     tests(
         "test-full",
         60,
-        "test --workspace --exclude duke-sim --locked --no-fail-fast --",
+        "test --workspace --exclude duke-sim --exclude duke-fuzz --locked --no-fail-fast --",
     )
     .only(EXHAUSTIVE_TESTS)
     .full(),
@@ -317,11 +317,11 @@ pub(super) const SUITES: &[Suite] = &[
     )
     .full()
     .aside(),
-    tests("simulate", 30, "simulate swarm --from 2000000 --seeds 1500").aside(),
+    tests("simulate", 30, "testbed simulate swarm --from 2000000 --seeds 1500").aside(),
     tests(
         "simulate-open",
         30,
-        "simulate swarm --open --from 2000000 --seeds 500",
+        "testbed simulate swarm --open --from 2000000 --seeds 500",
     )
     .aside(),
     simulate("simulate-full", 45, "swarm --from 2001500 --seeds 8500")
