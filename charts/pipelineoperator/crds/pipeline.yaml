@@ -2710,7 +2710,8 @@ spec:
                     type: array
                   installerResources:
                     description: |-
-                      Resources of the `installer` container, which copies the agent and then idles. Set them if a
+                      Resources of the `installer` container, which copies the agent and forwards clients after a
+                      container kill. Set them if a
                       limit range or quota requires more. Defaults to requests of 1m CPU and 2Mi (50m and 32Mi in
                       Guaranteed pods), limited to 32Mi.
                     nullable: true

@@ -341,7 +341,8 @@ pub struct DataSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
 
-    /// Resources of the `installer` container, which copies the agent and then idles. Set them if a
+    /// Resources of the `installer` container, which copies the agent and forwards clients after a
+    /// container kill. Set them if a
     /// limit range or quota requires more. Defaults to requests of 1m CPU and 2Mi (50m and 32Mi in
     /// Guaranteed pods), limited to 32Mi.
     #[serde(skip_serializing_if = "Option::is_none")]
