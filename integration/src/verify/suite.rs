@@ -472,7 +472,7 @@ pub(super) const SUITES: &[Suite] = &[
     ),
     check("fleet", 120, "testbed fleet").long(),
     check("release", 90, "testbed release --twice").long(),
-    cluster("cluster", 60, "--test-threads=3 --exact").only(DEFAULT_CLUSTER_TESTS),
+    cluster("cluster", 60, "--test-threads=2 --exact").only(DEFAULT_CLUSTER_TESTS),
     cluster("cluster-exclusive", 30, "--test-threads=1 --exact")
         .only(DEFAULT_CLUSTER_TESTS)
         .exclusive(),
