@@ -283,7 +283,8 @@ mod tests {
 
     impl Folder {
         pub(super) fn new(name: &str) -> Self {
-            let path = std::env::temp_dir().join(format!("duke-{name}-{}", std::process::id()));
+            let path =
+                std::env::temp_dir().join(format!("duke-store-{name}-{}", std::process::id()));
             fs::create_dir_all(&path).unwrap();
             Self(path)
         }
