@@ -141,7 +141,7 @@ async fn cargo_install(root: &Path, package: &str, program: &str) -> Result<Comm
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cargo_installs_the_plugin_and_duke_from_git() -> Result<()> {
+async fn cargo_installs_the_programs_from_git() -> Result<()> {
     // The build would starve other tests.
     let _bed = Bed::alone().await?;
     let folder = tempfile::tempdir()?;
@@ -151,6 +151,13 @@ async fn cargo_installs_the_plugin_and_duke_from_git() -> Result<()> {
     let old = "{ kind: RedisFailover, metadata: { name: shop }, spec: { redis: { replicas: 4 } } }";
     let imported: Value = serde_saphyr::from_str(&process::feed(plugin.arg("import"), old).await?)?;
     ensure!(imported["spec"]["pipeline"]["replicas"] == 4, "{imported}");
+
+    let mut operator = cargo_install(root, "pipeline-operator", "pipeline-operator").await?;
+    let definitions = process::run(operator.arg("crd")).await?;
+    ensure!(
+        definitions.contains("name: pipeline.kubernetes.lol"),
+        "{definitions}"
+    );
 
     let mut duke = cargo_install(root, "duke", "duke").await?;
     let silent_master = TcpListener::bind("127.0.0.1:0")?;
