@@ -11,6 +11,7 @@ from redis.sentinel import Sentinel
 from settings import (
     PAUSE_SECONDS,
     PREFIX,
+    RECONNECT,
     REPEAT_SECONDS,
     SENTINEL,
     SENTINELS,
@@ -35,4 +36,6 @@ for number in itertools.count(1):
             if time.monotonic() >= until:
                 break
         finally:
+            if RECONNECT:
+                redis.connection_pool.disconnect()
             time.sleep(PAUSE_SECONDS)

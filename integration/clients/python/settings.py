@@ -6,6 +6,8 @@ import sys
 PAUSE_SECONDS = int(os.environ.get("PAUSE_MILLISECONDS", "5")) / 1000
 # For how long a write that failed is tried again.
 REPEAT_SECONDS = int(os.environ.get("REPEAT_SECONDS", "0"))
+# Whether every write opens a new connection.
+RECONNECT = "RECONNECT" in os.environ
 
 host, port = sys.argv[1].split(":")
 SENTINELS = [(host, int(port))]

@@ -11,6 +11,7 @@ mod page;
 mod plot;
 mod promotion;
 mod resharding;
+mod routes;
 mod tls;
 mod tools;
 
@@ -51,6 +52,7 @@ pub struct Plan {
 enum Subject {
     Idle,
     Failover,
+    Routes,
     Clients,
     Tls,
     Promotion,
@@ -76,6 +78,7 @@ impl Subject {
             self,
             Self::Idle
                 | Self::Failover
+                | Self::Routes
                 | Self::Clients
                 | Self::Tls
                 | Self::Promotion
@@ -210,6 +213,9 @@ async fn measure(
     };
     let tables = match subject {
         Subject::Idle => vec![Box::pin(idle::measure(&pods().await?, samples)).await?],
+        Subject::Routes => {
+            vec![Box::pin(routes::measure(&pods().await?, megabytes * 3 / 4, samples)).await?]
+        }
         Subject::Clients => vec![Box::pin(clients::of_pipeline(&pods().await?, samples)).await?],
         Subject::Tls => vec![Box::pin(tls::measure(&pods().await?, samples)).await?],
         Subject::Promotion => vec![Box::pin(promotion::measure(&pods().await?, samples)).await?],

@@ -3,15 +3,18 @@
 use std::{path::Path, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use k8s_openapi::api::{apps::v1::Deployment, core::v1::Pod};
+use k8s_openapi::api::{apps::v1::Deployment, coordination::v1::Lease, core::v1::Pod};
 use kube::{
-    Api,
+    Api, ResourceExt as _,
     api::{ListParams, Patch, PatchParams},
 };
 use serde_json::json;
 
 use super::Cluster;
-use crate::{place, process, scene::eventually};
+use crate::{
+    place, process,
+    scene::{eventually, patiently},
+};
 
 /// The operator's Deployment and its namespace, as `example/operator.yaml` has them.
 pub const DEPLOYMENT: (&str, &str) = ("pipelineoperator", "default");
@@ -90,17 +93,15 @@ async fn run(cluster: &Cluster, words: &[&str]) -> Result<()> {
 pub async fn scale(cluster: &Cluster, replicas: i32) -> Result<()> {
     let client = cluster.client().await?;
     let (name, namespace) = DEPLOYMENT;
-    let deployments: Api<Deployment> = Api::namespaced(client.clone(), namespace);
+    let deployments: Api<Deployment> = Api::namespaced(client, namespace);
     let patch = json!({ "spec": { "replicas": replicas } });
     deployments
         .patch(name, &PatchParams::default(), &Patch::Merge(&patch))
         .await?;
-    let pods: Api<Pod> = Api::namespaced(client, namespace);
     let wanted = usize::try_from(replicas)?;
-    let selector = ListParams::default().labels(&format!("app.kubernetes.io/name={name}"));
     eventually(&format!("{replicas} operators run"), PATIENCE, async || {
         let status = deployments.get(name).await?.status.unwrap_or_default();
-        let found = pods.list(&selector).await?.items.len();
+        let found = pods(cluster).await?.len();
         ensure!(found == wanted, "{found} pods");
         let ready = status.ready_replicas.unwrap_or(0);
         ensure!(
@@ -108,6 +109,31 @@ pub async fn scale(cluster: &Cluster, replicas: i32) -> Result<()> {
             "{status:?}"
         );
         Ok(())
+    })
+    .await
+}
+
+/// The operator's pods.
+pub(crate) async fn pods(cluster: &Cluster) -> Result<Vec<Pod>> {
+    let (name, namespace) = DEPLOYMENT;
+    let pods: Api<Pod> = Api::namespaced(cluster.client().await?, namespace);
+    let selector = ListParams::default().labels(&format!("app.kubernetes.io/name={name}"));
+    Ok(pods.list(&selector).await?.items)
+}
+
+/// Waits until one of the operator's pods holds the Lease, and returns it.
+///
+/// # Errors
+/// When none does within five minutes.
+pub async fn leader(cluster: &Cluster) -> Result<Pod> {
+    let (name, namespace) = DEPLOYMENT;
+    let leases: Api<Lease> = Api::namespaced(cluster.client().await?, namespace);
+    patiently("a running operator holds the Lease", PATIENCE, async || {
+        let spec = leases.get(name).await?.spec.unwrap_or_default();
+        let holder = spec.holder_identity.unwrap_or_default();
+        let mut pods = pods(cluster).await?.into_iter();
+        let leader = pods.find(|pod| holder.starts_with(&pod.name_any()));
+        leader.with_context(|| format!("the Lease is held by {holder:?}"))
     })
     .await
 }

@@ -218,25 +218,7 @@ impl Bed {
 
     /// The same; returns that pod.
     pub(crate) async fn leading_operator(&self) -> Result<Pod> {
-        let client = self.client().await?;
-        let (name, namespace) = operator::DEPLOYMENT;
-        let leases: Api<Lease> = Api::namespaced(client.clone(), namespace);
-        let pods: Api<Pod> = Api::namespaced(client, namespace);
-        patiently(
-            "an operator that lives holds the lease",
-            SETTLE,
-            async || {
-                let spec = leases.get(name).await?.spec.unwrap_or_default();
-                let holder = spec.holder_identity.unwrap_or_default();
-                let selector =
-                    ListParams::default().labels("app.kubernetes.io/name=pipelineoperator");
-                let living = pods.list(&selector).await?;
-                let holds = |pod: &Pod| holder.starts_with(&pod.name_any());
-                let leader = living.into_iter().find(holds);
-                leader.with_context(|| format!("the lease is held by {holder:?}"))
-            },
-        )
-        .await
+        operator::leader(&self.cluster).await
     }
 
     /// Waits for about half a minute: long enough for whatever the operator does again and again.

@@ -159,7 +159,7 @@ impl<'a> Group<'a> {
                 let target = pods
                     .find(|it| it.name != before.master)
                     .context("there is no replica")?;
-                self.patch(json!({ "metadata": { "annotations": { (label::SWITCHOVER_TO): target.name } } })).await?;
+                self.request_switchover(&target.name).await?;
             }
         }
         patiently("another pod is master", PATIENCE, async || {
@@ -171,5 +171,21 @@ impl<'a> Group<'a> {
         // The status names the new master before it reports on the former one.
         sleep(Duration::from_secs(1)).await;
         scene.ready(name, PATIENCE).await.map(drop)
+    }
+
+    pub(super) async fn request_switchover(&self, pod: &str) -> Result<()> {
+        let annotations = json!({ (label::SWITCHOVER_TO): pod });
+        self.patch(json!({ "metadata": { "annotations": annotations } }))
+            .await
+    }
+
+    /// Waits until the status names another master than `pod`.
+    pub(super) async fn has_replaced(&self, pod: &str) -> Result<()> {
+        patiently("the master is replaced", PATIENCE, async || {
+            let view = self.scene.view(&self.pipeline).await?;
+            ensure!(!view.master.is_empty() && view.master != pod, "{view:?}");
+            Ok(())
+        })
+        .await
     }
 }

@@ -27,10 +27,15 @@ pub(super) const fn of(subject: Subject) -> &'static str {
         Subject::Failover => {
             "redis-py's Sentinel client writes every 5 ms to three Redis 7.2 pods without PVCs. At 2 GB, a second client \
              overwrites 10,000 values of 1 KB a second. A lost node is cut off until redis-py writes again. Samples are \
-             Pipeline/Sentinel; at 2 GB a case stops after a minute.\n\nUnder Sentinel, a killed master that restarts before \
+             Pipeline/Sentinel; at 2 GB a case stops after a minute.\n\nThe Sentinel deployment runs without persistence and \
+             has no `preStop` hook, so it loses more than the common Helm charts would. A killed master that restarts before \
              the failover stays master, and its replicas copy its last snapshot. Here it restarts within two seconds and has \
-             none yet. After `SENTINEL FAILOVER`, the former master accepts writes for ten seconds. That deployment has no \
-             `preStop` hook."
+             none yet. After `SENTINEL FAILOVER`, the former master accepts writes for ten seconds."
+        }
+        Subject::Routes => {
+            "Gaps of two redis-py clients that write at once, every 5 ms. Each sample has a new group, and a fault stops after a \
+             minute. The master's probes time out for 12 s, while both clients reconnect for every write. The script exhausts \
+             the memory limit of each new master, and is retried every 2 s for 30 s."
         }
         Subject::Synchronous => {
             "Commands per second, their share of the direct figure, and a batch's latency. Three Redis 7.0 servers run on \
