@@ -5,7 +5,8 @@
 //!
 //! When a Pipeline or its namespace is deleted, the archiver receives SIGTERM together with the servers, and the master accepts
 //! writes for some seconds more. So after SIGTERM the archiver continues until the servers are gone, another archiver has taken
-//! over, or a replica has stayed healthy for [`LINGER`].
+//! over, or a replica has stayed healthy for [`LINGER`]. That includes an archiver that has not followed a server yet, as just
+//! after a restore.
 
 mod choice;
 mod cutter;
@@ -45,6 +46,8 @@ const REFRESH_PERIODS_IDLE: u32 = 30;
 const LINGER: Duration = Duration::from_secs(10);
 /// After SIGTERM, the group counts as gone once no server was usable for this long. It covers a switchover.
 const GONE_AFTER: Duration = Duration::from_secs(3);
+/// The longest pause between searches for a restored group, whose Services may be deleted soon after it begins to serve.
+const SEARCH_PAUSE: Duration = Duration::from_millis(200);
 /// How long queued segments may take to reach the store at the end.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -81,7 +84,7 @@ struct Archiver<'a> {
 
 /// Why the archiver discards its queue and reads the store again.
 enum Restart {
-    /// Another archiver created the next segment first.
+    /// Another archiver, or a restore, created the next segment first.
     Overtaken,
     /// The next segment has part of a slot migration.
     Migration,
@@ -89,19 +92,40 @@ enum Restart {
 
 impl Archiver<'_> {
     async fn run(&self) {
-        while !self.stop.is_cancelled()
-            && let Some((store, manifests)) = self.stop.run_until_cancelled(self.load()).await
-        {
+        // Outlives each reload, because the Services may be gone by then.
+        let mut sources = Sources::new(self);
+        let mut was_stopping = false;
+        while let Some((store, manifests)) = Box::pin(self.prepare(&mut sources)).await {
+            // A stopping archiver yields to its replacement. A seal comes from a restore, which archives nothing.
+            if was_stopping && !self.state.lock().is_sealed() {
+                return;
+            }
             tokio::select! {
-                result = self.follow(store.clone()) => match result {
-                    Ok(()) => {}
-                    Err(Restart::Overtaken) => info!("another archiver wrote the next segment; resuming after it"),
+                result = self.follow(&mut sources, store.clone()) => match result {
+                    Ok(()) => return,
+                    Err(Restart::Overtaken) => info!("another archiver or a restore wrote the next segment; resuming after it"),
+                    Err(Restart::Migration) if self.stop.is_cancelled() => return,
                     Err(Restart::Migration) => self.skip_migration().await,
                 },
                 () = self.watch(store, manifests) => {}
             }
+            was_stopping = self.stop.is_cancelled();
             self.state.lock().abandon_queue();
             self.stop.run_until_cancelled(sleep(REFRESH)).await;
+        }
+    }
+
+    /// Reads the store, and learns the servers' addresses meanwhile. `None` if the archiver has to stop first.
+    async fn prepare(&self, sources: &mut Sources<'_>) -> Option<(Store, Manifests)> {
+        let too_late = async {
+            self.stop.cancelled().await;
+            sleep(DRAIN_TIMEOUT).await;
+        };
+        tokio::select! {
+            loaded = self.load() => loaded,
+            never = sources.track(), if self.options.master.is_some() => never,
+            () = self.end.cancelled() => None,
+            () = too_late => None,
         }
     }
 
@@ -134,15 +158,17 @@ impl Archiver<'_> {
         }
     }
 
-    async fn load(&self) -> (Store, Manifests) {
+    /// Retries until an attempt that began after SIGTERM has failed.
+    async fn load(&self) -> Option<(Store, Manifests)> {
         let mut pause = PAUSE_MIN;
         loop {
+            let is_last = self.stop.is_cancelled();
             let loaded = self.try_load().await;
             self.state.lock().set_store_failure(loaded.as_ref().err());
-            match loaded {
-                Ok(loaded) => return loaded,
-                Err(_) => back_off(&mut pause).await,
+            if loaded.is_ok() || is_last {
+                return loaded.ok();
             }
+            self.stop.run_until_cancelled(back_off(&mut pause)).await;
         }
     }
 
@@ -161,16 +187,19 @@ impl Archiver<'_> {
             sequence.flushes(LISTED_MAX).await?,
         );
         let mut state = self.state.lock();
-        (state.next, state.tail) = (sequence.next, sequence.tail);
+        state.resume_after(sequence.tail, sequence.next);
         (state.timeline, state.flushes, state.backups) = (timeline, flushes, manifests.backups());
         Ok((store, manifests))
     }
 
-    /// Keeps the list of backups current. Returns if the store was emptied, or another Pipeline has taken it over.
+    /// Keeps the list of backups current. Returns if the store was emptied, or another Pipeline or pod has written to it.
     async fn watch(&self, mut store: Store, mut manifests: Manifests) {
         loop {
             for _ in 0..REFRESH_PERIODS_IDLE {
                 sleep(REFRESH).await;
+                if self.is_overtaken(&store).await {
+                    return;
+                }
                 if !self.state.lock().is_recoverable() {
                     break;
                 }
@@ -193,10 +222,21 @@ impl Archiver<'_> {
         }
     }
 
+    /// Whether a segment has appeared while the archiver had nothing to store. Finding that out only with its first segment
+    /// would cost the connection to a restored group.
+    async fn is_overtaken(&self, store: &Store) -> bool {
+        let next = || self.state.lock().next_while_idle();
+        let Some(number) = next() else {
+            return false;
+        };
+        matches!(store.size(&sequence::key(number)).await, Ok(Some(_))) && next() == Some(number)
+    }
+
     /// Follows one server after another, until the process is stopped.
-    async fn follow(&self, mut store: Store) -> Result<(), Restart> {
-        let (mut sources, mut pause) = (Sources::new(self), PAUSE_MIN);
-        let (mut left, mut last_attached) = (None, Instant::now());
+    async fn follow(&self, sources: &mut Sources<'_>, mut store: Store) -> Result<(), Restart> {
+        let mut pause = PAUSE_MIN;
+        // The later of SIGTERM and the end of the last connection.
+        let (mut left, mut gone_since) = (None, Instant::now());
         loop {
             let attached = self
                 .end
@@ -208,10 +248,11 @@ impl Archiver<'_> {
                 None => return Ok(()),
                 Some(Err(failure)) => {
                     self.state.lock().disconnected(Some(&failure));
+                    if !self.stop.is_cancelled() {
+                        gone_since = Instant::now();
+                    }
                     let is_complete = self.state.lock().has_final_write();
-                    let is_gone = is_complete
-                        || (self.stop.is_cancelled() && last_attached.elapsed() > GONE_AFTER);
-                    if is_gone {
+                    if is_complete || gone_since.elapsed() > GONE_AFTER {
                         self.seal(&mut store).await?;
                         if self.stop.is_cancelled() {
                             return Ok(());
@@ -232,10 +273,11 @@ impl Archiver<'_> {
                         Ok(client.filter(|_| !server.info.is_master()))
                     };
                     left = tokio::try_join!(receive, self.write(&mut store, queued))?.0;
-                    (pause, last_attached) = (PAUSE_MIN, Instant::now());
+                    (pause, gone_since) = (PAUSE_MIN, Instant::now());
                 }
             }
-            pause = pause.min(REFRESH);
+            let is_sealed = self.state.lock().is_sealed();
+            pause = pause.min(if is_sealed { SEARCH_PAUSE } else { REFRESH });
             back_off(&mut pause).await;
         }
     }

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 use tracing::info;
 
 use self::{plan::Plan, progress::Progress};
-use crate::segment::{self, Seal};
+use crate::segment::{self, Header, Seal};
 use crate::sequence::{self, Sequence};
 use crate::store::Store;
 use crate::{group, listener, owner, status};
@@ -141,7 +141,7 @@ async fn inherit(config: &Config, heir: &Owner, is_fenced: &mut bool) -> Result<
     let store = Store::open(&config.store)?;
     owner::inherit(&store, heir).await?;
     if !*is_fenced {
-        fence(&store).await?;
+        fence(&store, heir).await?;
         *is_fenced = true;
     }
     Ok(())
@@ -149,13 +149,19 @@ async fn inherit(config: &Config, heir: &Owner, is_fenced: &mut bool) -> Result<
 
 /// Takes the number of the next segment, so that no archiver can append writes of the former servers after the restore
 /// has been planned.
-async fn fence(store: &Store) -> Result<(), Failure> {
+async fn fence(store: &Store, heir: &Owner) -> Result<(), Failure> {
     let sequence = Sequence::open(store).await?;
     sequence.check_tail()?;
     let Some(tail) = sequence.tail else {
         return Ok(());
     };
-    let header = tail.sealed(tail.seal.unwrap_or(Seal::Unconfirmed));
+    // An earlier heir may have accepted writes without ever archiving.
+    let may_have_served = tail.heir.as_ref().is_some_and(|uid| *uid != heir.uid);
+    let seal = tail.seal.filter(|_| !may_have_served);
+    let header = Header {
+        heir: Some(heir.uid.clone()),
+        ..tail.sealed(seal.unwrap_or(Seal::Unconfirmed))
+    };
     let key = sequence::key(header.number());
     let created = store.create(&key, segment::encode(&header, &[])).await?;
     let busy = || {

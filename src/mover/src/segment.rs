@@ -54,6 +54,9 @@ pub(crate) struct Header {
     /// Set on an empty segment that records the end of the group. Later segments belong to its successor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seal: Option<Seal>,
+    /// Set on the seal that a restore appends: the UID of the Pipeline that continues from here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) heir: Option<String>,
 }
 
 /// Whether the archive has the last writes of a group that has stopped.
@@ -94,6 +97,7 @@ impl Header {
             flushes: Vec::new(),
             previous_flush: self.last_flush(),
             seal: Some(seal),
+            heir: None,
         }
     }
 
@@ -204,6 +208,7 @@ pub(crate) mod tests {
             flushes: Vec::new(),
             previous_flush: None,
             seal: None,
+            heir: None,
         }
     }
 

@@ -76,6 +76,7 @@ impl Cutter {
             flushes: Vec::new(),
             previous_flush: tail.and_then(Header::last_flush),
             seal: None,
+            heir: None,
         };
         Self {
             header,
@@ -182,6 +183,7 @@ impl Cutter {
             flushes: Vec::new(),
             previous_flush: self.header.last_flush(),
             seal: None,
+            heir: None,
         };
         let header = Header {
             end,

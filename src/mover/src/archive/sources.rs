@@ -11,8 +11,8 @@ use pipeline_mover_api::{Cause, Failure, Position, Service};
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
-use super::Archiver;
 use super::choice::{Candidate, Route, Start, View};
+use super::{Archiver, SEARCH_PAUSE};
 use crate::client::{Client, Info, Psync};
 use crate::group::{self, broken};
 use crate::shard;
@@ -90,6 +90,17 @@ impl<'a> Sources<'a> {
             }
             replicate(&mut client, &start.position).await?;
             return Ok((client, server, start));
+        }
+    }
+
+    /// Keeps the servers' addresses current while the archiver follows none.
+    pub(super) async fn track(&mut self) -> ! {
+        loop {
+            sleep(SEARCH_PAUSE).await;
+            self.survey(&self.archiver.view()).await;
+            if !self.addresses.is_empty() {
+                sleep(ADDRESS_LIFETIME / 3).await;
+            }
         }
     }
 

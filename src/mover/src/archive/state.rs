@@ -59,6 +59,23 @@ pub(super) struct State {
 }
 
 impl State {
+    pub(super) fn resume_after(&mut self, tail: Option<Header>, next: u64) {
+        // A restored group has another master than the one that shut down.
+        if tail.as_ref().is_some_and(|it| it.heir.is_some()) {
+            self.final_position = None;
+        }
+        (self.tail, self.next) = (tail, next);
+    }
+
+    pub(super) fn is_sealed(&self) -> bool {
+        self.tail.as_ref().is_some_and(|it| it.seal.is_some())
+    }
+
+    /// The number of the next segment, unless the archiver may be storing it.
+    pub(super) fn next_while_idle(&self) -> Option<u64> {
+        (self.receiving.is_none() && self.queue.is_empty()).then_some(self.next)
+    }
+
     pub(super) fn connected(&mut self, server: &Candidate, run: &Run) {
         (self.receiving, self.stream_failure) = (Some(run.clone()), None);
         (self.filling, self.last_contact) = (None, Timestamp::now());

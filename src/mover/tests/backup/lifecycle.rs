@@ -5,7 +5,8 @@ use pipeline_mover_api::{Cause, Extended, archive, backup};
 
 use crate::bed::mover::{Archiver, LOOPBACK, Running};
 use crate::bed::process::until;
-use crate::bed::{Bed, assert_failure, server::Server, service};
+use crate::bed::service::{self, Service};
+use crate::bed::{Bed, assert_failure, server::Server};
 
 type Heir = Running<Extended<restore::Status, Coverage>>;
 
@@ -145,6 +146,93 @@ fn a_deleted_group_loses_no_write_and_its_heir_continues_the_archive() {
     }
     let catalogue = bed.catalogue();
     assert_eq!((catalogue.backups.len(), catalogue.ranges.len()), (1, 1));
+}
+
+/// Stops the group as the deletion of its Pipeline does, and checks that the next one gets every write.
+fn assert_deletion_loses_nothing(bed: &mut Bed, mut archiver: Archiver) {
+    until("it follows the master", || follows(&bed.master));
+    bed.master.write_every_type(9);
+    let expected = bed.master.contents();
+    bed.replica.process.signal("TERM");
+    bed.replica.process.exit();
+    bed.master.process.signal("TERM");
+    assert!(archiver.process.exit().success());
+    bed.master.process.exit();
+    bed.config.owner.uid.push('0');
+    assert_eq!(recover(bed).omitted, None);
+    assert_eq!(bed.master.contents(), expected);
+}
+
+/// A group that was deleted after it had archived every write.
+fn deleted_group() -> Bed {
+    let mut bed = Bed::new("");
+    let mut archiver = start_archiver(&bed, 100);
+    bed.back_up_for(&archiver);
+    bed.replicas.select(None);
+    archiver.process.signal("TERM");
+    bed.replica.process.signal("TERM");
+    until("it follows the master", || follows(&bed.master));
+    bed.master.process.signal("TERM");
+    assert!(archiver.process.exit().success());
+    bed.config.owner.uid = "heir".into();
+    bed
+}
+
+/// Starts the archiver before the restore, as the operator does. Returns the master's Service, which has no endpoint yet.
+fn start_early_archiver(bed: &mut Bed) -> (Archiver, Service) {
+    let master = Service::to(0);
+    master.select(None);
+    bed.config.master = Some(service::at(master.port));
+    (start_archiver(bed, 1000), master)
+}
+
+#[test]
+fn a_group_that_is_stopped_as_soon_as_it_is_restored_loses_no_write() {
+    let mut bed = deleted_group();
+    let (archiver, master) = start_early_archiver(&mut bed);
+    archiver.wait("it has read the store", |status| status.stored);
+    // While it is suspended, the archiver notices neither the restore's seal nor the new servers.
+    archiver.process.signal("STOP");
+    recover(&mut bed);
+    bed.master.write_every_type(1);
+    master.select(Some(bed.master.port));
+    archiver.process.signal("TERM");
+    archiver.process.signal("CONT");
+    archiver.catch_up(&bed.master);
+    assert_deletion_loses_nothing(&mut bed, archiver);
+}
+
+#[test]
+fn an_archiver_that_reads_the_store_only_after_its_services_are_gone_loses_no_write() {
+    let mut bed = deleted_group();
+    recover(&mut bed);
+    bed.master.write_every_type(1);
+    bed.set_store_available(false);
+    let (archiver, master) = start_early_archiver(&mut bed);
+    archiver.wait("the store fails", |status| status.failure);
+    // The archiver connects to the replica once the master has named it.
+    bed.replica.run("ACL LOG RESET; ACL SETUSER replica off");
+    master.select(Some(bed.master.port));
+    let refused = || bed.replica.query::<Vec<redis::Value>>("ACL LOG").unwrap();
+    until("it knows an address", || !refused().is_empty());
+    bed.replica.run("ACL SETUSER replica on");
+    master.select(None);
+    bed.set_store_available(true);
+    archiver.process.signal("TERM");
+    archiver.catch_up(&bed.master);
+    assert_deletion_loses_nothing(&mut bed, archiver);
+}
+
+#[test]
+fn a_restored_group_that_never_archived_is_not_reported_as_complete() {
+    let mut bed = deleted_group();
+    for _ in 0..2 {
+        assert_eq!(recover(&mut bed).omitted, None);
+    }
+    bed.master.run("SET unarchived 1");
+    bed.config.owner.uid = "next".into();
+    let omitted = recover(&mut bed).omitted.unwrap();
+    assert!(omitted.contains("may be missing"), "{omitted}");
 }
 
 #[test]
