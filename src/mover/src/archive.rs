@@ -30,6 +30,7 @@ use self::cutter::{Cut, Cutter};
 use self::shard::SlotCheck;
 use self::sources::Sources;
 use self::state::Shared;
+use crate::destination::{Claimant, Destination};
 use crate::manifest::Manifests;
 use crate::sequence::{self, Sequence};
 use crate::store::Store;
@@ -95,19 +96,19 @@ impl Archiver<'_> {
         // Outlives each reload, because the Services may be gone by then.
         let mut sources = Sources::new(self);
         let mut was_stopping = false;
-        while let Some((store, manifests)) = Box::pin(self.prepare(&mut sources)).await {
+        while let Some((destination, manifests)) = Box::pin(self.prepare(&mut sources)).await {
             // A stopping archiver yields to its replacement. A seal comes from a restore, which archives nothing.
             if was_stopping && !self.state.lock().is_sealed() {
                 return;
             }
             tokio::select! {
-                result = self.follow(&mut sources, store.clone()) => match result {
+                result = self.follow(&mut sources, destination.clone()) => match result {
                     Ok(()) => return,
                     Err(Restart::Overtaken) => info!("another archiver or a restore wrote the next segment; resuming after it"),
                     Err(Restart::Migration) if self.stop.is_cancelled() => return,
                     Err(Restart::Migration) => self.skip_migration().await,
                 },
-                () = self.watch(store, manifests) => {}
+                () = self.watch(destination, manifests) => {}
             }
             was_stopping = self.stop.is_cancelled();
             self.state.lock().abandon_queue();
@@ -116,7 +117,7 @@ impl Archiver<'_> {
     }
 
     /// Reads the store, and learns the servers' addresses meanwhile. `None` if the archiver has to stop first.
-    async fn prepare(&self, sources: &mut Sources<'_>) -> Option<(Store, Manifests)> {
+    async fn prepare(&self, sources: &mut Sources<'_>) -> Option<(Destination<'_>, Manifests)> {
         let too_late = async {
             self.stop.cancelled().await;
             sleep(DRAIN_TIMEOUT).await;
@@ -159,7 +160,7 @@ impl Archiver<'_> {
     }
 
     /// Retries until an attempt that began after SIGTERM has failed.
-    async fn load(&self) -> Option<(Store, Manifests)> {
+    async fn load(&self) -> Option<(Destination<'_>, Manifests)> {
         let mut pause = PAUSE_MIN;
         loop {
             let is_last = self.stop.is_cancelled();
@@ -172,16 +173,19 @@ impl Archiver<'_> {
         }
     }
 
-    async fn try_load(&self) -> Result<(Store, Manifests), Failure> {
-        let store = Store::open(&self.config.store)?;
-        if self.options.inherits {
-            owner::inherit(&store, &self.config.owner).await?;
-        } else {
-            owner::claim(&store, &self.config.owner).await?;
-        }
+    async fn try_load(&self) -> Result<(Destination<'_>, Manifests), Failure> {
+        let claimant = Claimant {
+            store: &self.config.store,
+            owner: &self.config.owner,
+            inherits: self.options.inherits,
+            kept_data: self.options.kept_data.as_deref(),
+            shard: self.options.shard_index,
+        };
+        let destination = claimant.open().await?;
+        let store = &destination.store;
         store.check_conditional_writes(owner::KEY).await?;
-        let manifests = Manifests::read(&store).await?;
-        let sequence = Sequence::open(&store).await?;
+        let manifests = Manifests::read(store).await?;
+        let sequence = Sequence::open(store).await?;
         let (timeline, flushes) = (
             sequence.timeline().await?,
             sequence.flushes(LISTED_MAX).await?,
@@ -189,33 +193,33 @@ impl Archiver<'_> {
         let mut state = self.state.lock();
         state.resume_after(sequence.tail, sequence.next);
         (state.timeline, state.flushes, state.backups) = (timeline, flushes, manifests.backups());
-        Ok((store, manifests))
+        state.fork.clone_from(&destination.fork);
+        Ok((destination, manifests))
     }
 
     /// Keeps the list of backups current. Returns if the store was emptied, or another Pipeline or pod has written to it.
-    async fn watch(&self, mut store: Store, mut manifests: Manifests) {
+    async fn watch(&self, mut destination: Destination<'_>, mut manifests: Manifests) {
         loop {
             for _ in 0..REFRESH_PERIODS_IDLE {
                 sleep(REFRESH).await;
-                if self.is_overtaken(&store).await {
+                if self.is_overtaken(&destination.store).await {
                     return;
                 }
                 if !self.state.lock().is_recoverable() {
                     break;
                 }
             }
-            if matches!(owner::read(&store).await, Ok(owner) if owner.as_ref() != Some(&self.config.owner))
-            {
+            if destination.is_current().await == Ok(false) {
                 return;
             }
-            match manifests.refreshed(&store).await {
+            match manifests.refreshed(&destination.store).await {
                 Ok(refreshed) => {
                     manifests = refreshed;
                     self.state.lock().backups = manifests.backups();
                 }
                 Err(failure) => {
                     warn!("{}", failure.message);
-                    self.reopen(&mut store);
+                    destination.reopen();
                     sleep(PAUSE_MAX).await;
                 }
             }
@@ -233,7 +237,11 @@ impl Archiver<'_> {
     }
 
     /// Follows one server after another, until the process is stopped.
-    async fn follow(&self, sources: &mut Sources<'_>, mut store: Store) -> Result<(), Restart> {
+    async fn follow(
+        &self,
+        sources: &mut Sources<'_>,
+        mut destination: Destination<'_>,
+    ) -> Result<(), Restart> {
         let mut pause = PAUSE_MIN;
         // The later of SIGTERM and the end of the last connection.
         let (mut left, mut gone_since) = (None, Instant::now());
@@ -253,7 +261,7 @@ impl Archiver<'_> {
                     }
                     let is_complete = self.state.lock().has_final_write();
                     if is_complete || gone_since.elapsed() > GONE_AFTER {
-                        self.seal(&mut store).await?;
+                        self.seal(&mut destination).await?;
                         if self.stop.is_cancelled() {
                             return Ok(());
                         }
@@ -272,7 +280,7 @@ impl Archiver<'_> {
                         let client = receive::run(self, client, cutter, queue, leave).await;
                         Ok(client.filter(|_| !server.info.is_master()))
                     };
-                    left = tokio::try_join!(receive, self.write(&mut store, queued))?.0;
+                    left = tokio::try_join!(receive, self.write(&mut destination, queued))?.0;
                     (pause, gone_since) = (PAUSE_MIN, Instant::now());
                 }
             }
@@ -283,14 +291,14 @@ impl Archiver<'_> {
     }
 
     /// Records that the group has stopped, so that a successor can take the store over at once.
-    async fn seal(&self, store: &mut Store) -> Result<(), Restart> {
+    async fn seal(&self, destination: &mut Destination<'_>) -> Result<(), Restart> {
         let Some(header) = self.state.lock().seal() else {
             return Ok(());
         };
         info!(seal = ?header.seal, "the group has stopped");
         let object = segment::encode(&header, &[]);
         self.append(
-            store,
+            destination,
             Cut {
                 header,
                 object,
@@ -304,7 +312,7 @@ impl Archiver<'_> {
     /// Stores segments strictly in order, so that the archive has no holes.
     async fn write(
         &self,
-        store: &mut Store,
+        destination: &mut Destination<'_>,
         mut queued: mpsc::Receiver<Cut>,
     ) -> Result<(), Restart> {
         let mut check = SlotCheck::new(self);
@@ -312,33 +320,25 @@ impl Archiver<'_> {
             if check.has_migration(&cut).await {
                 return Err(Restart::Migration);
             }
-            self.append(store, cut).await?;
+            self.append(destination, cut).await?;
         }
         Ok(())
     }
 
-    async fn append(&self, store: &mut Store, cut: Cut) -> Result<(), Restart> {
+    async fn append(&self, destination: &mut Destination<'_>, cut: Cut) -> Result<(), Restart> {
         let (key, mut pause) = (sequence::key(cut.header.number()), PAUSE_MIN);
         loop {
-            let created = store.create(&key, cut.object.clone()).await;
+            let created = destination.store.create(&key, cut.object.clone()).await;
             self.state.lock().set_store_failure(created.as_ref().err());
             match created {
                 Ok(true) => break,
                 Ok(false) => return Err(Restart::Overtaken),
                 Err(_) => back_off(&mut pause).await,
             }
-            self.reopen(store);
+            destination.reopen();
         }
         self.state.lock().stored(cut);
         Ok(())
-    }
-
-    /// Picks up rotated credentials.
-    fn reopen(&self, store: &mut Store) {
-        match Store::open(&self.config.store) {
-            Ok(reopened) => *store = reopened,
-            Err(failure) => warn!("{failure}"),
-        }
     }
 }
 

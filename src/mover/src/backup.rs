@@ -13,9 +13,10 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use self::snapshot::Snapshot;
-use crate::manifest::{self, Manifest};
+use crate::destination::{Claimant, Destination};
+use crate::manifest::{self, Manifest, Writer};
+use crate::rdb;
 use crate::store::{Store, failure};
-use crate::{owner, rdb};
 
 const PART_BYTES_MIN: usize = 8 << 20;
 /// S3 allows 10,000 parts. The margin covers a file that is larger than the server's memory use.
@@ -28,19 +29,22 @@ pub(crate) async fn run(
     options: &Options,
     stop: &CancellationToken,
 ) -> Result<Completed, Failure> {
-    let store = Store::open(&config.store)?;
-    if options.inherits {
-        unless_stopped(stop, owner::inherit(&store, &config.owner)).await?;
-    } else {
-        unless_stopped(stop, owner::claim(&store, &config.owner)).await?;
-    }
+    let claimant = Claimant {
+        store: &config.store,
+        owner: &config.owner,
+        inherits: options.inherits,
+        kept_data: options.kept_data.as_deref(),
+        shard: options.shard_index,
+    };
+    let destination = unless_stopped(stop, claimant.open()).await?;
+    let store = &destination.store;
     let (snapshot, slots) = unless_stopped(stop, shard::snapshot(config)).await?;
     let id = manifest::new_id(snapshot.time);
     info!(id, position = %snapshot.position, "uploading the snapshot");
-    let backup = match take(&store, &id, snapshot, slots, stop).await {
+    let backup = match take(config, &destination, &id, snapshot, slots, stop).await {
         Ok(backup) => backup,
         Err(failure) => {
-            if let Err(failure) = manifest::delete(&store, &id).await {
+            if let Err(failure) = manifest::delete(store, &id).await {
                 warn!(
                     id,
                     "a later backup will remove this incomplete one: {}", failure.message
@@ -50,11 +54,10 @@ pub(crate) async fn run(
         }
     };
     info!(id, "the backup is complete");
-    let pruned = unless_stopped(stop, prune::run(&store, &backup, config.keep_days)).await;
-    Ok(report(
-        backup,
-        pruned.inspect_err(|failure| warn!("{failure}")),
-    ))
+    let pruned = unless_stopped(stop, prune::run(store, &backup, config.keep_days)).await;
+    let mut report = report(backup, pruned.inspect_err(|failure| warn!("{failure}")));
+    report.prune_failure = destination.fork.or(report.prune_failure);
+    Ok(report)
 }
 
 fn report(backup: Backup, pruned: Result<Vec<Backup>, Failure>) -> Completed {
@@ -88,13 +91,14 @@ async fn unless_stopped<T>(
 }
 
 async fn take(
-    store: &Store,
+    config: &Config,
+    destination: &Destination<'_>,
     id: &str,
     mut snapshot: Snapshot,
     slots: Option<String>,
     stop: &CancellationToken,
 ) -> Result<Backup, Failure> {
-    let key = manifest::dump_key(id);
+    let (store, key) = (&destination.store, manifest::dump_key(id));
     let (bytes, crc64) = upload(store, &key, &mut snapshot, stop).await?;
     let Snapshot {
         body,
@@ -127,7 +131,15 @@ async fn take(
         backup,
         crc64,
         slots,
+        writer: Some(Writer {
+            uid: config.owner.uid.clone(),
+            keep_days: config.keep_days,
+        }),
     };
+    if !destination.is_current().await? {
+        let message = "The store's owner changed during the backup";
+        return Err(Failure::new(Cause::StoreOwnedByOther, message));
+    }
     manifest::create(store, &manifest).await?;
     Ok(manifest.backup)
 }

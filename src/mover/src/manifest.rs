@@ -23,6 +23,29 @@ pub(crate) struct Manifest {
     /// The hash slots of a shard's backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) slots: Option<String>,
+    /// Absent in the backups of earlier versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) writer: Option<Writer>,
+}
+
+/// The Pipeline that took a backup, and its retention.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Writer {
+    pub(crate) uid: String,
+    pub(crate) keep_days: u32,
+}
+
+#[cfg(test)]
+impl Manifest {
+    pub(crate) fn of(backup: Backup) -> Self {
+        Self {
+            backup,
+            crc64: String::new(),
+            slots: None,
+            writer: None,
+        }
+    }
 }
 
 pub(crate) fn new_id(time: Timestamp) -> String {

@@ -1,11 +1,12 @@
 //! Keeps two Pipelines from writing to, and pruning, the same prefix, and passes a prefix on to a recreated Pipeline.
 
 use jiff::{SignedDuration, Timestamp};
-use pipeline_mover_api::{Cause, Failure, Owner};
+use pipeline_mover_api::{Cause, Failure, Owner, fork};
 use serde::{Deserialize, Serialize};
-use tracing::info;
+use tracing::{info, warn};
 
-use crate::manifest::Manifests;
+use crate::kept_data;
+use crate::manifest::{Manifest, Manifests};
 use crate::sequence::Sequence;
 use crate::store::{Store, damaged};
 
@@ -23,6 +24,104 @@ struct Record {
     predecessors: Vec<String>,
     /// When the owner took the prefix over.
     inherited: Option<Timestamp>,
+    /// The predecessors that began with outdated volumes, and so never wrote here.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    outdated: Vec<String>,
+    /// Whether the data on the owner's volumes was found to have every stored write.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    checked: bool,
+}
+
+impl Record {
+    fn admits(&self, heir: &Owner) -> bool {
+        (&self.owner.namespace, &self.owner.name) == (&heir.namespace, &heir.name)
+            && !self.predecessors.contains(&heir.uid)
+    }
+
+    fn needs_check(&self, heir: &Owner) -> bool {
+        let has_just_inherited = self.inherited.is_some() && !self.checked;
+        self.admits(heir) && (self.owner.uid != heir.uid || has_just_inherited)
+    }
+
+    /// Bars an outdated Pipeline from the prefix, and undoes its takeover.
+    fn exclude(&mut self, uid: &str) {
+        if self.owner.uid == uid && !self.predecessors.is_empty() {
+            (self.owner.uid, self.inherited) = (self.predecessors.remove(0), None);
+        }
+        self.predecessors.truncate(PREDECESSORS_MAX - 1);
+        self.outdated.retain(|it| self.predecessors.contains(it));
+        self.predecessors.push(uid.to_owned());
+        self.outdated.push(uid.to_owned());
+    }
+}
+
+/// The former owners of a prefix.
+#[derive(Default)]
+pub(crate) struct Predecessors {
+    pub(crate) uids: Vec<String>,
+    /// Those of them that never wrote to it.
+    pub(crate) outdated: Vec<String>,
+    until: Option<Timestamp>,
+}
+
+impl Predecessors {
+    pub(crate) fn wrote(&self, manifest: &Manifest) -> bool {
+        match &manifest.writer {
+            Some(writer) => self.uids.contains(&writer.uid),
+            None => Some(manifest.backup.time) < self.until,
+        }
+    }
+}
+
+pub(crate) async fn predecessors(store: &Store) -> Result<Predecessors, Failure> {
+    let record = store.read_json::<Record>(KEY).await?;
+    let found = record.map(|record| Predecessors {
+        uids: record.predecessors,
+        outdated: record.outdated,
+        until: record.inherited,
+    });
+    Ok(found.unwrap_or_default())
+}
+
+/// Why a Pipeline has to write to a fork, if it has to.
+pub(crate) async fn exclusion(store: &Store, own: &Owner) -> Result<Option<Failure>, Failure> {
+    let record = store.read_json::<Record>(KEY).await?;
+    let record = record.filter(|record| record.predecessors.contains(&own.uid));
+    Ok(record.map(|record| {
+        if record.outdated.contains(&own.uid) {
+            fork::outdated(&own.uid)
+        } else {
+            fork::displaced(&own.uid, &record.owner)
+        }
+    }))
+}
+
+/// Decides once whether a Pipeline that began with the data on its volumes inherits the prefix, or is excluded from it.
+pub(crate) async fn check_kept_data(
+    store: &Store,
+    heir: &Owner,
+    kept: &str,
+) -> Result<(), Failure> {
+    let record = store.read_json::<Record>(KEY).await?;
+    if !record.is_some_and(|record| record.needs_check(heir)) {
+        return Ok(());
+    }
+    let is_outdated = Box::pin(kept_data::is_outdated(store, kept)).await?;
+    if !is_outdated {
+        inherit(store, heir).await?;
+    }
+    // Another pod may have passed the check meanwhile, and stored the writes that this one has found.
+    let record = store.read_json::<Record>(KEY).await?;
+    let Some(mut record) = record.filter(|record| record.needs_check(heir)) else {
+        return Ok(());
+    };
+    if is_outdated {
+        warn!("{}", fork::outdated(&heir.uid).message);
+        record.exclude(&heir.uid);
+    } else {
+        record.checked = true;
+    }
+    store.replace_json(KEY, &record).await
 }
 
 pub(crate) async fn read(store: &Store) -> Result<Option<Owner>, Failure> {
@@ -65,19 +164,12 @@ async fn record_or_check(store: &Store, owner: &Owner) -> Result<(), Failure> {
 
 /// Like [`claim`], but replaces a former Pipeline of the same namespace and name that no longer writes to the prefix.
 pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> {
-    let record = store.read_json::<Record>(KEY).await?.filter(|record| {
-        let Owner {
-            namespace,
-            name,
-            uid,
-        } = &record.owner;
-        (namespace, name) == (&heir.namespace, &heir.name)
-            && *uid != heir.uid
-            && !record.predecessors.contains(&heir.uid)
-    });
+    let record = store.read_json::<Record>(KEY).await?;
+    let record = record.filter(|record| record.admits(heir) && record.owner.uid != heir.uid);
     let Some(Record {
         owner,
         mut predecessors,
+        outdated,
         ..
     }) = record
     else {
@@ -97,6 +189,8 @@ pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> 
         owner: heir.clone(),
         predecessors,
         inherited: Some(Timestamp::now()),
+        outdated,
+        checked: false,
     };
     store.replace_json(KEY, &record).await
 }
@@ -127,7 +221,7 @@ fn owned_by(owner: &Owner, detail: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::{self, Manifest};
+    use crate::manifest;
     use crate::segment::{self, Header, Seal, tests::header};
     use crate::sequence;
     use crate::timeline::tests::backup;
@@ -172,11 +266,7 @@ mod tests {
         claim(&store, &owner("shop", "1")).await.unwrap();
         let later = Timestamp::now().as_second().cast_unsigned() + 3600;
         for (second, succeeds) in [(1, false), (later, true)] {
-            let manifest = Manifest {
-                backup: backup(&"a".repeat(40), 0, second),
-                crc64: String::new(),
-                slots: None,
-            };
+            let manifest = Manifest::of(backup(&"a".repeat(40), 0, second));
             manifest::create(&store, &manifest).await.unwrap();
             assert_eq!(inherit(&store, &heir).await, Ok(()));
             assert_eq!(claim(&store, &heir).await.is_ok(), succeeds);

@@ -17,9 +17,10 @@ use pipeline_mover_api::restore::{Config, Options};
 use pipeline_mover_api::{Cause, Extended, Failure, Owner};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
-use tracing::info;
+use tracing::{info, warn};
 
 use self::{plan::Plan, progress::Progress};
+use crate::destination::Claimant;
 use crate::segment::{self, Header, Seal};
 use crate::sequence::{self, Sequence};
 use crate::store::Store;
@@ -125,26 +126,60 @@ pub(crate) async fn run(config: Extended<Config, Options>) -> anyhow::Result<()>
 }
 
 async fn find(config: &Config, options: &Options, is_fenced: &mut bool) -> Result<Found, Failure> {
-    let heir = options.heir.as_ref();
-    if let Some(heir) = heir {
-        inherit(config, heir, is_fenced).await?;
+    let Some(heir) = &options.heir else {
+        return Box::pin(find_in(config, options)).await;
+    };
+    let claimant = Claimant {
+        store: &config.store,
+        owner: heir,
+        inherits: true,
+        kept_data: None,
+        shard: options.shard.as_ref().map(|it| it.index),
+    };
+    let destination = claimant.open().await?;
+    if !*is_fenced {
+        fence(&destination.store, heir).await?;
+        *is_fenced = true;
     }
+    let config = Config {
+        store: destination.config.clone(),
+        ..config.clone()
+    };
+    let mut found = match (Box::pin(find_in(&config, options)).await, &destination.fork) {
+        // The group had data, so it must not start empty.
+        (Err(failure), Some(_)) if failure.cause == Cause::BackupNotFound => {
+            let owner = owner::read(&Store::open(claimant.store)?).await?;
+            let message = format!(
+                "The store belongs to the Pipeline with UID {}, and this one has no backup in its fork. To restore the \
+                 store's data, delete this Pipeline and create it again",
+                owner.map(|it| it.uid).unwrap_or_default()
+            );
+            return Err(Failure::new(Cause::StoreOwnedByOther, message));
+        }
+        (found, _) => found?,
+    };
+    if let Found::Plan(plan) = &mut found {
+        plan.store.get_or_insert(config.store);
+        match destination.omitted_fork().await {
+            Ok(None) => {}
+            Ok(Some(clause)) => {
+                let others = plan.coverage.omitted.take().map(|it| it + "; ");
+                plan.coverage.omitted = Some(others.unwrap_or_default() + &clause);
+            }
+            Err(failure) => warn!("{}", failure.message),
+        }
+    }
+    Ok(found)
+}
+
+async fn find_in(config: &Config, options: &Options) -> Result<Found, Failure> {
+    let heir = options.heir.as_ref();
     let found = match (&options.shard, heir) {
         (Some(shard), _) => return shard::find(config, shard, heir).await,
         (None, Some(_)) => Plan::for_heir(&Store::open(&config.store)?).await,
         (None, None) => Plan::find(&config.store, &config.target).await,
     };
     shard::whole(config, found).await.map(Found::from)
-}
-
-async fn inherit(config: &Config, heir: &Owner, is_fenced: &mut bool) -> Result<(), Failure> {
-    let store = Store::open(&config.store)?;
-    owner::inherit(&store, heir).await?;
-    if !*is_fenced {
-        fence(&store, heir).await?;
-        *is_fenced = true;
-    }
-    Ok(())
 }
 
 /// Takes the number of the next segment, so that no archiver can append writes of the former servers after the restore
@@ -156,7 +191,9 @@ async fn fence(store: &Store, heir: &Owner) -> Result<(), Failure> {
         return Ok(());
     };
     // An earlier heir may have accepted writes without ever archiving.
-    let may_have_served = tail.heir.as_ref().is_some_and(|uid| *uid != heir.uid);
+    let outdated = owner::predecessors(store).await?.outdated;
+    let earlier = tail.heir.as_ref();
+    let may_have_served = earlier.is_some_and(|uid| *uid != heir.uid && !outdated.contains(uid));
     let seal = tail.seal.filter(|_| !may_have_served);
     let header = Header {
         heir: Some(heir.uid.clone()),

@@ -41,6 +41,12 @@ pub struct Options {
     pub master: Option<Service>,
     /// Take the store over from a former Pipeline of the same namespace and name that no longer writes there.
     pub inherits: bool,
+    /// As in [`crate::backup::Options::kept_data`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_data: Option<String>,
+    /// The shard's number, if the store is a shard's folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shard_index: Option<u16>,
 }
 
 /// The answer at [`crate::STATUS_PATH`]. Lists hold the newest entries, oldest first.

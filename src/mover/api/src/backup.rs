@@ -35,6 +35,14 @@ pub struct Config {
 pub struct Options {
     /// Take the store over from a former Pipeline of the same namespace and name that no longer writes there.
     pub inherits: bool,
+    /// The data that the Pipeline found on its volumes in place of a restore: its replication IDs, separated by spaces.
+    /// `ID:OFFSET` means that the data may end at that offset. If the store has later writes, the mover uses a
+    /// [fork](crate::fork).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_data: Option<String>,
+    /// The shard's number, if the store is a shard's folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shard_index: Option<u16>,
 }
 
 /// The termination message, always below 4 KB. The exit code is 0 for `Completed` and 1 for `Failed`.
@@ -57,7 +65,7 @@ pub struct Completed {
     pub recent: Vec<Summary>,
     /// The time of the oldest backup that remains, if pruning succeeded.
     pub oldest_kept: Option<Timestamp>,
-    /// Why pruning failed. The new backup is valid regardless.
+    /// Why pruning failed, or why the backup is in a [fork](crate::fork). The new backup is valid regardless.
     pub prune_failure: Option<Failure>,
 }
 

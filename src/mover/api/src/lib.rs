@@ -9,6 +9,7 @@ pub mod catalogue;
 pub mod connection;
 mod extended;
 mod failure;
+pub mod fork;
 mod format;
 mod group;
 pub mod link;

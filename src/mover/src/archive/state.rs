@@ -53,6 +53,8 @@ pub(super) struct State {
     filling: Option<Timestamp>,
     stored_bytes: u64,
     store_failure: Option<Failure>,
+    /// Why the archiver writes to a fork, if it does.
+    pub(super) fork: Option<Failure>,
     stream_failure: Option<Failure>,
     /// When the archiver stopped at a slot migration, until it follows a server again.
     migration: Option<Timestamp>,
@@ -203,6 +205,7 @@ impl State {
             failure: self
                 .store_failure
                 .as_ref()
+                .or(self.fork.as_ref())
                 .or(self.stream_failure.as_ref())
                 .cloned(),
             stored: self.tail.as_ref().map(|tail| Position {

@@ -1,14 +1,19 @@
 //! Retention: keeps the newest backup from before the window, and all backups and segments after it.
+//!
+//! A former owner may still exist in another cluster. Its backups therefore stay for its own window too, and its last one stays
+//! for good.
 
 use jiff::SignedDuration;
 use pipeline_mover_api::{Cause, Failure, catalogue::Backup};
 use tracing::info;
 
-use crate::manifest::{self, Manifests};
-use crate::{segment::Run, sequence::Sequence, store::Store};
+use crate::manifest::{self, Manifest, Manifests};
+use crate::{owner, segment::Run, sequence::Sequence, store::Store};
 
 /// A younger folder without a manifest may belong to a Job that is still running.
 const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(24);
+/// Only so many former owners keep their last backup.
+const SPARED_MAX: usize = 3;
 
 /// Returns the backups that remain, oldest first.
 pub(super) async fn run(
@@ -25,10 +30,27 @@ pub(super) async fn run(
         return Err(newer.clone());
     }
     let backups = manifests.backups();
-    let window = SignedDuration::from_hours(24 * i64::from(keep_days));
+    let predecessors = owner::predecessors(store).await?;
+    let newest_first = backups.iter().rev();
+    let mut inherited: Vec<&Manifest> = newest_first
+        .filter_map(|backup| manifests.valid.get(&backup.id))
+        .filter(|manifest| predecessors.wrote(manifest))
+        .collect();
+    let window = inherited
+        .iter()
+        .filter_map(|it| {
+            let window = days(it.writer.as_ref()?.keep_days);
+            (new.time.duration_since(it.backup.time) < window).then_some(window)
+        })
+        .fold(days(keep_days), Ord::max);
+    inherited.dedup_by_key(|it| it.writer.as_ref().map(|writer| writer.uid.clone()));
+    inherited.truncate(SPARED_MAX);
     let before_window =
         backups.partition_point(|backup| new.time.duration_since(backup.time) >= window);
     let (expired, kept) = backups.split_at(before_window.saturating_sub(1));
+    let (spared, expired): (Vec<&Backup>, Vec<&Backup>) = expired
+        .iter()
+        .partition(|backup| inherited.iter().any(|it| it.backup.id == backup.id));
     let is_older = |id: &str, age| {
         manifest::time_of(id).is_some_and(|time| new.time.duration_since(time) > age)
     };
@@ -50,7 +72,11 @@ pub(super) async fn run(
         info!(id, "pruned a backup");
     }
     prune_segments(store, kept).await?;
-    Ok(kept.to_vec())
+    Ok(spared.into_iter().chain(kept).cloned().collect())
+}
+
+fn days(count: u32) -> SignedDuration {
+    SignedDuration::from_hours(24 * i64::from(count))
 }
 
 /// The newest segment always remains, because the archiver continues from it.
@@ -74,18 +100,14 @@ async fn prune_segments(store: &Store, kept: &[Backup]) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::Manifest;
+    use crate::manifest::Writer;
     use crate::timeline::tests::backup;
     use crate::{segment, sequence};
 
     const DAY: u64 = 86_400;
 
     async fn add(store: &Store, offset: u64, day: u64) -> Backup {
-        let manifest = Manifest {
-            backup: backup(&"a".repeat(40), offset, day * DAY),
-            crc64: String::new(),
-            slots: None,
-        };
+        let manifest = Manifest::of(backup(&"a".repeat(40), offset, day * DAY));
         manifest::create(store, &manifest).await.unwrap();
         manifest.backup
     }
@@ -119,6 +141,39 @@ mod tests {
                 .await
                 .unwrap();
             assert_eq!(timeline.runs[0].first_segment, first_segment);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_former_owner_keeps_its_own_window_and_its_last_backup() {
+        let store = Store::in_memory();
+        let record = serde_json::json!({
+            "namespace": "default", "name": "shop", "uid": "new", "predecessors": ["old", "older"],
+            "inherited": "1970-01-13T00:00:00Z",
+        });
+        store.create_json(owner::KEY, &record).await.unwrap();
+        // The first two are from a version that recorded no writer.
+        for (uid, day, keep_days, remaining) in [
+            (None, 1, 0, &[1][..]),
+            (None, 2, 0, &[2]),
+            (Some("old"), 10, 30, &[2, 10]),
+            (Some("old"), 11, 30, &[2, 10, 11]),
+            (Some("new"), 20, 1, &[2, 10, 11, 20]),
+            (Some("new"), 50, 1, &[2, 11, 20, 50]),
+            (Some("new"), 60, 1, &[2, 11, 50, 60]),
+        ] {
+            let mut manifest = Manifest::of(backup(&"a".repeat(40), 0, day * DAY));
+            manifest.writer = uid.map(|uid| Writer {
+                uid: uid.to_owned(),
+                keep_days,
+            });
+            manifest::create(&store, &manifest).await.unwrap();
+            let kept = run(&store, &manifest.backup, keep_days).await.unwrap();
+            assert_eq!(kept, Manifests::read(&store).await.unwrap().backups());
+            let found = kept
+                .iter()
+                .map(|it| it.time.as_second().cast_unsigned() / DAY);
+            assert_eq!(found.collect::<Vec<_>>(), remaining, "day {day}");
         }
     }
 

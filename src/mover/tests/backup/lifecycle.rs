@@ -53,7 +53,7 @@ fn start_heir(bed: &Bed) -> Heir {
 }
 
 /// Restores a new master and its replica from the store.
-fn recover(bed: &mut Bed) -> Coverage {
+pub(crate) fn recover(bed: &mut Bed) -> Coverage {
     let heir = start_heir(bed);
     let port = |line: &str| serde_json::from_str::<serde_json::Value>(line).ok()?["port"].as_u64();
     heir.wait("it serves", |status| status.base.serving.then_some(()));

@@ -10,6 +10,7 @@ mod backup;
 mod bed;
 mod benchmark;
 mod bucket;
+mod fork;
 mod layout;
 mod lifecycle;
 mod released;

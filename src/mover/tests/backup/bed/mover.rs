@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::process::Command;
 
 use duke_testkit::{address::local, wire::http_get};
-use pipeline_mover_api::backup::{self, Completed, Report};
+use pipeline_mover_api::backup::{Completed, Report};
 use pipeline_mover_api::{
     CONFIG_ENV, Failure, Listen, STATUS_PATH, Store, archive, catalogue, restore,
 };
@@ -54,7 +54,7 @@ pub(crate) struct Job(pub(crate) Process);
 
 impl Job {
     /// Runs the shell commands in `prelude` first.
-    pub(crate) fn start(config: &backup::Config, prelude: &str) -> Self {
+    pub(crate) fn start(config: &impl Serialize, prelude: &str) -> Self {
         Self(Process::start(&command("backup", config, prelude), &[]))
     }
 

@@ -9,14 +9,14 @@ use std::fs;
 use std::process::Command;
 
 use pipeline_mover_api::restore::{self, Coverage, Target};
-use pipeline_mover_api::{Cause, Extended, Group, Store, archive, backup, shard};
+use pipeline_mover_api::{Cause, Extended, Group, Store, archive, backup, fork, shard};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::assert_refused;
 use super::cluster::{MAP, NEW_MAP, Restorer, fill, options, owner, slot_map, start_restore};
-use crate::bed::mover;
+use crate::bed::{mover, service};
 use crate::released::assert_contains;
 
 const FIXTURE: &str = concat!(
@@ -133,6 +133,39 @@ fn released_seals_report_whether_the_last_writes_are_stored() {
 fn a_former_owner_cannot_take_a_released_folder_back() {
     let released = Released::new();
     assert_refused(&released.inherit(1, "1"), Cause::StoreOwnedByOther, "UID 2");
+}
+
+#[test]
+fn a_former_owner_of_a_released_folder_continues_in_a_fork() {
+    let (released, slots) = (Released::new(), NEW_MAP[1]);
+    let listed = mover::list(&released.store);
+    let earlier = released.restore(&Target::LatestBackup, 1, Some(slots));
+    let server = fill(&earlier, slots);
+    let config = backup::Config {
+        store: Store {
+            url: format!("{}/s1", released.store.url),
+            ..Store::default()
+        },
+        owner: owner(1, "1"),
+        group: released.group.clone(),
+        replicas: service::at(server.port),
+        master: Some(service::at(server.port)),
+        keep_days: 0,
+        report_file: Some(mover::REPORT.into()),
+    };
+    let mut options = backup::Options::default();
+    options.shard_index = Some(1);
+    let completed = mover::Job::start(&Extended::new(config, options), "").finish();
+    assert_eq!(
+        completed.unwrap().prune_failure,
+        Some(fork::displaced("1", &owner(1, "2")))
+    );
+    assert_eq!(mover::list(&released.store), listed);
+    assert_eq!(contents(&released.inherit(1, "1"), slots), "a=123 b=123");
+    let heir = released.inherit(1, "3");
+    assert_eq!(contents(&heir, slots), "a=6 b=6");
+    let omitted = heir.status().extra.omitted.unwrap();
+    assert!(omitted.ends_with("in the folder forks/1"), "{omitted}");
 }
 
 #[test]
