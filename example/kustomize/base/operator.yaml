@@ -4377,9 +4377,9 @@ spec:
                       type: string
                     type: array
                   history:
-                    description: >-
-                      Replication ID of a standby's data. A source that does not continue it is
-                      refused.
+                    description: |-
+                      Replication ID of a standby's data. A source that does not continue it is refused. If `restoreWhenEmpty` found
+                      data on the volumes, that data's replication IDs.
                     nullable: true
                     type: string
                   lagSeconds:
@@ -4508,9 +4508,9 @@ spec:
                       type: string
                     type: array
                   history:
-                    description: >-
-                      Replication ID of a standby's data. A source that does not continue it is
-                      refused.
+                    description: |-
+                      Replication ID of a standby's data. A source that does not continue it is refused. If `restoreWhenEmpty` found
+                      data on the volumes, that data's replication IDs.
                     nullable: true
                     type: string
                   lagSeconds:

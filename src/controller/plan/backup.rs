@@ -17,6 +17,7 @@ use crate::{
 mod archive;
 mod jobs;
 mod lost_node;
+mod outdated;
 
 /// What plans need of `spec.backup`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -47,7 +48,7 @@ impl Request {
 pub(crate) struct Outcome {
     /// The next value of `status.backup`.
     pub(super) status: Option<BackupStatus>,
-    /// `BackedUp` and `Archiving`, where the spec has them.
+    /// `BackedUp` and `Archiving`, where the spec has them, and `Restored` for a group with outdated data.
     pub(super) verdicts: Vec<Verdict>,
     /// The Jobs to create or delete, and the mover pods to replace.
     pub(super) steps: Vec<Step>,
@@ -61,6 +62,7 @@ pub(super) fn settle(now: &Situation<'_>, changes: &Changes, memory: &mut Memory
         ..Outcome::default()
     };
     let Some(request) = &now.wanted.backup else {
+        outcome.verdicts.extend(outdated::verdict(now, &[]));
         return outcome;
     };
     let before = now.seen.status.backup.clone();
@@ -79,6 +81,8 @@ pub(super) fn settle(now: &Situation<'_>, changes: &Changes, memory: &mut Memory
             .extend(backups.steps(archive.as_ref(), changes));
         outcome.verdicts.push(backups.verdict(memory));
         outcome.verdicts.extend(archive.map(|it| it.verdict));
+        let restored = outdated::verdict(now, &outcome.verdicts);
+        outcome.verdicts.extend(restored);
     }
     outcome
 }

@@ -98,6 +98,32 @@ async fn a_new_group_reads_its_own_store_as_the_heir_before_it_serves() {
 }
 
 #[tokio::test]
+async fn no_mover_runs_until_it_is_given_the_data_that_the_volumes_had() {
+    let mut backup = backup();
+    backup["restoreWhenEmpty"] = json!(true);
+    let api = cluster(&json!({ "backup": backup }));
+    settle(&operator(&api), &api).await;
+    api.edit(PIPELINE, |it| {
+        it["status"]["restore"] = json!({ "stage": "Promoted" });
+    });
+    settle(&operator(&api), &api).await;
+    assert_eq!(api.objects()[ARCHIVER]["spec"]["replicas"], 0);
+    assert_eq!(api.objects()[CRON_JOB]["spec"]["suspend"], true);
+    api.edit(PIPELINE, |it| {
+        it["status"]["restore"]["history"] = json!("found:7");
+        it["status"]["lastMaster"] =
+            json!({ "pod": "pipeline-oolong-0", "address": "10.0.0.1:6379" });
+    });
+    settle(&operator(&api), &api).await;
+    let objects = api.objects();
+    assert_eq!(objects[ARCHIVER]["spec"]["replicas"], 1);
+    assert_eq!(objects[CRON_JOB]["spec"]["suspend"], false);
+    for workload in [ARCHIVER, CRON_JOB] {
+        assert!(objects[workload]["spec"].to_string().contains("found:7"));
+    }
+}
+
+#[tokio::test]
 async fn every_mistake_is_reported_and_nothing_is_created() {
     let mut backup = backup();
     backup["schedule"] = json!("0 0 3 * * *");

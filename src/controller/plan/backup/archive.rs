@@ -1,7 +1,7 @@
 //! Turns the archiver's status into the `Archiving` condition and the recoverable ranges.
 
 use jiff::{SignedDuration, Timestamp};
-use pipeline_mover_api::{Cause, Failure, STATUS_PORT, archive::Status};
+use pipeline_mover_api::{Cause, Failure, STATUS_PORT, archive::Status, fork};
 
 use super::{Request, verdict};
 use crate::{
@@ -59,9 +59,10 @@ impl Archive {
             let is_growing = verdict.reason == Reason::AsWanted;
             stored.set_archive(&status.ranges, &status.flushes, is_growing);
         }
+        let is_forked = status.streaming && fork::is_reported(&verdict.message);
         Some(Self {
             needs_backup_since: (status.needs_backup_since)
-                .filter(|_| verdict.reason == Reason::AwaitingBackup),
+                .filter(|_| verdict.reason == Reason::AwaitingBackup || is_forked),
             verdict,
         })
     }
@@ -94,6 +95,9 @@ fn silence(now: &Situation<'_>) -> (Reason, String) {
 }
 
 fn state(status: &Status, interval: u16) -> (Reason, String) {
+    if let Some(failure) = (status.failure.as_ref()).filter(|it| fork::is_reported(&it.message)) {
+        return (Reason::Mover(failure.cause), failure.message.clone());
+    }
     let is_behind = status.lag_millis > u64::from(interval) * 1000 + TOLERANCE_MILLIS;
     let may_pass =
         |failure: &Failure| matches!(failure.cause, Cause::NoReplica | Cause::ServerUnavailable);

@@ -3,8 +3,9 @@
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::CronJob;
 use pipeline_mover_api::{
-    Failure,
+    Cause, Failure,
     backup::{Completed, Report},
+    fork,
 };
 
 use super::{Request, archive::Archive, verdict};
@@ -45,6 +46,8 @@ pub(super) struct Backups<'a> {
     cron_job: Option<&'a CronJob>,
     newest: Option<StoredBackup>,
     prune_failure: Option<Failure>,
+    /// Why the last backup went to a fork, if it did.
+    fork: Option<String>,
     /// When the last successful backup began. Its pod, and with it the report, may be gone.
     last_success: Option<Timestamp>,
     /// The active and failed Jobs since then, oldest first.
@@ -73,6 +76,15 @@ impl<'a> Backups<'a> {
         let succeeded = jobs().filter(|job| job.state == JobState::Succeeded);
         let times = succeeded.map(|job| job.created);
         let last_success = times.chain(newest.as_ref().map(|it| it.time.0)).max();
+        let mut conditions = seen.status.conditions.iter();
+        let message = match &report {
+            Some(report) => report.prune_failure.as_ref().map(|it| &it.message),
+            // The report is gone with its pod.
+            None => conditions
+                .find(|it| it.type_ == ConditionType::BackedUp.as_str())
+                .map(|it| &it.message),
+        };
+        let fork = message.filter(|it| fork::is_reported(it)).cloned();
         let id = ObjectId {
             kind: Kind::CronJob,
             name: Task::Backup.name(&now.wanted.names),
@@ -84,6 +96,7 @@ impl<'a> Backups<'a> {
             id,
             newest,
             prune_failure: report.and_then(|it| it.prune_failure),
+            fork,
             last_success,
             attempts: jobs()
                 .filter(|job| Some(job.created) > last_success)
@@ -146,6 +159,9 @@ impl<'a> Backups<'a> {
                 Reason::BackupOverdue,
                 format!("{message}; the schedule calls for a newer one, so {remedy}"),
             );
+        }
+        if let Some(fork) = &self.fork {
+            return (Reason::Mover(Cause::StoreOwnedByOther), fork.clone());
         }
         match &self.prune_failure {
             None => (Reason::AsWanted, message),

@@ -46,6 +46,7 @@ use crate::{
     render::follow::LinkState,
 };
 
+mod kept_data;
 mod own_store;
 mod restore;
 mod source;
@@ -120,7 +121,7 @@ impl Follow {
     /// Replaces a bootstrap that would start the group empty with a restore, if the spec asks for that.
     pub(super) fn intercept(&mut self, now: &Situation<'_>, seeding: Seeding) -> Seeding {
         let Some(progress) = own_store::recovery(now, &seeding) else {
-            return seeding;
+            return kept_data::record(now, seeding);
         };
         let message = "every server is empty, so the group is restored from its backups".to_owned();
         (self.progress, self.recovers) = (progress, true);

@@ -3,6 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pipeline_mover_api::{Failure, Owner, fork};
 use serde_json::{Value, json};
 
 use super::scene::{Scene, data_pod, node};
@@ -150,6 +151,61 @@ fn a_shard_is_backed_up_around_a_resharding_but_not_for_each_gap_within_it() {
         archiver(scene, &json!({ "needsBackupSince": at(990) }));
         assert_eq!(starts(scene), expected, "{needed_after} {expects_gaps}");
     }
+}
+
+/// A successful backup that went to a fork.
+fn succeed_in_fork(scene: &mut Scene, second: i64, why: &Failure) {
+    succeed(scene, second);
+    let pod = scene.seen.movers.last_mut().unwrap();
+    let mut report: Value = serde_json::from_str(pod.answer.given().unwrap()).unwrap();
+    report["completed"]["pruneFailure"] = json!(why);
+    pod.answer = Answer::Given(report.to_string());
+}
+
+#[test]
+fn a_displaced_group_reports_its_fork_and_backs_up_there() {
+    let owner = Owner {
+        namespace: "shop".to_owned(),
+        name: "tea".to_owned(),
+        uid: "2".to_owned(),
+    };
+    let (scene, why) = (&mut scene(true), fork::displaced("1", &owner));
+    succeed(scene, 500);
+    archiver(
+        scene,
+        &json!({ "failure": why, "needsBackupSince": at(800) }),
+    );
+    assert_eq!(reason(scene, "Archiving"), "StoreOwnedByOther");
+    assert!(starts(scene));
+    succeed_in_fork(scene, 900, &why);
+    archiver(scene, &json!({ "failure": why }));
+    assert!(!starts(scene));
+    assert_eq!(reason(scene, "BackedUp"), "StoreOwnedByOther");
+    assert_eq!(scene.plan().status.phase, Some(Phase::Ready));
+}
+
+#[test]
+fn outdated_data_is_degraded_until_a_backup_reaches_the_prefix() {
+    let (scene, why) = (&mut scene(false), fork::outdated("1"));
+    let restore = json!({ "stage": "Promoted", "history": "a:1" });
+    scene.seen.status.restore = serde_json::from_value(restore).unwrap();
+    let assert_degraded = |scene: &mut Scene| {
+        record(scene);
+        let status = scene.plan().status;
+        assert_eq!(status.phase, Some(Phase::Degraded));
+        assert!(status.phase_reason.unwrap().ends_with(&why.message));
+        assert_eq!(reason(scene, "Restored"), "ExistingData");
+    };
+    succeed_in_fork(scene, 900, &why);
+    assert_degraded(scene);
+    scene.seen.movers.clear();
+    assert_degraded(scene);
+    fail(scene);
+    assert_degraded(scene);
+    succeed(scene, 1010);
+    record(scene);
+    assert_eq!(reason(scene, "Restored"), "AsWanted");
+    assert_eq!(scene.plan().status.phase, Some(Phase::Ready));
 }
 
 #[test]

@@ -54,6 +54,10 @@ pub struct BackupLink {
     /// Whether the group may take the store over from a predecessor. One that started empty without
     /// looking there may not, because it would expire the backups that a user still needs.
     pub inherits: bool,
+    /// The data that the group found on its volumes in place of a restore, for the movers to compare with the store.
+    pub kept_data: Option<String>,
+    /// Whether the group has found such data, which is not recorded yet. No mover may run until it is.
+    pub awaits_kept_data: bool,
 }
 
 /// Where the servers of a group without a master take their data from.

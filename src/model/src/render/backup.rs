@@ -47,6 +47,8 @@ fn objects_of(resolved: &Resolved, runs: bool) -> Vec<Object> {
     let Some(backup) = &resolved.backup else {
         return Vec::new();
     };
+    let link = resolved.follow.backup.as_ref();
+    let runs = runs && !link.is_some_and(|it| it.awaits_kept_data);
     let mut all = vec![Object::from(cron_job(resolved, backup, runs))];
     if let Some(interval) = backup.interval_seconds {
         all.extend(mover::network_policy(resolved, Task::Archive).map(Object::from));
@@ -144,6 +146,8 @@ fn template(resolved: &Resolved, backup: &Backup) -> PodTemplateSpec {
     };
     let mut options = contract::backup::Options::default();
     options.inherits = inherits(resolved);
+    options.kept_data = kept_data(resolved);
+    options.shard_index = resolved.shard.as_ref().map(|it| it.index);
     // Nodes that mount emptyDirs with noexec need the same medium as for the agent.
     let mut volumes = data.overrides.spec.volumes.iter().flatten();
     let custom = volumes.find(|it| it.name == SHARED);
@@ -186,7 +190,8 @@ fn archiver(resolved: &Resolved, backup: &Backup, interval_seconds: u16, runs: b
     let mut options = contract::archive::Options::default();
     options.master = Some(service(resolved, resolved.names.data()));
     options.inherits = inherits(resolved);
-    let extended = Extended::new(&config, options);
+    options.kept_data = kept_data(resolved);
+    let mut extended = Extended::new(&config, options);
     let mover = Mover::new(resolved, Task::Archive, &backup.pods).with_store(&backup.store);
     let link = resolved.follow.backup.as_ref();
     // Setting `restoreWhenEmpty` replaces an archiver that is too old to outlast the servers.
@@ -199,6 +204,7 @@ fn archiver(resolved: &Resolved, backup: &Backup, interval_seconds: u16, runs: b
         // The archiver must not be killed before the master.
         let grace_period = resolved.data.grace_period.max(DEFAULT_GRACE_SECONDS);
         mover.spec.termination_grace_period_seconds = Some(grace_period);
+        extended.extra.shard_index = resolved.shard.as_ref().map(|it| it.index);
         mover.with_config(&extended)
     })
 }
@@ -209,6 +215,10 @@ fn inherits(resolved: &Resolved) -> bool {
         .backup
         .as_ref()
         .is_some_and(|it| it.inherits)
+}
+
+fn kept_data(resolved: &Resolved) -> Option<String> {
+    resolved.follow.backup.as_ref()?.kept_data.clone()
 }
 
 fn service(resolved: &Resolved, host: String) -> Service {

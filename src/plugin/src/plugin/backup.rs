@@ -161,8 +161,12 @@ pub(super) async fn back_up(
     if backup.checker.is_none() {
         note("The server image has no RDB checker, so only the checksum was verified.");
     }
-    if let Some(failure) = &report.prune_failure {
-        note(&format!("Expired backups were not deleted: {failure}"));
+    match &report.prune_failure {
+        Some(failure) if pipeline_mover_api::fork::is_reported(&failure.message) => {
+            note(&format!("{}.", failure.message));
+        }
+        Some(failure) => note(&format!("Expired backups were not deleted: {failure}")),
+        None => {}
     }
     let (id, keys, size) = (&backup.id, backup.keys, list::size(backup.bytes));
     let of_shard = pipeline.spec.shard.as_ref().map(|_| format!(" of {name}"));

@@ -153,6 +153,10 @@ pub(super) async fn authorise(
     if options.no_backup {
         return Ok(());
     }
+    let mut conditions = pipeline.status.iter().flat_map(|it| &it.conditions);
+    if let Some(it) = conditions.find(|it| pipeline_mover_api::fork::is_displaced(&it.message)) {
+        anyhow::bail!("nothing was changed. {}", it.message);
+    }
     let taken = Box::pin(back_up(cluster, pipeline, false)).await;
     taken.context("nothing was changed, because the backup failed; --no-backup skips it")
 }

@@ -83,9 +83,7 @@ pub(super) fn settle(now: &Situation<'_>, progress: &mut FollowStatus) -> Option
         (OwnStore::Restore, _) if has_data => {
             let (progress, (reason, message)) =
                 skipped(None, "the servers already have data".to_owned());
-            let advice = format!(
-                "if {store} has newer data, run kubectl pipeline restore --in-place with --to-time"
-            );
+            let advice = format!("the first backup checks whether {store} has newer data");
             (progress, (reason, format!("{message}; {advice}")))
         }
         (_, _) if is_empty && request.has_bootstrap => checked(None),

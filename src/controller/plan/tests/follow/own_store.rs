@@ -3,7 +3,7 @@
 use super::*;
 use crate::{
     api::follow::{BackupLink, OwnStore},
-    controller::report::event,
+    controller::{observe::Lineage, report::event},
 };
 
 fn store(name: &str) -> StoreSpec {
@@ -19,6 +19,7 @@ fn link(restores_when_empty: bool) -> BackupLink {
         namespace: "shop".to_owned(),
         restores_when_empty,
         inherits: restores_when_empty,
+        ..BackupLink::default()
     }
 }
 
@@ -78,6 +79,61 @@ fn data_on_the_volumes_is_served_without_waiting_for_the_store() {
     scene.data(1, loaded(5));
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
     scene.wanted.follow.origin = None;
+    assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.2"]);
+}
+
+/// A new group whose restore was skipped, because one server has loaded this data.
+fn group_with_data(report: NodeReport, lineage: &str) -> Scene {
+    let mut scene = new_group(OwnStore::Restore, &failure("StoreUnavailable"));
+    scene.data(1, report);
+    scene.pod(1).lineage = Lineage::read(lineage).map_or(Answer::NotAsked, Answer::Given);
+    assert_eq!(next_stage(&mut scene), Stage::Promoted);
+    scene.wanted.follow.origin = None;
+    scene
+        .wanted
+        .follow
+        .backup
+        .as_mut()
+        .unwrap()
+        .awaits_kept_data = true;
+    scene
+}
+
+#[test]
+fn the_data_on_the_volumes_is_recorded_with_the_bootstrap() {
+    let mut unsaved = loaded(5);
+    unsaved.config.insert("save".to_owned(), String::new());
+    for (report, lineage, expected) in [
+        (restarted("c", 90, 5), "", "c:90"),
+        (
+            restarted("c", 90, 5),
+            "master snapshots c=90 b:70 a",
+            "a b c:90",
+        ),
+        // The RDB file is older than the last failover.
+        (
+            restarted("b", 60, 5),
+            "master snapshots c:90 b:70 a",
+            "a b:60",
+        ),
+        (loaded(5), "master log c=90 b", "b c:90"),
+        (loaded(5), "master log c b", "b c:0"),
+        (unsaved, "master log c:80 b", "b c"),
+        (loaded(5), "", "of-its-own:1"),
+    ] {
+        let mut scene = group_with_data(report, lineage);
+        assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.2"]);
+        let recorded = scene.seen.status.restore.unwrap().history;
+        assert_eq!(recorded.as_deref(), Some(expected), "{lineage}");
+    }
+}
+
+#[test]
+fn an_archiver_that_would_not_compare_the_data_delays_the_bootstrap_only_briefly() {
+    let mut scene = group_with_data(loaded(5), "");
+    scene.seen.movers[0].task = Task::Archive;
+    assert_eq!(only("Promote", pass(&mut scene)), NOTHING);
+    scene.seen.time += jiff::SignedDuration::from_secs(30);
     assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.2"]);
 }
 

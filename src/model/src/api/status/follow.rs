@@ -24,7 +24,8 @@ pub struct FollowStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_contact: Option<Time>,
 
-    /// Replication ID of a standby's data. A source that does not continue it is refused.
+    /// Replication ID of a standby's data. A source that does not continue it is refused. If `restoreWhenEmpty` found
+    /// data on the volumes, that data's replication IDs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<String>,
 

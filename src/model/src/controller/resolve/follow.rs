@@ -67,6 +67,7 @@ pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &m
             Box::new(pods),
         ));
     }
+    let has_restore = restore.is_some() || own_store.is_some() || bootstrap.is_some();
     let (origin, pods) = section.unzip();
     resolved.follow_pods = pods;
     resolved.follow = Request {
@@ -75,17 +76,23 @@ pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &m
         read_only: spec.read_only,
         own_store,
         has_bootstrap: bootstrap.is_some(),
-        backup: spec.backup.as_ref().map(|backup| BackupLink {
-            store: location(&backup.store),
-            namespace: resolved.namespace.clone(),
-            restores_when_empty: backup.restore_when_empty,
-            inherits: backup.restore_when_empty
-                && (restore.is_some() || own_store.is_some() || bootstrap.is_some()),
-        }),
+        backup: backup_link(pipeline, resolved, has_restore),
     };
     if spec.read_only {
         fence(&mut resolved.data);
     }
+}
+
+fn backup_link(pipeline: &Pipeline, resolved: &Resolved, has_restore: bool) -> Option<BackupLink> {
+    let (backup, status) = (pipeline.spec.backup.as_ref()?, pipeline.status.as_ref());
+    Some(BackupLink {
+        store: location(&backup.store),
+        namespace: resolved.namespace.clone(),
+        restores_when_empty: backup.restore_when_empty,
+        inherits: backup.restore_when_empty && has_restore,
+        kept_data: status.and_then(|it| it.restore.as_ref()?.history.clone()),
+        awaits_kept_data: backup.restore_when_empty && has_skipped_restore(pipeline),
+    })
 }
 
 /// Refuses the removal of a section whose restore or standby is under way.
@@ -117,6 +124,16 @@ fn is_restoring_itself(pipeline: &Pipeline) -> bool {
     progress
         .and_then(|it| it.backup_store.as_ref())
         .is_some_and(|it| it.is_source)
+}
+
+/// Whether the servers turned out to have data, and the group has had no master since.
+fn has_skipped_restore(pipeline: &Pipeline) -> bool {
+    let status = pipeline.status.as_ref();
+    let status = status.filter(|it| it.last_master.is_none() && it.seed_generation.is_none());
+    let progress = status.and_then(|it| it.restore.as_ref());
+    progress.is_some_and(|it| {
+        it.stage == FollowStage::Promoted && it.backup_store.is_none() && it.source.is_none()
+    })
 }
 
 /// Whether the restore pod reads the store of `spec.backup` now, and why. That comes before `spec.bootstrap`.

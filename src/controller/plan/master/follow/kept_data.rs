@@ -1,0 +1,91 @@
+//! Records which data a new group found on its volumes in place of a restore. Pure.
+//!
+//! The movers compare it with the store before they first write there. So the group serves without waiting for the store, and
+//! outdated volumes do not supersede newer backups.
+
+use std::collections::BTreeMap;
+
+use jiff::SignedDuration;
+
+use crate::{
+    api::{condition::ConditionType, directive::takes_last_snapshot, mover::Task},
+    controller::{
+        observe::{DataPod, LineageEnd},
+        plan::{master::seeding::Seeding, situation::Situation, step::Action},
+    },
+    redis_client::node::NodeReport,
+};
+
+/// How long the bootstrap waits for the archiver that started before the data was found.
+const STOP_MAX: SignedDuration = SignedDuration::from_secs(30);
+/// The offset of a replication ID of which the data has every write.
+const WHOLE: u64 = u64::MAX;
+
+/// Adds the data's replication IDs to the status that the group's first bootstrap writes.
+pub(super) fn record(now: &Situation<'_>, mut seeding: Seeding) -> Seeding {
+    let link = now.wanted.follow.backup.as_ref();
+    let (true, Seeding::Steps(steps)) = (link.is_some_and(|it| it.awaits_kept_data), &mut seeding)
+    else {
+        return seeding;
+    };
+    for step in steps {
+        if let Action::RecordSeed { status, .. } = &mut step.action
+            && let Some(restore) = &mut status.restore
+        {
+            if let Some(pod) = former_archiver(now) {
+                return Seeding::Waiting(format!("waiting for {pod} to stop"));
+            }
+            restore.history = describe(now);
+        }
+    }
+    seeding
+}
+
+/// An archiver that would follow the new master without comparing its data. A user's selection of a pod is never delayed.
+fn former_archiver<'a>(now: &Situation<'a>) -> Option<&'a str> {
+    let seen = now.seen;
+    let mut conditions = seen.status.conditions.iter();
+    let skipped = conditions.find(|it| it.type_ == ConditionType::Restored.as_str())?;
+    let may_wait = seen.time.duration_since(skipped.last_transition_time.0) < STOP_MAX;
+    let mut movers = seen.movers.iter();
+    let pod = movers.find(|it| it.task == Task::Archive && !it.facts.is_over())?;
+    (may_wait && seen.order.is_none()).then_some(pod.facts.name.as_str())
+}
+
+/// The data of all servers together, in the form of [`pipeline_mover_api::backup::Options::kept_data`].
+fn describe(now: &Situation<'_>) -> Option<String> {
+    let mut all = BTreeMap::new();
+    let holders = now.servers().filter(|(_, it)| it.keys > 0);
+    for (id, offset) in holders.flat_map(|(pod, it)| positions(pod, it)) {
+        let known = all.entry(id).or_insert(offset);
+        *known = offset.max(*known);
+    }
+    let word = |(id, offset): (&str, u64)| match offset {
+        WHOLE => id.to_owned(),
+        _ => format!("{id}:{offset}"),
+    };
+    let words: Vec<String> = all.into_iter().map(word).collect();
+    (!words.is_empty()).then(|| words.join(" "))
+}
+
+/// The replication IDs of one server's data, each with the offset that it has reached at least.
+fn positions<'a>(pod: &'a DataPod, report: &'a NodeReport) -> Vec<(&'a str, u64)> {
+    let lineage = pod.lineage.given();
+    let noted = lineage.map_or(&[][..], |it| &it.streams);
+    let newest = match lineage.zip(noted.first()) {
+        // An AOF has no position, and its end is known only from a snapshot at shutdown.
+        Some((lineage, id)) if !report.has_place() => {
+            let is_unknowable = lineage.kept_log
+                && lineage.end == LineageEnd::Unknown
+                && !takes_last_snapshot(&report.config);
+            let reached = lineage.reached.get(id).copied().unwrap_or(0);
+            (id.as_str(), if is_unknowable { WHOLE } else { reached })
+        }
+        Some(_) | None => (report.history.id.as_str(), report.offset),
+    };
+    // An RDB file can be older than the newest IDs in the lineage file.
+    let index = noted.iter().position(|id| id == newest.0);
+    let older = noted.iter().skip(index.map_or(0, |index| index + 1));
+    let older = older.map(|id| (id.as_str(), WHOLE));
+    older.chain([newest]).collect()
+}
