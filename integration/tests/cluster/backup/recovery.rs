@@ -209,6 +209,36 @@ async fn a_hibernated_archive_is_complete_and_an_outdated_bootstrap_is_held() ->
     group.end().await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn retained_volumes_continue_the_store_unless_they_are_outdated() -> Result<()> {
+    let bed = Bed::get().await?;
+    let group = begin(&bed, "recovery-kept", CLAIM).await?;
+    let backup =
+        json!({ "store": { "claimName": "backups" }, "continuous": {}, "restoreWhenEmpty": true });
+    let mut spec = small(&backup);
+    spec["pipeline"]["storage"] = volumes("64Mi");
+    // The second group finds the volumes of the first. The third has none, and so leaves them behind.
+    for (spec, restored, before) in [
+        (&spec, "has no backups", 0),
+        (&spec, "already have data", 1),
+        (&small(&backup), "restored from backup", 2),
+    ] {
+        group.change(spec).await?;
+        group.says(&[restored], 2 * SETTLE).await?;
+        group.says(&PROTECTED, SETTLE).await?;
+        ensure!(count(&group).await? == before);
+        plugin(&group, "cli demo -- INCR count").await?;
+        group.delete().await?;
+        has_no_pods(&group, "kubernetes.lol/pipeline=demo").await?;
+    }
+    group.change(&spec).await?;
+    group
+        .says(&["Restored=False ExistingData", "forks/"], 2 * SETTLE)
+        .await?;
+    ensure!(count(&group).await? == 2);
+    group.end().await
+}
+
 /// Prefers `node`, and avoids the one that the store runs on.
 fn placed_on(node: &str) -> Value {
     let term = |operator: &str, node: &str| {
