@@ -88,6 +88,10 @@ pub(super) struct Damage<'a> {
     flushed: BTreeMap<Option<u32>, u64>,
     /// Where the period first swapped two databases, in both orders.
     swapped: BTreeMap<(u32, u32), u64>,
+    /// The period's last transaction that wrote an unselected key, and the last that wrote a selected one.
+    transactions: [Option<u64>; 2],
+    /// Whether a script or transaction of the period wrote both selected and unselected keys.
+    pub(super) splits_transaction: bool,
     /// The number of commands in the period that changed no key.
     pub(super) keyless: u64,
 }
@@ -104,6 +108,8 @@ impl<'a> Damage<'a> {
             last_in_unit: None,
             flushed: BTreeMap::new(),
             swapped: BTreeMap::new(),
+            transactions: [None; 2],
+            splits_transaction: false,
             keyless: 0,
         }
     }
@@ -201,6 +207,11 @@ impl<'a> Damage<'a> {
             );
             if is_in_period {
                 self.add(database, key);
+            }
+            if is_in_period && write.in_transaction && write.undo.is_none() {
+                let is_selected = self.get(database, key).is_some();
+                self.transactions[usize::from(is_selected)] = Some(write.start);
+                self.splits_transaction |= self.transactions[0] == self.transactions[1];
             }
             let inherited = inherited.take();
             if let Some(tracked) = self.get_mut(database, key) {

@@ -13,6 +13,8 @@ use crate::session::Session;
 
 const SPLIT_TRANSACTION: &str = "A script or transaction wrote some of the kept keys. \
     Its writes to other keys are undone, so check that they do not belong together.";
+const UNSELECTED_IN_TRANSACTION: &str = "A script or transaction also wrote keys that are not selected. \
+    If it moved data to or from them, include them with --match or --database.";
 
 /// The keys to write: deletions, which free memory, then single keys, then units.
 pub(super) type Work = [Vec<Item>; 3];
@@ -123,10 +125,13 @@ impl Triage {
                 "{unlisted} more moves are not undone; --list shows all."
             ));
         }
-        if self.kept.iter().any(|it| damage.was_in_transaction(it))
-            && self.due.iter().any(|(it, _)| damage.was_in_transaction(it))
-        {
-            warnings.push(SPLIT_TRANSACTION.to_owned());
+        if self.due.iter().any(|(it, _)| damage.was_in_transaction(it)) {
+            if self.kept.iter().any(|it| damage.was_in_transaction(it)) {
+                warnings.push(SPLIT_TRANSACTION.to_owned());
+            }
+            if damage.splits_transaction {
+                warnings.push(UNSELECTED_IN_TRANSACTION.to_owned());
+            }
         }
         let older = self
             .due

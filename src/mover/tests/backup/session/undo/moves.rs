@@ -31,7 +31,7 @@ fn moved_data_stays_if_its_source_cannot_be_restored() {
         "a:cart (database 0), which was written after",
         "a:dead (database 0) is kept",
         "old (database 0), which is not selected",
-        "A script or transaction",
+        "wrote some of the kept keys",
     ] {
         assert!(warnings.contains(part), "{warnings}");
     }
@@ -42,6 +42,20 @@ fn moved_data_stays_if_its_source_cannot_be_restored() {
     (undo.overwrite, undo.patterns) = (true, Vec::new());
     plan(&undo).0.apply();
     assert_eq!(bed.master.contents(), before);
+}
+
+#[test]
+fn the_plan_warns_if_a_script_also_wrote_unselected_keys() {
+    let bed = Bed::new("");
+    let archiver = bed.archive();
+    bed.master.run("RPUSH todo job");
+    let commands = "EVAL redis.call('RPUSH','done',redis.call('LPOP','todo')) 0; MULTI; SET a:1 1; SET a:2 1; EXEC";
+    let mut undo = accident(&bed, &archiver, commands);
+    for (pattern, warns) in [("done", true), ("a:*", false), ("*", false)] {
+        undo.patterns = vec![pattern.to_owned()];
+        let warnings = plan(&undo).0.warnings.concat();
+        assert_eq!(warnings.contains("not selected"), warns, "{pattern}");
+    }
 }
 
 #[test]

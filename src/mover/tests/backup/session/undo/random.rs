@@ -26,13 +26,16 @@ const CHANGING: &str = "DEL $x | UNLINK $x $y | MSET $x $n $y $n | INCR $x | GET
     | XGROUP CREATE $x group 0 | COPY $read $x REPLACE | SUNIONSTORE $x $read | ZUNIONSTORE $x 1 $read | SORT $read ALPHA STORE $x \
     | BITOP NOT $x $read | SET $x $n; SET $y $n | SET $x $n; DEL $x | EXPIRE $x 90000 | EXPIREAT $x 9000000000 | PERSIST $x \
     | SETEX $x 80000 $n | GETEX $x EX 70000 | SET $x $n KEEPTTL | HEXPIRE $x 60000 FIELDS 1 f | HPERSIST $x FIELDS 1 f \
+    | HSETEX $x EX 50000 FIELDS 1 f $n | HGETEX $x EX 40000 FIELDS 1 f | HGETDEL $x FIELDS 1 f | MSETEX 2 $x $n $y $n EX 30000 \
+    | MSETNX $x $n $y $n | LMPOP 1 $x LEFT | ZRANGESTORE $x $read 0 -1 | PFMERGE $x $read | EXPIRE $x -1 \
     | DEL $x; XADD $x 0-1 f $n; XGROUP CREATE $x group 0; XCLAIM $x group reader 0 0-1 FORCE | FLUSHDB | FLUSHALL";
 const MOVING: &str = "RENAME $x $y | RENAMENX $x $y | MOVE $x $db | LMOVE $x $y LEFT RIGHT | BLMOVE $x $y RIGHT LEFT 0.001 \
     | RPOPLPUSH $x $y | SMOVE $x $y m | SET $x $n; RENAME $x $y | SWAPDB 0 1";
 /// These keys usually expire just after their step has ended. The result is the same if they expire within it.
 const EXPIRING: &str = "SET $x $n PX 120 | PSETEX $x 120 $n; APPEND $x a | PEXPIRE $x 120 | GETEX $x PX 120 \
-    | SET $x $n PX 120; RENAME $x $y | SET $x $n PX 120; SET $x a KEEPTTL";
-const EXPIRING_FIELD: &str = "DEL $x; HSET $x f $n; HPEXPIRE $x 120 FIELDS 1 f";
+    | SET $x $n PX 120; RENAME $x $y | SET $x $n PX 120; SET $x a KEEPTTL | MSETEX 2 $x $n $y $n PX 120";
+const EXPIRING_FIELD: &str = "DEL $x; HSET $x f $n; HPEXPIRE $x 120 FIELDS 1 f | DEL $x; HSETEX $x PX 120 FIELDS 1 f $n \
+    | DEL $x; HSET $x f $n; HPEXPIRE $x 120 FIELDS 1 f; RENAME $x $y";
 
 struct Run<'a> {
     bed: &'a Bed,
