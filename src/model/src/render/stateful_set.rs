@@ -146,13 +146,14 @@ fn server(resolved: &Resolved) -> Container {
     let mut lives_at = REDIS_PORT;
     if data.speaks_tls {
         ports.push(pod::port(service::REDIS_TLS, REDIS_TLS_PORT));
-        // The other one may be closed.
-        lives_at = REDIS_TLS_PORT;
+        // The plaintext port may be closed, and the server logs an error for each connection to the TLS port without a handshake.
+        // Every agent version listens on this port, and restores a server's lost listener through the Unix socket.
+        lives_at = AGENT_PORT;
     }
     ports.push(pod::port(agent::NAME, AGENT_PORT));
     container.ports = Some(ports);
     // A server listens while it loads its data: opening a connection tells that the process lives,
-    // and never more than that. The agent is not asked: a restart may cost the data, and must not follow from a
+    // and never more than that. The probe sends no request: a restart may cost the data, and must not follow from a
     // certificate that cannot be read or a port that strangers crowd, which would strike all pods at once.
     container.liveness_probe = Some(pod::tcp_probe(lives_at, 10, 6));
     container.readiness_probe = Some(agent::readiness(data.speaks_tls));

@@ -38,6 +38,13 @@ fn containers_merge_by_name_and_the_installer_stays_first() {
 }
 
 #[test]
+fn with_tls_the_liveness_probe_connects_to_the_agent_and_sends_nothing() {
+    let pod = data_pod(json!({ "tls": {} }));
+    let probe = &pod["containers"][1]["livenessProbe"];
+    assert_eq!(probe["tcpSocket"], json!({ "port": 26381 }));
+}
+
+#[test]
 fn a_liveness_probe_is_tuned_or_replaced() {
     let merged = |probe: &Value| {
         let spec = json!({ "containers": [{ "name": "pipeline", "livenessProbe": probe }] });
