@@ -11,7 +11,12 @@ use kube::ResourceExt as _;
 use serde_json::Value;
 
 use self::{conversion::Conversion, omission::Omissions};
-use crate::api::{Pipeline, sections::Whole, yaml};
+use crate::api::{
+    Pipeline,
+    sections::Whole,
+    sharded::{ShardedPipeline, ShardedPipelineSpec},
+    yaml,
+};
 
 pub(super) use self::{
     input::{BYTES_MAX, decode, documents},
@@ -37,6 +42,7 @@ mod source;
 mod tree;
 mod validate;
 mod valkey_chart;
+mod valkey_cluster;
 mod wrapper;
 
 /// The result of an import.
@@ -44,6 +50,7 @@ mod wrapper;
 pub(super) struct Import {
     /// In input order.
     pub(super) pipelines: Vec<Pipeline>,
+    pub(super) clusters: Vec<ShardedPipeline>,
     /// Settings that were dropped, changed or assumed.
     pub(super) omitted: Vec<Omission>,
 }
@@ -55,9 +62,12 @@ impl Import {
     /// When one cannot be written, which does not happen.
     pub(super) fn yaml(&self) -> anyhow::Result<String> {
         let mut texts = Vec::new();
-        for pipeline in &self.pipelines {
-            let written = serde_json::to_value(Whole(pipeline)).context("writing a Pipeline")?;
-            let written = without_nulls(written);
+        let (pipelines, clusters) = (self.pipelines.iter(), self.clusters.iter());
+        let objects = pipelines
+            .map(|it| serde_json::to_value(Whole(it)))
+            .chain(clusters.map(|it| serde_json::to_value(Whole(it))));
+        for written in objects {
+            let written = without_nulls(written.context("writing a Pipeline")?);
             texts.push(yaml::to_string(&written).context("writing YAML")?);
         }
         Ok(texts.join("---\n"))
@@ -82,12 +92,13 @@ fn convert(text: &str, name: &str, extend: fn(&mut Conversion)) -> anyhow::Resul
     let objects = redis_replication::with_sentinels(input::objects(text, &mut omitted)?);
     let (flux_sources, objects): (Vec<_>, Vec<_>) =
         objects.into_iter().partition(wrapper::is_flux_source);
-    let (mut pipelines, mut names) = (Vec::new(), BTreeSet::new());
+    let (mut pipelines, mut clusters, mut names) = (Vec::new(), Vec::new(), BTreeSet::new());
     for object in objects {
         for mut conversion in source::convert(object, name, &flux_sources, &mut omitted)? {
             extend(&mut conversion);
+            let shards = conversion.shards;
             let draft = conversion.finish(&mut omitted);
-            let pipeline = validate::pipeline(draft, &mut omitted)?;
+            let pipeline = validate::pipeline(draft, shards.is_some(), &mut omitted)?;
             let name = pipeline.name_any();
             if !names.insert((pipeline.namespace(), name.clone())) {
                 omitted.add(
@@ -95,10 +106,13 @@ fn convert(text: &str, name: &str, extend: fn(&mut Conversion)) -> anyhow::Resul
                     "the output has several Pipelines of this name; rename them",
                 );
             }
-            pipelines.push(pipeline);
+            match shards {
+                Some(shards) => clusters.push(cluster(pipeline, shards)),
+                None => pipelines.push(pipeline),
+            }
         }
     }
-    if pipelines.is_empty() {
+    if names.is_empty() {
         let details: Vec<String> = omitted.0.iter().map(ToString::to_string).collect();
         bail!(
             "nothing to convert; expected a RedisReplication, a RedisFailover, or the values of a supported chart\n{}",
@@ -107,8 +121,17 @@ fn convert(text: &str, name: &str, extend: fn(&mut Conversion)) -> anyhow::Resul
     }
     Ok(Import {
         pipelines,
+        clusters,
         omitted: omitted.0,
     })
+}
+
+fn cluster(template: Pipeline, shards: u16) -> ShardedPipeline {
+    let mut cluster = ShardedPipeline::new("", ShardedPipelineSpec::default());
+    cluster.metadata = template.metadata;
+    cluster.spec.shards = shards.into();
+    cluster.spec.template = template.spec;
+    cluster
 }
 
 fn without_nulls(value: Value) -> Value {

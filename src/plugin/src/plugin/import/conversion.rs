@@ -41,6 +41,8 @@ pub(super) struct Conversion {
     pub(super) helm_name: Option<String>,
     /// The server release series that the chart installs when the values name none.
     pub(super) default_series: Option<&'static str>,
+    /// Set if the spec is the template of a `ShardedPipeline`.
+    pub(super) shards: Option<u16>,
     spec: Value,
     pub(super) endpoints: Endpoints,
     pub(super) omitted: Omissions,
@@ -56,6 +58,7 @@ impl Conversion {
             metadata,
             helm_name: None,
             default_series: None,
+            shards: None,
             spec: json!({}),
             endpoints: Endpoints::default(),
             omitted: Omissions::default(),

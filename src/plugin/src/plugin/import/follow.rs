@@ -106,6 +106,11 @@ pub(super) fn valkey(job: &Conversion) -> Endpoints {
 
 /// Adds `spec.standby` to a converted Pipeline, with the credentials that its clients use.
 pub(super) fn add_standby(job: &mut Conversion) {
+    if job.shards.is_some() {
+        let why =
+            "a ShardedPipeline cannot be a standby, so it starts empty; copy the keys yourself";
+        return job.omitted.add("--follow", why);
+    }
     let Endpoints {
         source,
         chart_password,

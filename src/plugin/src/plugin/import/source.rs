@@ -11,7 +11,7 @@ use super::{
     redis_replication::{self, Topology},
     server_version,
     tree::{self, first_text},
-    valkey_chart,
+    valkey_chart, valkey_cluster,
     wrapper::{self, Release},
 };
 
@@ -44,6 +44,9 @@ pub(super) fn convert(
                 Topology::Standalone,
             )]);
         }
+        "ValkeyCluster" if valkey_cluster::is_supported(&object) => {
+            return Ok(vec![valkey_cluster::convert(origin, object)]);
+        }
         "HelmRelease" => vec![wrapper::flux(origin, &object, flux_sources, omitted)],
         "Application" => wrapper::argo(&origin, &object, omitted)?,
         "" => vec![Release {
@@ -64,7 +67,7 @@ fn unsupported_kind(kind: &str) -> &'static str {
     match kind {
         "RedisSentinel" => "import it in one file with the RedisReplication that it monitors",
         "RedisCluster" | "ValkeyCluster" => {
-            "a Pipeline is one replication group and cannot replace a sharded cluster"
+            "this operator's sharded clusters are not converted; write a ShardedPipeline yourself"
         }
         "Redis" | "Valkey" => {
             "this operator's resources are not supported; write the Pipeline yourself and copy the data with spec.standby"

@@ -3,6 +3,7 @@
 use super::*;
 
 mod charts;
+mod clusters;
 mod sources;
 
 /// What is printed, and what is told beside it.

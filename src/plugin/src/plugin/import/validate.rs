@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{omission::Omissions, tree};
 use crate::{
-    api::{Pipeline, crd, directive},
+    api::{Pipeline, ShardSpec, crd, directive, image, shard},
     controller::resolve::{Defaults, Problem, resolve},
     kubernetes::decode::Decode as _,
 };
@@ -34,12 +34,25 @@ const REDUNDANT: [&str; 13] = [
 static SCHEMA: LazyLock<Value> =
     LazyLock::new(|| json!(crd::definition().spec.versions[0].schema)["openAPIV3Schema"].take());
 
-pub(super) fn pipeline(mut draft: Value, omitted: &mut Omissions) -> anyhow::Result<Pipeline> {
+/// With `is_template`, the Pipeline's spec must also suit the shards of a `ShardedPipeline`.
+pub(super) fn pipeline(
+    mut draft: Value,
+    is_template: bool,
+    omitted: &mut Omissions,
+) -> anyhow::Result<Pipeline> {
+    let (kind, root) = if is_template {
+        ("ShardedPipeline", "spec.template.")
+    } else {
+        ("Pipeline", "spec.")
+    };
     let title = format!(
-        "Pipeline/{}",
+        "{kind}/{}",
         draft["metadata"]["name"].as_str().unwrap_or_default()
     );
-    let mut report = |field: &str, why: &str| omitted.add(format!("{title}, {field}"), why);
+    let mut report = |field: &str, why: &str| {
+        let field = field.replacen("spec.", root, 1);
+        omitted.add(format!("{title}, {field}"), why);
+    };
     let parse = |draft: &Value| {
         Pipeline::decode_value(draft)
             .ok()
@@ -47,7 +60,7 @@ pub(super) fn pipeline(mut draft: Value, omitted: &mut Omissions) -> anyhow::Res
     };
     drop_unportable(&mut draft, &mut report);
     // Backwards, so that removing a line does not shift the indices still to come.
-    for Problem { field, message } in problems(&parse(&draft)?).iter().rev() {
+    for Problem { field, message } in problems(&parse(&draft)?, is_template).iter().rev() {
         if let Some(name) = remove(&mut draft, field) {
             report(
                 &name,
@@ -58,7 +71,7 @@ pub(super) fn pipeline(mut draft: Value, omitted: &mut Omissions) -> anyhow::Res
         }
     }
     let pipeline = parse(&draft)?;
-    let mut rest = problems(&pipeline);
+    let mut rest = problems(&pipeline, is_template);
     check_limits(
         "spec",
         &json!(pipeline.spec),
@@ -74,8 +87,18 @@ pub(super) fn pipeline(mut draft: Value, omitted: &mut Omissions) -> anyhow::Res
     Ok(pipeline)
 }
 
-fn problems(pipeline: &Pipeline) -> Vec<Problem> {
-    resolve(pipeline, &Defaults::default())
+fn problems(pipeline: &Pipeline, is_template: bool) -> Vec<Problem> {
+    let (mut pipeline, mut defaults) = (pipeline.clone(), Defaults::default());
+    if is_template {
+        // The last shard has the longest name.
+        let mut last = ShardSpec::default();
+        last.parent = pipeline.metadata.name.take().unwrap_or_default();
+        (last.index, last.version) = (shard::SHARDS_MAX - 1, 1);
+        pipeline.metadata.name = Some(shard::name(&last.parent, last.index));
+        pipeline.spec.shard = Some(last.into());
+        image::SHARDED.clone_into(&mut defaults.redis_image);
+    }
+    resolve(&pipeline, &defaults)
         .err()
         .map_or_else(Vec::new, |it| it.problems)
 }
