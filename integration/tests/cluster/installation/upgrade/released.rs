@@ -1,4 +1,4 @@
-//! A group with volumes that a released operator created survives the upgrade, a restart and a failover.
+//! A group with volumes that a released operator created survives the upgrade, a restart and a failover, and then a rollback.
 
 use anyhow::{Context, Result, ensure};
 use integration::{
@@ -43,9 +43,17 @@ async fn from_a6b0c5f1_with_password_and_tls() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn from_e84b0af0_with_synchronous_replication() -> Result<()> {
+async fn from_e84b0af0_and_back_with_synchronous_replication() -> Result<()> {
     let spec = json!({ "durability": "Synchronous", "pipeline": { "storage": volumes("64Mi") } });
-    upgrade_from(FOURTH, &spec, "pipeline-demo").await
+    Box::pin(under_release(FOURTH, async |bed| {
+        let group = Group::begin(bed, "released", &spec).await?;
+        let test = Upgrade::fill(&group, false).await?;
+        Box::pin(test.upgrade(FOURTH, "pipeline-demo")).await?;
+        Box::pin(test.roll_back(FOURTH, "pipeline-demo")).await?;
+        progress::step("second operator upgrade", test.upgrade_operator()).await?;
+        group.end().await
+    }))
+    .await
 }
 
 /// Replaces the cluster's operator with that of `release`, and runs `test`, which upgrades it.
@@ -56,13 +64,18 @@ pub(crate) async fn under_release(
     let bed = Bed::alone().await?;
     bed.cluster().load_images(&[release.image().await?]).await?;
     Box::pin(bed.without_operator(async |bed| {
-        let mut apply = bed.cluster().kubectl();
-        apply.args(["apply", "--server-side", "-f", "-"]);
-        process::feed(&mut apply, &release.manifest().await?).await?;
+        apply_manifest(bed, release).await?;
         bed.operator_leads().await?;
         test(bed).await
     }))
     .await
+}
+
+async fn apply_manifest(bed: &Bed, release: Release) -> Result<()> {
+    let mut apply = bed.cluster().kubectl();
+    apply.args(["apply", "--server-side", "--force-conflicts", "-f", "-"]);
+    process::feed(&mut apply, &release.manifest().await?).await?;
+    Ok(())
 }
 
 /// `service` is a Service that leads to the master in that release.
@@ -70,25 +83,22 @@ async fn upgrade_from(release: Release, spec: &Value, service: &str) -> Result<(
     Box::pin(under_release(release, async |bed| {
         let group = Group::begin(bed, "released", spec).await?;
         let test = Upgrade::fill(&group, spec.get("auth").is_some()).await?;
-        progress::step("failover before the upgrade", test.fail_over()).await?;
-        let writers = test.start_writers(service).await?;
-        progress::step("operator upgrade", test.upgrade_operator()).await?;
-        progress::step("loss of two old pods", test.lose_pods()).await?;
-        test.dukes_run(&release.tag()).await?;
-        progress::step("rolling restart", test.restart()).await?;
-        test.dukes_run(OPERATOR).await?;
-        for writer in writers {
-            let report = writer.stop().await?;
-            ensure!(
-                report.acknowledged > 0 && report.refused_logins == 0,
-                "{report:?}"
-            );
-            nothing_lost("a writer", &report)?;
-        }
-        progress::step("failover after the upgrade", test.fail_over()).await?;
+        Box::pin(test.upgrade(release, service)).await?;
         group.end().await
     }))
     .await
+}
+
+async fn stop_writers(writers: Vec<Writer>) -> Result<()> {
+    for writer in writers {
+        let report = writer.stop().await?;
+        ensure!(
+            report.acknowledged > 0 && report.refused_logins == 0,
+            "{report:?}"
+        );
+        nothing_lost("a writer", &report)?;
+    }
+    Ok(())
 }
 
 struct Upgrade<'a> {
@@ -109,6 +119,44 @@ impl<'a> Upgrade<'a> {
         test.eval(&master, FILL).await?;
         test.has_every_key().await?;
         Ok(test)
+    }
+
+    /// Replaces the operator of `release`, and then the pods.
+    async fn upgrade(&self, release: Release, service: &str) -> Result<()> {
+        progress::step("failover before the upgrade", self.fail_over()).await?;
+        let writers = self.start_writers(service).await?;
+        progress::step("operator upgrade", self.upgrade_operator()).await?;
+        progress::step("loss of two old pods", self.lose_pods()).await?;
+        self.dukes_run(&release.tag()).await?;
+        progress::step("rolling restart", self.restart()).await?;
+        self.dukes_run(OPERATOR).await?;
+        stop_writers(writers).await?;
+        progress::step("failover after the upgrade", self.fail_over()).await
+    }
+
+    /// Returns a group with this tree's pods and stored state to the CRD, operator and pods of `release`.
+    async fn roll_back(&self, release: Release, service: &str) -> Result<()> {
+        let bed = self.group.bed;
+        let install = Box::pin(async {
+            apply_manifest(bed, release).await?;
+            let (name, namespace) = operator::DEPLOYMENT;
+            let rollout = ["rollout", "status", "deployment", name, "-n", namespace];
+            bed.kubectl(&[&rollout[..], &["--timeout=5m"]].concat())
+                .await?;
+            anyhow::Ok(())
+        });
+        progress::step("operator rollback", self.replace_operator(install)).await?;
+        self.dukes_run(OPERATOR).await?;
+        // The release relies on readiness to take a restarted server out of the master Service.
+        let format = "jsonpath={.spec.publishNotReadyAddresses}";
+        let words = ["get", "service", service, "-o", format];
+        let publishes = self.kubectl(&words).await?;
+        ensure!(publishes.is_empty(), "{service} still ignores readiness");
+        progress::step("failover after the rollback", self.fail_over()).await?;
+        let writers = self.start_writers(service).await?;
+        progress::step("rolling restart to the old pods", self.restart()).await?;
+        self.dukes_run(&release.tag()).await?;
+        stop_writers(writers).await
     }
 
     async fn eval(&self, pod: &str, script: &str) -> Result<String> {
@@ -184,15 +232,21 @@ impl<'a> Upgrade<'a> {
     }
 
     async fn upgrade_operator(&self) -> Result<()> {
+        let install = Box::pin(operator::install(self.group.bed.cluster()));
+        self.replace_operator(install).await
+    }
+
+    /// Checks that the operator from `install` takes the group over and restarts nothing.
+    async fn replace_operator(&self, install: impl Future<Output = Result<()>>) -> Result<()> {
         let Group { bed, scene, .. } = self.group;
         let mut before = self.identities().await?;
-        operator::install(bed.cluster()).await?;
+        install.await?;
         self.group.says(&["UpdateAvailable"], SETTLE).await?;
         self.has_every_key().await?;
         bed.quiet(scene).await?;
         let after = self.identities().await?;
         before.retain(|it| !after.contains(it));
-        ensure!(before.is_empty(), "the upgrade changed {before:?}");
+        ensure!(before.is_empty(), "the other operator changed {before:?}");
         Ok(())
     }
 
