@@ -218,11 +218,16 @@ impl Supervisor {
         let guard = Arc::clone(&self.memory).guard(server.clone())?;
         let serving = async {
             monitor.wait_until(|it| it.told_role >= Some(started)).await;
-            guard.server_has_loaded();
-            let in_sync = Some(Role::Replica(Replication::InSync));
-            monitor
-                .wait_until(|it| it.is_master() || it.role() == in_sync)
-                .await;
+            loop {
+                let role = monitor.knowledge().role();
+                // A kill that repeats or ends the container is left to the kernel, so that the pod's status shows its cause.
+                let is_loading = matches!(role, None | Some(Role::Replica(Replication::Copying)));
+                guard.allow_kill(!is_loading && self.restarts > 0);
+                if let Some(Role::Master { .. } | Role::Replica(Replication::InSync)) = role {
+                    return;
+                }
+                monitor.wait_until(|it| it.role() != role).await;
+            }
         };
         Ok(tokio::select! {
             code = server.ended() => (code, false),

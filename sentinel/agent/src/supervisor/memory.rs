@@ -42,9 +42,9 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    /// A server that cannot even load its data is left to the kernel, so that the container's status shows the OOM kill.
-    pub(super) fn server_has_loaded(&self) {
-        self.may_kill.store(true, Ordering::SeqCst);
+    /// Whether the guard may kill the server. It stops forks and sheds clients either way.
+    pub(super) fn allow_kill(&self, may_kill: bool) {
+        self.may_kill.store(may_kill, Ordering::SeqCst);
     }
 
     pub(super) fn has_killed(&self) -> bool {

@@ -223,20 +223,64 @@ fn charge(name: &str, kind: &str, mib: u64) {
     fs::rename(root.join("draft"), root.join("memory.stat")).unwrap();
 }
 
-/// A master in an empty cgroup v2 without swap, whose agent would give up after two crashes.
-fn limited(name: &str) -> Process {
+/// A server in an empty cgroup v2 without swap.
+fn in_cgroup(name: &str, lines: &str, restarts: &str) -> Process {
     write_cgroup(name, 2, 0, 0);
     for file in ["memory.swap.max", "memory.swap.current"] {
         fs::write(folder(name).join(file), "0\n").unwrap();
     }
-    let options = &["--cgroup", ".", "--restarts", "1"];
-    let agent = Pod {
-        options,
+    Pod {
+        lines,
+        options: &["--cgroup", ".", "--restarts", restarts],
         ..Pod::named(name)
     }
-    .start();
+    .start()
+}
+
+/// A master in such a cgroup, whose agent would give up after two crashes.
+fn limited(name: &str) -> Process {
+    let agent = in_cgroup(name, "", "1");
     agent.becomes(200, "master");
     agent
+}
+
+/// Fills the cgroup with sockets, whose reply limit shows that the guard has taken the sample. The server must survive that.
+fn assert_spared(name: &str, agent: &Process) {
+    let server = agent.children();
+    charge(name, "sock", 1000);
+    wait_for("the lower reply limit", || {
+        let limits = agent.ask(&["CONFIG", "GET", "client-output-buffer-limit"]);
+        texts(&limits.unwrap()).concat().contains("normal 65536")
+    });
+    assert_eq!(agent.incident("OutOfMemory"), None);
+    assert_eq!(agent.children(), server);
+}
+
+#[test]
+fn a_server_in_its_first_sync_is_left_to_the_kernel_until_it_serves() {
+    let master = Process::server("first-sync-master", free_port(), SLOW_FORK);
+    fill(&master, 1000);
+    let lines = format!("replicaof 127.0.0.1 {}\n", master.port);
+    let agent = in_cgroup("first-sync", &lines, "1");
+    agent.becomes(503, "a full sync is in progress");
+    assert_spared("first-sync", &agent);
+
+    charge("first-sync", "sock", 0);
+    agent.ask(&["REPLICAOF", "NO", "ONE"]);
+    agent.becomes(200, "master");
+    let mut used = 1000;
+    wait_for("the kill", || {
+        used += 1;
+        charge("first-sync", "kernel", used);
+        agent.log().contains("killed the server")
+    });
+}
+
+#[test]
+fn a_server_that_the_agent_would_not_restart_is_left_to_the_kernel() {
+    let agent = in_cgroup("no-restart", "", "0");
+    agent.becomes(200, "master");
+    assert_spared("no-restart", &agent);
 }
 
 #[test]
