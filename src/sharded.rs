@@ -49,6 +49,7 @@ use crate::{
 
 mod apply;
 pub(crate) mod backup;
+mod functions;
 mod migration;
 mod observation;
 mod observe;

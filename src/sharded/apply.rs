@@ -12,7 +12,7 @@ use serde_json::json;
 use tracing::info;
 
 use super::{
-    Guarded,
+    Guarded, functions,
     migration::{self, Shard},
     observation::Observation,
     plan::action::{Command, Notice, Plan, Write},
@@ -298,6 +298,14 @@ impl Executor<'_> {
 
     async fn command(&self, command: &Command, parent: &mut ShardedPipeline) -> Result<(), Error> {
         match command {
+            Command::CopyFunctions {
+                source,
+                target,
+                replaces,
+            } => {
+                let (from, to) = (self.master(*source).await?, self.master(*target).await?);
+                functions::copy(&from, &to, *replaces).await?;
+            }
             Command::Start(MigrationStep {
                 source,
                 target,

@@ -367,6 +367,8 @@ pub(super) async fn save(master: &Connection) -> Result<(), Error> {
 mod tests {
     use super::*;
 
+    mod servers;
+
     fn listed(entries: &[[(&str, &str); 4]]) -> Vec<BTreeMap<String, String>> {
         let text = |text: &str| Value::BulkString(text.into());
         let entries = entries.iter().map(|entry| {

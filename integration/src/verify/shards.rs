@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Selects the whole workspace, to reuse the build of the suite `test`.
-const TESTS: &str = "test --workspace --locked --test shards";
+const TESTS: &str = "test --workspace --locked --lib --test shards";
 /// Runs each test program in a network namespace of its own, where it may change packet filters.
 const PRIVATE_NETWORK: &str = r#"target.'cfg(unix)'.runner = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$0" "$@"']"#;
 const BENCHMARK: &str = "run --release --package duke-bench --locked -- shards --stock";

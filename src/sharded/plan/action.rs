@@ -121,6 +121,12 @@ impl Write {
 /// A command to the masters of the numbered shards.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(in crate::sharded) enum Command {
+    /// Gives the target the function libraries that it lacks. With `replaces`, the source's versions win.
+    CopyFunctions {
+        source: u16,
+        target: u16,
+        replaces: bool,
+    },
     /// Starts the copy, held before the cut-over.
     Start(MigrationStep),
     /// Lifts the hold.
@@ -140,6 +146,7 @@ impl Command {
     /// The label of the metric.
     pub(in crate::sharded) fn name(&self) -> &'static str {
         match self {
+            Self::CopyFunctions { .. } => "CopyFunctions",
             Self::Start(_) => "StartMigration",
             Self::Release(_) => "CutOver",
             Self::Cancel(_) => "CancelMigration",

@@ -14,7 +14,10 @@ use super::{
     record::Record,
 };
 use crate::{
-    api::sharded::{MigrationStep, SLOT_OWNER, StepStage, reason::Reason},
+    api::{
+        Slots,
+        sharded::{MigrationStep, SLOT_OWNER, StepStage, reason::Reason},
+    },
     kubernetes::backoff,
     sharded::observation::{
         Job, JobState, Observation, Server, Snapshot, is_acknowledged, is_in_sync,
@@ -161,6 +164,19 @@ impl Stage<'_> {
         plan.commands.extend(revoke);
     }
 
+    /// Applications update only the masters that have slots, so the versions on any other target may be outdated.
+    fn copy_functions(&self, plan: &mut Plan) {
+        let [source, target] = self.shards();
+        let map = plan.status.slot_map.as_ref();
+        let slots = map.and_then(|map| map.shards.get(usize::from(target)));
+        let replaces = slots.is_some_and(Slots::is_empty);
+        plan.commands.push(Command::CopyFunctions {
+            source,
+            target,
+            replaces,
+        });
+    }
+
     fn copy(&self, is_desired: bool, plan: &mut Plan) -> Option<Delay> {
         let jobs = self.jobs();
         let is_foreign = |job: &Job| job.slots != self.step.slots || job.state == JobState::Failed;
@@ -188,6 +204,8 @@ impl Stage<'_> {
         if attempts == 0 || self.age() >= pause {
             let mut step = self.at(StepStage::Copying);
             step.attempts = attempts.saturating_add(1);
+            // Before the keys, so that a replica that has those has the libraries too.
+            self.copy_functions(plan);
             plan.commands.push(Command::Start(step.clone()));
             record(plan, step);
             return None;
@@ -226,6 +244,7 @@ impl Stage<'_> {
         } else if self.age() >= CUT_OVER_LIMIT || self.jobs().contains(&None) {
             self.cancel(plan);
         } else if self.is_replicated() && self.is_announced(plan) {
+            self.copy_functions(plan);
             plan.commands.push(Command::Release(self.step.source));
         }
         None

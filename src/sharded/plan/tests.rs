@@ -86,6 +86,24 @@ fn three_shards_grow_to_five_and_shrink_to_two() {
 }
 
 #[test]
+fn a_new_shard_has_the_latest_functions_before_its_first_slot() {
+    let mut world = World::ready(1);
+    world.library.insert(0, 1);
+    world.seen.parent.spec.shards = 2;
+    world.run_until(is_at(StepStage::CuttingOver));
+    assert_eq!(world.library[&1], 1);
+    world.library.insert(0, 2);
+    world.run_until(is_released);
+    assert!(world.data[&1].is_empty());
+    assert_eq!(world.library[&1], 2);
+    // An application's update reaches the target first, between two steps.
+    world.library.insert(1, 3);
+    world.tick();
+    world.settle();
+    assert_eq!(world.library[&1], 3);
+}
+
+#[test]
 fn a_resharding_survives_every_fault_at_every_point() {
     let faults: [fn(&mut World); 6] = [
         |_| {},

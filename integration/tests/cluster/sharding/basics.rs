@@ -31,9 +31,10 @@ async fn a_cluster_survives_a_killed_master_and_gains_a_shard() -> Result<()> {
         let mut writers = step("start the writer", demo.start_writers(&programs)).await?;
         demo.crash(&mut writers, "kill a master", demo.kill_master(1))
             .await?;
+        step("load a function", load_function(&demo)).await?;
         demo.planned(&mut writers, "add a shard", demo.scale(3))
             .await?;
-        demo.key_in(2).await?;
+        step("call it for a moved key", call_function(&demo)).await?;
         step(
             "inspect",
             patiently("the views agree", SETTLE, async || inspect(&demo).await),
@@ -42,6 +43,32 @@ async fn a_cluster_survives_a_killed_master_and_gains_a_shard() -> Result<()> {
     })
     .await?;
     demo.end().await
+}
+
+/// Loads a library on the masters of two shards. It retries while the operator moves a master to another node.
+async fn load_function(demo: &Sharded<'_>) -> Result<()> {
+    let library = "#!lua name=app\nredis.register_function('has', function(keys) return redis.call('EXISTS', keys[1]) end)";
+    for shard in 0..2 {
+        patiently("the master loads the library", SETTLE, async || {
+            let (master, load) = (
+                demo.master(shard).await?,
+                ["FUNCTION", "LOAD", "REPLACE", library],
+            );
+            let reply = demo.ask(&master, &load).await?;
+            ensure!(reply == "app", "{reply}");
+            Ok(())
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+async fn call_function(demo: &Sharded<'_>) -> Result<()> {
+    let key = demo.key_in(2).await?;
+    let call = ["-c", "FCALL", "has", "1", &key];
+    let reply = demo.ask(&demo.master(2).await?, &call).await?;
+    ensure!(reply.lines().last() == Some("1"), "{reply}");
+    Ok(())
 }
 
 /// What kubectl, the plugin and the Sentinel Service show of three shards.

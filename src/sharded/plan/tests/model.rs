@@ -40,6 +40,8 @@ pub(super) struct World {
     pub(super) seen: Observation,
     /// The slots whose keys each shard has.
     pub(super) data: BTreeMap<u16, Slots>,
+    /// The version of the function library on each master.
+    pub(super) library: BTreeMap<u16, u8>,
     /// Shards without a master.
     down: BTreeSet<u16>,
     migration: Option<Migration>,
@@ -77,6 +79,7 @@ impl World {
         Self {
             seen,
             data: BTreeMap::new(),
+            library: BTreeMap::new(),
             down: BTreeSet::new(),
             migration: None,
             maxmemory: 0,
@@ -257,6 +260,15 @@ impl World {
 
     fn command(&mut self, command: Command) {
         match command {
+            Command::CopyFunctions {
+                source,
+                target,
+                replaces,
+            } => {
+                let is_due = replaces || !self.library.contains_key(&target);
+                let version = self.library.get(&source).copied().filter(|_| is_due);
+                self.library.extend(version.map(|it| (target, it)));
+            }
             Command::Start(step) => {
                 assert!(self.migration.is_none(), "two migrations at once");
                 self.migration = Some(Migration {
