@@ -293,6 +293,7 @@ impl Shard {
         let load = Load {
             used: used.saturating_sub(info.number("mem_not_counted_for_evict")),
             maxmemory: info.number("maxmemory"),
+            is_cache: info.text("maxmemory_policy").starts_with("allkeys-"),
             bytes_per_key: data.checked_div(info.keys()).unwrap_or(0),
             keys,
         };

@@ -163,6 +163,8 @@ pub(super) struct Load {
     pub(super) used: u64,
     /// 0 without a limit.
     pub(super) maxmemory: u64,
+    /// Whether its `maxmemory-policy` may evict any key.
+    pub(super) is_cache: bool,
     /// The average size of a key with its value.
     pub(super) bytes_per_key: u64,
     /// The number of keys in each slot that was asked for.

@@ -11,6 +11,9 @@ const STEP_BYTES: u64 = 256 << 20;
 /// How much of `maxmemory` a scale-in may fill, in percent. Sizes are estimates, and clients keep writing.
 const SCALE_IN_PERCENT: u64 = 90;
 
+/// How much of a full cache's `maxmemory` one step may bring, in percent. Neither server evicts keys that it is still importing.
+const CACHE_STEP_PERCENT: u64 = 25;
+
 /// One range of slots that has to change its owner.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Move {
@@ -73,19 +76,27 @@ pub(super) fn moves(map: &[Slots], shards: u16) -> Vec<Move> {
     moves.collect()
 }
 
-/// The slots of `next` that one step moves.
-pub(super) fn step(next: &Move, load: &Load) -> Slots {
+/// The slots of `next` that one step moves: at least one.
+pub(super) fn step(next: &Move, source: &Load, target: &Load) -> Slots {
     let (fewest, most) = STEP_SLOTS;
+    let room = if target.is_cache && target.maxmemory > 0 {
+        let free = target.maxmemory.saturating_sub(target.used);
+        free.max(target.maxmemory / 100 * CACHE_STEP_PERCENT)
+    } else {
+        u64::MAX
+    };
     let mut bytes = 0_u64;
     let slots = next.slots.iter().rev().take(most).enumerate();
     let slots = slots.take_while(|(taken, slot)| {
-        bytes = bytes.saturating_add(load.bytes(&Slots::range(*slot, *slot)));
-        *taken < fewest || bytes <= STEP_BYTES
+        bytes = bytes.saturating_add(source.bytes(&Slots::range(*slot, *slot)));
+        *taken == 0 || (bytes <= room && (*taken < fewest || bytes <= STEP_BYTES))
     });
     slots.map(|(_, slot)| slot).collect()
 }
 
 /// A shard that the moves would fill beyond its limit: its number, and the bytes needed and allowed.
+///
+/// A cache makes room by evicting keys, so only its largest incoming slot has to fit.
 pub(super) fn overflow(
     moves: &[Move],
     loads: &BTreeMap<u16, &Load>,
@@ -93,9 +104,18 @@ pub(super) fn overflow(
 ) -> Option<(u16, u64, u64)> {
     loads.iter().find_map(|(index, load)| {
         let incoming = moves.iter().filter(|it| it.target == *index);
-        let incoming = incoming.filter_map(|it| Some(loads.get(&it.source)?.bytes(&it.slots)));
-        let incoming = incoming.fold(0, u64::saturating_add);
-        let needed = load.used.saturating_add(incoming);
+        let incoming = incoming.filter_map(|it| Some((*loads.get(&it.source)?, &it.slots)));
+        let sizes = incoming.flat_map(|(source, slots)| {
+            slots
+                .iter()
+                .map(move |slot| source.bytes(&Slots::range(slot, slot)))
+        });
+        let (kept, incoming) = if load.is_cache {
+            (0, sizes.max().unwrap_or(0))
+        } else {
+            (load.used, sizes.fold(0, u64::saturating_add))
+        };
+        let needed = kept.saturating_add(incoming);
         let percent = if is_scale_in { SCALE_IN_PERCENT } else { 100 };
         let allowed = load.maxmemory / 100 * percent;
         (incoming > 0 && load.maxmemory > 0 && needed > allowed)
@@ -146,7 +166,30 @@ mod tests {
                 keys: next.slots.iter().map(|slot| (slot, 1)).collect(),
                 ..Load::default()
             };
-            assert_eq!(step(&next, &load), Slots::range(16_384 - slots, 16_383));
+            let taken = step(&next, &load, &Load::default());
+            assert_eq!(taken, Slots::range(16_384 - slots, 16_383));
+        }
+    }
+
+    #[test]
+    fn a_cache_receives_only_what_it_can_make_room_for() {
+        let all = moves(&even(2), 1);
+        for (bytes_per_slot, used, slots, fits) in [
+            (10, 10_000, 250, true),
+            (10, 1000, 900, true),
+            (5000, 10_000, 1, true),
+            (20_000, 10_000, 1, false),
+        ] {
+            let cache = Load {
+                used,
+                maxmemory: 10_000,
+                is_cache: true,
+                bytes_per_key: bytes_per_slot,
+                keys: all[0].slots.iter().map(|slot| (slot, 1)).collect(),
+            };
+            assert_eq!(step(&all[0], &cache, &cache).len(), slots);
+            let loads = [(0, &cache), (1, &cache)].into();
+            assert_eq!(overflow(&all, &loads, true).is_none(), fits);
         }
     }
 }

@@ -211,8 +211,14 @@ fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
     }
     let is_scale_in = moves.iter().any(|one| one.source >= seen.desired_shards());
     if let Some((index, needed, allowed)) = layout::overflow(moves, &loads, is_scale_in) {
+        let is_cache = loads.get(&index).is_some_and(|it| it.is_cache);
+        let detail = if is_cache {
+            " of a single slot, which it cannot evict during the import"
+        } else {
+            ""
+        };
         let message = format!(
-            "with spec.shards {}, {} would hold about {} MiB, but its maxmemory leaves room for {} MiB; \
+            "with spec.shards {}, {} would hold about {} MiB{detail}, but its maxmemory leaves room for {} MiB; \
              raise the memory in spec.template, or change spec.shards",
             seen.desired_shards(),
             seen.shard_name(index),
@@ -234,7 +240,7 @@ fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
         Some(MigrationStep::new(
             next.source,
             next.target,
-            layout::step(next, loads.get(&next.source)?),
+            layout::step(next, loads.get(&next.source)?, loads.get(&next.target)?),
             StepStage::Copying,
             Time(seen.now),
         ))

@@ -219,6 +219,15 @@ fn a_scale_in_that_does_not_fit_moves_no_slot() {
 }
 
 #[test]
+fn a_full_cache_shrinks() {
+    let mut world = World::ready(2);
+    (world.maxmemory, world.is_cache) = (8 << 20, true);
+    world.seen.parent.spec.shards = 1;
+    world.settle();
+    assert!(!world.events.contains(&"InsufficientMemory"));
+}
+
+#[test]
 fn a_resharding_can_be_reversed_during_a_copy() {
     let mut world = World::ready(1);
     world.seen.parent.spec.shards = 2;

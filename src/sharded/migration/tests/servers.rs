@@ -188,3 +188,41 @@ async fn functions_follow_the_keys() {
         assert_eq!(master.server.info("errorstat_NOPERM"), None);
     }
 }
+
+#[tokio::test]
+#[ignore = "needs Valkey 9 or Redis 8.4: cargo testbed shards"]
+async fn a_full_cache_evicts_keys_for_the_slots_that_it_receives() {
+    let all = cluster("maxmemory 24mb\nmaxmemory-policy allkeys-lru").await;
+    let (source, target, value) = (&all[0], &all[1], "x".repeat(10_000));
+    for key in (0..6000).map(|it| format!("key{it}")) {
+        let set = command(&["SET", &key, &value]);
+        if source.admin.ask::<()>(&set).await.is_err() {
+            target.admin.ask::<()>(&set).await.unwrap();
+        }
+    }
+    let evicted = |master: &Master| {
+        master
+            .server
+            .info("evicted_keys")
+            .unwrap()
+            .parse::<u64>()
+            .unwrap()
+    };
+    let before = evicted(target);
+    assert!(before > 0 && evicted(source) > 0, "both are full");
+    for last in [16_383, 14_335, 12_287, 10_239] {
+        let slots = Slots::range(last - 2047, last);
+        let load = source
+            .shard
+            .loaded_master(&slots)
+            .await
+            .unwrap()
+            .load
+            .unwrap();
+        assert!(load.is_cache && load.bytes(&slots) > 0);
+        source.copy(target, &slots).await;
+        source.cut_over(target, &slots).await;
+    }
+    assert!(evicted(target) > before + 1000);
+    target.run(&["SET", "a", &value]).await;
+}

@@ -47,6 +47,7 @@ pub(super) struct World {
     migration: Option<Migration>,
     /// Each slot has one key of 1 KiB.
     pub(super) maxmemory: u64,
+    pub(super) is_cache: bool,
     /// Whether the target's replica makes no progress.
     pub(super) is_replica_frozen: bool,
     pub(super) snapshot: Snapshot,
@@ -83,6 +84,7 @@ impl World {
             down: BTreeSet::new(),
             migration: None,
             maxmemory: 0,
+            is_cache: false,
             is_replica_frozen: false,
             snapshot: Snapshot::Unneeded,
             commands: Vec::new(),
@@ -166,6 +168,7 @@ impl World {
                 load: Some(Load {
                     used: 1024 * u64::try_from(self.data[index].len()).unwrap(),
                     maxmemory: self.maxmemory,
+                    is_cache: self.is_cache,
                     bytes_per_key: 1024,
                     keys: slots.iter().map(|slot| (slot, 1)).collect(),
                 }),
