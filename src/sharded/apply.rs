@@ -15,7 +15,7 @@ use super::{
     Guarded, functions,
     migration::{self, Shard},
     observation::Observation,
-    plan::action::{Command, Notice, Plan, Write},
+    plan::action::{Command, Notice, Plan, Write, record_step},
 };
 use crate::{
     api::{
@@ -316,6 +316,11 @@ impl Executor<'_> {
                 self.shard(*source)?.start(&from, &to, slots).await?;
             }
             Command::Release(source) => migration::release(&self.master(*source).await?).await?,
+            Command::Hold(source) => {
+                if !migration::hold(&self.master(*source).await?).await? {
+                    return Err(Error::Changed);
+                }
+            }
             Command::Cancel(shard) => migration::cancel(&self.master(*shard).await?).await?,
             Command::Revoke { source, target } => {
                 let target = self.master(*target).await?;
@@ -324,9 +329,7 @@ impl Executor<'_> {
             Command::Save(shard) => migration::save(&self.master(*shard).await?).await?,
             Command::Record(step) => {
                 let mut status = parent.status.clone().unwrap_or_default();
-                if let Some(resharding) = &mut status.resharding {
-                    resharding.step.clone_from(step);
-                }
+                record_step(&mut status, step.clone());
                 *parent = self.write_status(parent.clone(), status).await?;
             }
         }

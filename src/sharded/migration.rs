@@ -31,6 +31,14 @@ const CATCH_UP: (Duration, Duration) = (Duration::from_secs(2), Duration::from_m
 /// What Valkey's source needs on the target: any command of a replication stream, but not `PSYNC`.
 const IMPORT_RIGHTS: [&str; 6] = ["on", "~*", "&*", "+@all", "-@admin", "+cluster|syncslots"];
 
+/// Redis gives up a held copy after this time. Its default is a minute, and this is an hour.
+const HOLD_TIMEOUT: [&str; 2] = [
+    "cluster-slot-migration-sync-buffer-drain-timeout",
+    "3600000",
+];
+/// The states in which a source has not passed the hold.
+const HELD: [&str; 3] = ["waiting-to-pause", "send-bulk-and-stream", "send-stream"];
+
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Dialect {
     Valkey,
@@ -328,6 +336,12 @@ impl Shard {
                     let server = self.connect(*address).await?;
                     server.ask::<()>(&dialect.hold(true)).await?;
                 }
+                let mut extend = command(&["CONFIG", "SET"]);
+                match source.ask::<()>(extend.arg(&HOLD_TIMEOUT[..])).await {
+                    // The directive is undocumented, and a release without it can still migrate.
+                    Ok(()) | Err(Error::Answered { .. }) => {}
+                    Err(error) => return Err(error),
+                }
                 let mut import = command(&["CLUSTER", "MIGRATION", "IMPORT"]);
                 target.ask(import.arg(ranges)).await
             }
@@ -345,6 +359,15 @@ impl Shard {
 pub(super) async fn release(source: &Connection) -> Result<(), Error> {
     let dialect = Dialect::of(&info(source).await?);
     source.ask(&dialect.hold(false)).await
+}
+
+/// Sets the hold again. Returns whether the source's migration is now certain not to cut over.
+pub(super) async fn hold(source: &Connection) -> Result<bool, Error> {
+    let dialect = Dialect::of(&info(source).await?);
+    source.ask::<()>(&dialect.hold(true)).await?;
+    let listed: Vec<Value> = source.ask(&dialect.list()).await?;
+    let mut states = listed.iter().filter_map(|it| fields(it).remove("state"));
+    Ok(states.any(|state| HELD.contains(&state.as_str())))
 }
 
 /// Cancels the migrations that this master can cancel.

@@ -9,7 +9,7 @@ use kube::{Resource as _, ResourceExt as _};
 use crate::{
     api::{
         Pipeline, ShardStatus, Slots,
-        condition::{self, ConditionType},
+        condition::{self, ConditionType, Reason},
         shard,
         sharded::{MigrationStep, ShardedPipeline},
     },
@@ -191,6 +191,18 @@ pub(super) fn current(shard: &Pipeline) -> Option<&ShardStatus> {
 pub(super) fn is_ready(shard: &Pipeline) -> bool {
     let conditions = shard.status.as_ref().map_or(&[][..], |it| &it.conditions);
     current(shard).is_some() && condition::holds(conditions, ConditionType::Ready) == Some(true)
+}
+
+/// Whether the shard reports that it has no master while its Dukes answer. Timeouts alone may be the operator's own.
+pub(super) fn has_lost_master(shard: &Pipeline) -> bool {
+    let conditions = shard.status.as_ref().map_or(&[][..], |it| &it.conditions);
+    let has = |kind: ConditionType, reason: Reason| {
+        let mut all = conditions.iter();
+        all.any(|it| it.type_ == kind.as_str() && it.reason == reason.as_str())
+    };
+    condition::holds(conditions, ConditionType::MasterAvailable) == Some(false)
+        && !has(ConditionType::MasterAvailable, Reason::TooFewReplicas)
+        && !has(ConditionType::DukesAgree, Reason::NoMajority)
 }
 
 /// Whether all Dukes of the shard have its current slots and step.

@@ -6,7 +6,7 @@ use kube::ResourceExt as _;
 
 use crate::api::{
     Pipeline,
-    sharded::{MigrationStep, ShardedPipelineStatus, reason::Reason},
+    sharded::{MigrationStep, ShardedPipelineStatus, StepStage, reason::Reason},
 };
 
 /// The decisions of one reconcile.
@@ -131,6 +131,8 @@ pub(in crate::sharded) enum Command {
     Start(MigrationStep),
     /// Lifts the hold.
     Release(u16),
+    /// Sets the hold again. It fails if the source has passed it.
+    Hold(u16),
     Cancel(u16),
     /// Withdraws the source's login from the target.
     Revoke {
@@ -149,12 +151,26 @@ impl Command {
             Self::CopyFunctions { .. } => "CopyFunctions",
             Self::Start(_) => "StartMigration",
             Self::Release(_) => "CutOver",
+            Self::Hold(_) => "PostponeCutOver",
             Self::Cancel(_) => "CancelMigration",
             Self::Revoke { .. } => "RevokeMigration",
             Self::Save(_) => "SaveMovedSlots",
             Self::Record(_) => "RecordMigration",
         }
     }
+}
+
+/// Carries out [`Command::Record`] on a status.
+pub(in crate::sharded) fn record_step(
+    status: &mut ShardedPipelineStatus,
+    step: Option<MigrationStep>,
+) {
+    let Some((resharding, map)) = status.resharding.as_mut().zip(status.slot_map.as_mut()) else {
+        return;
+    };
+    let before = std::mem::replace(&mut resharding.step, step);
+    // The copies of the map include an open cut-over.
+    map.version += i64::from(before.is_some_and(|it| it.stage == StepStage::CuttingOver));
 }
 
 /// Why the slots are not where the spec wants them.

@@ -20,12 +20,14 @@ use crate::{
     },
     kubernetes::backoff,
     sharded::observation::{
-        Job, JobState, Observation, Server, Snapshot, is_acknowledged, is_in_sync,
+        Job, JobState, Observation, Server, Snapshot, has_lost_master, is_acknowledged, is_in_sync,
     },
 };
 
-/// How long promotions may be held for a cut-over before it is cancelled.
-const CUT_OVER_LIMIT: Duration = Duration::from_secs(15);
+/// The age of a cut-over from which the status names what it lacks.
+const CUT_OVER_LATE: Duration = Duration::from_secs(15);
+/// How long promotions are held for a cut-over that cannot proceed. The step then returns to `Copying`, with its copy.
+const CUT_OVER_LIMIT: Duration = Duration::from_mins(2);
 /// The first and the longest pause before a failed copy is repeated. Each attempt forks the source.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_mins(5));
 /// Attempts after which the status calls for a user.
@@ -241,13 +243,44 @@ impl Stage<'_> {
         if self.jobs() == [None, None] {
             // Without one master's job, the other cannot complete the cut-over.
             self.roll_back(plan);
-        } else if self.age() >= CUT_OVER_LIMIT || self.jobs().contains(&None) {
-            self.cancel(plan);
-        } else if self.is_replicated() && self.is_announced(plan) {
-            self.copy_functions(plan);
-            plan.commands.push(Command::Release(self.step.source));
+            return None;
         }
-        None
+        let silent = self.silent();
+        if silent.is_none() && !self.is_running() {
+            self.cancel(plan);
+            return None;
+        }
+        let (source, failure) = (self.step.source, self.seen.failure.as_ref());
+        let is_overdue = self.age() >= CUT_OVER_LIMIT;
+        if self.is_replicated() && self.is_announced(plan) && !(is_overdue && failure.is_some()) {
+            self.copy_functions(plan);
+            plan.commands.push(Command::Release(source));
+        } else if is_overdue && self.jobs()[0].is_some() {
+            let copying = self.at(StepStage::Copying);
+            plan.commands
+                .extend([Command::Hold(source), Command::Record(Some(copying))]);
+        }
+        if self.age() < CUT_OVER_LATE {
+            return None;
+        }
+        let failure =
+            failure.map(|why| self.waiting(&format!("a request that keeps failing: {why}")));
+        let silent = silent.map(|index| self.waiting_for_master(index));
+        let unsettled = || self.unsettled().map(|index| self.waiting_for_shard(index));
+        failure.or(silent).or_else(unsettled)
+    }
+
+    /// A shard whose master did not answer the operator, but may well be running.
+    fn silent(&self) -> Option<u16> {
+        self.shards().into_iter().find(|index| {
+            let shard = self.seen.shards.get(index);
+            self.seen.master(*index).is_none() && shard.is_some_and(|it| !has_lost_master(it))
+        })
+    }
+
+    fn waiting_for_master(&self, index: u16) -> Delay {
+        let name = self.seen.shard_name(index);
+        self.waiting(&format!("the master of {name} to answer"))
     }
 
     /// Whether the Dukes and the volumes of both shards know that the owner is about to be uncertain.
@@ -275,7 +308,10 @@ impl Stage<'_> {
             self.roll_back(plan);
             return None;
         }
-        if self.age() < CUT_OVER_LIMIT {
+        if let Some(index) = self.silent() {
+            return Some(self.waiting_for_master(index));
+        }
+        if self.age() < CUT_OVER_LATE {
             return Some(self.waiting("a master of either shard"));
         }
         let message = format!(

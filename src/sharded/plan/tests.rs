@@ -17,6 +17,7 @@ mod caveats;
 mod model;
 mod released;
 mod sections;
+mod slowness;
 
 fn is_at(stage: StepStage) -> impl Fn(&World) -> bool {
     move |world| world.step().is_some_and(|step| step.stage == stage)

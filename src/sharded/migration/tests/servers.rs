@@ -226,3 +226,28 @@ async fn a_full_cache_evicts_keys_for_the_slots_that_it_receives() {
     assert!(evicted(target) > before + 1000);
     target.run(&["SET", "a", &value]).await;
 }
+
+#[tokio::test]
+#[ignore = "needs Valkey 9 or Redis 8.4: cargo testbed shards"]
+async fn a_held_copy_waits_for_a_late_cut_over() {
+    let all = cluster("repl-timeout 3").await;
+    let (source, target, slots) = (&all[0], &all[2], Slots::range(15_000, 16_383));
+    // Valkey has no such directive.
+    let shorten = command(&["CONFIG", "SET", migration::HOLD_TIMEOUT[0], "100"]);
+    let is_redis = source.admin.ask::<()>(&shorten).await.is_ok();
+    assert_eq!(is_redis, source.server.info("valkey_version").is_none());
+    source.run(&["SET", "a", "1"]).await;
+    source.copy(target, &slots).await;
+    for _ in 0..12 {
+        sleep(Duration::from_millis(500)).await;
+        // Redis sends no keepalives, and repeats a copy whose slots get no write for `repl-timeout`.
+        if is_redis {
+            source.run(&["INCR", "a"]).await;
+        }
+    }
+    assert!(migration::hold(&source.operator).await.unwrap());
+    source.cut_over(target, &slots).await;
+    assert!(!migration::hold(&source.operator).await.unwrap());
+    assert_eq!(source.server.info("total_forks").as_deref(), Some("1"));
+    assert_eq!(target.run(&["EXISTS", "a"]).await, Value::Int(1));
+}

@@ -19,7 +19,7 @@ use crate::{
         },
         plan::{
             self,
-            action::{Command, Plan, Write},
+            action::{Command, Plan, Write, record_step},
         },
     },
 };
@@ -44,6 +44,8 @@ pub(super) struct World {
     pub(super) library: BTreeMap<u16, u8>,
     /// Shards without a master.
     down: BTreeSet<u16>,
+    /// Shards whose servers and Dukes run, but do not answer the operator in time.
+    pub(super) silent: BTreeSet<u16>,
     migration: Option<Migration>,
     /// Each slot has one key of 1 KiB.
     pub(super) maxmemory: u64,
@@ -82,6 +84,7 @@ impl World {
             data: BTreeMap::new(),
             library: BTreeMap::new(),
             down: BTreeSet::new(),
+            silent: BTreeSet::new(),
             migration: None,
             maxmemory: 0,
             is_cache: false,
@@ -161,6 +164,7 @@ impl World {
         let (Question::Migration(index, _) | Question::Load(index, _)) = question;
         let servers = match question {
             _ if self.down.contains(index) || !self.seen.shards.contains_key(index) => Vec::new(),
+            _ if self.silent.contains(index) => Vec::new(),
             Question::Migration(_, step) => [true, false]
                 .map(|it| self.server(*index, it, Some(step)))
                 .into(),
@@ -289,23 +293,25 @@ impl World {
                 }
                 migration.is_held = false;
             }
+            Command::Hold(_) => self.migration.as_mut().unwrap().is_held = true,
             Command::Cancel(_) => self.migration = None,
             Command::Revoke { .. } | Command::Save(_) => {}
             Command::Record(step) => {
-                let status = self.seen.parent.status.as_mut().unwrap();
-                status.resharding.as_mut().unwrap().step = step;
+                record_step(self.seen.parent.status.as_mut().unwrap(), step);
             }
         }
     }
 
     fn report(&mut self, index: u16) {
-        let is_up = !self.down.contains(&index);
+        let is_silent = self.silent.contains(&index);
+        let is_up = !self.down.contains(&index) && !is_silent;
+        let reason = if is_silent { "NoMajority" } else { "" };
         let Some(shard) = self.seen.shards.get_mut(&index) else {
             return;
         };
         let condition = |kind: &str| {
             json!({
-                "type": kind, "status": if is_up { "True" } else { "False" }, "reason": "",
+                "type": kind, "status": if is_up { "True" } else { "False" }, "reason": reason,
                 "message": "", "lastTransitionTime": "1970-01-01T00:00:00Z",
             })
         };
@@ -318,7 +324,7 @@ impl World {
             "phase": if is_up { "Ready" } else { "FailingOver" },
             "master": is_up.then_some("pod-0"),
             "nodes": [node(0), node(1)],
-            "conditions": [condition("Ready"), condition("MasterAvailable")],
+            "conditions": [condition("Ready"), condition("MasterAvailable"), condition("DukesAgree")],
             "shard": {
                 "slots": is_up.then(|| &self.data[&index]), "joined": is_up,
                 "clusterState": "ok", "dukeVersion": spec(shard).version,
