@@ -3466,6 +3466,12 @@ spec:
                     maximum: 31.0
                     minimum: 0.0
                     type: integer
+                  isolated:
+                    description: |-
+                      Whether other network policies decide which clients reach the data pods. Otherwise the policy that
+                      protects the cluster bus admits every source to the other ports.
+                    nullable: true
+                    type: boolean
                   mayUpdate:
                     description: >-
                       Whether a rolling update may restart serving pods now. One shard updates at a
@@ -8134,6 +8140,12 @@ spec:
                         maximum: 31.0
                         minimum: 0.0
                         type: integer
+                      isolated:
+                        description: |-
+                          Whether other network policies decide which clients reach the data pods. Otherwise the policy that
+                          protects the cluster bus admits every source to the other ports.
+                        nullable: true
+                        type: boolean
                       mayUpdate:
                         description: >-
                           Whether a rolling update may restart serving pods now. One shard updates at a

@@ -6,7 +6,7 @@
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, PoisonError},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use kube::{
@@ -26,7 +26,10 @@ use tokio_util::{
 };
 use tracing::{Span, field::Empty, info_span, warn};
 
-use self::apply::{Error, Executor};
+use self::{
+    apply::{Error, Executor},
+    observation::Policies,
+};
 use crate::{
     api::{
         label,
@@ -58,6 +61,8 @@ mod shared;
 
 /// Failures in a row after which the status reports the error.
 const REPORTED_FAILURES: u32 = 3;
+/// How long a list of network policies is reused. It is shorter than the poll interval at rest.
+const POLICIES_AGE: Duration = Duration::from_secs(20);
 
 /// A `ShardedPipeline` that may not be readable.
 type Guarded = DeserializeGuard<ShardedPipeline>;
@@ -69,6 +74,8 @@ struct Memory {
     failures: u32,
     /// The error that keeps recurring.
     failure: Option<String>,
+    /// The namespace's network policies, and when they were listed.
+    policies: Option<(Instant, Policies)>,
 }
 
 /// What all reconciles share.
@@ -88,6 +95,18 @@ impl Context {
     fn memory<T>(&self, key: &NamespacedName, with: impl FnOnce(&mut Memory) -> T) -> T {
         let mut all = self.memories.lock().unwrap_or_else(PoisonError::into_inner);
         with(all.entry(key.clone()).or_default())
+    }
+
+    async fn policies(&self, key: &NamespacedName) -> Policies {
+        let known = self.memory(key, |memory| memory.policies.clone());
+        if let Some((_, policies)) = known.filter(|(at, _)| at.elapsed() < POLICIES_AGE) {
+            return policies;
+        }
+        let listed = observe::policies(&self.client, &key.0).await;
+        self.memory(key, |memory| {
+            memory.policies = Some((Instant::now(), listed.clone()));
+        });
+        listed
     }
 }
 
@@ -238,6 +257,9 @@ async fn pass(
         seen.failure.clone_from(&memory.failure);
         seen
     });
+    if !seen.has_own_policies() {
+        seen.policies = context.policies(key).await;
+    }
     let questions = plan::questions(&seen);
     seen.servers = Box::pin(observe::servers(&seen, &questions, caches)).await;
     let plan = plan::plan(&seen);

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use k8s_openapi::{
+    api::networking::v1::NetworkPolicy, apimachinery::pkg::apis::meta::v1::OwnerReference,
+};
 use kube::{Resource as _, ResourceExt as _};
 
 use crate::{
@@ -15,6 +17,9 @@ use crate::{
     },
     kubernetes::kind::Object,
 };
+
+/// The namespace's network policies other than the operator's, or why they could not be listed.
+pub(super) type Policies = Result<Vec<NetworkPolicy>, String>;
 
 /// Everything that the planner decides from. Maps are by shard number.
 #[derive(Clone, Debug)]
@@ -33,6 +38,10 @@ pub(super) struct Observation {
     pub(super) has_namesake: bool,
     pub(super) claims: BTreeMap<u16, Vec<Claim>>,
     pub(super) shared: SharedChanges,
+    /// The labels in the first shard's template of data pods.
+    pub(super) pod_labels: BTreeMap<String, String>,
+    /// Empty if the template enables the operator's own policies.
+    pub(super) policies: Policies,
     /// The servers that answered the [`Question`]s.
     pub(super) servers: BTreeMap<u16, Vec<Server>>,
 }
@@ -56,6 +65,11 @@ impl Observation {
             ..owner
         });
         owner.collect()
+    }
+
+    /// Whether the template names the clients that the shards admit.
+    pub(super) fn has_own_policies(&self) -> bool {
+        self.parent.spec.template.networking.network_policy.enabled
     }
 
     pub(super) fn pipelines(&self) -> Vec<&Pipeline> {

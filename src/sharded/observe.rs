@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 
 use futures::future::join_all;
 use jiff::Timestamp;
-use kube::ResourceExt as _;
+use k8s_openapi::api::networking::v1::NetworkPolicy;
+use kube::{Client, ResourceExt as _, api::ListParams};
 
 use super::{
     migration::Shard,
-    observation::{Claim, Observation, Question, Server, SharedChanges},
+    observation::{Claim, Observation, Policies, Question, Server, SharedChanges},
     plan::shards,
     shared,
 };
 use crate::{
     api::{
-        Pipeline, PipelineSpec,
+        Pipeline, PipelineSpec, label,
         names::{DATA_VOLUME, Names},
         shard::SHARDS_MAX,
         sharded::{MigrationStep, SLOT_MAP, ShardedPipeline},
@@ -23,7 +24,8 @@ use crate::{
         desired_state::encryption::Known,
         resolve::{Defaults, Resolved, resolve},
     },
-    kubernetes::store::Caches,
+    kubernetes::{request::Api, store::Caches},
+    render::stateful_set::stateful_set,
 };
 
 /// Everything but the servers.
@@ -44,6 +46,8 @@ pub(super) fn objects(
         has_namesake: caches.pipelines.get(&namespace, &name).is_some(),
         claims: BTreeMap::new(),
         shared: SharedChanges::default(),
+        pod_labels: BTreeMap::new(),
+        policies: Ok(Vec::new()),
         servers: BTreeMap::new(),
     };
     for index in 0..SHARDS_MAX {
@@ -58,7 +62,11 @@ pub(super) fn objects(
         seen.claims.insert(index, claims);
     }
     match resolved(&seen, defaults) {
-        Ok(resolved) => seen.shared = shared::changes(&seen, &resolved, caches, certificates),
+        Ok((shard, whole)) => {
+            seen.shared = shared::changes(&seen, &whole, caches, certificates);
+            let pods = stateful_set(&shard).spec.template.metadata;
+            seen.pod_labels = pods.and_then(|it| it.labels).unwrap_or_default();
+        }
         Err(why) => seen.invalid = Some(why),
     }
     seen
@@ -100,7 +108,7 @@ fn claims(template: &PipelineSpec, caches: &Caches, namespace: &str, shard: &str
 }
 
 /// Resolves the template as a shard, and then under the parent's name for the shared objects.
-fn resolved(seen: &Observation, defaults: &Defaults) -> Result<Resolved, String> {
+fn resolved(seen: &Observation, defaults: &Defaults) -> Result<(Resolved, Resolved), String> {
     let mut whole = Pipeline::new("", seen.parent.spec.template.clone());
     whole.metadata = seen.parent.metadata.clone();
     whole.spec.pipeline.image = Some(shards::image(seen));
@@ -113,8 +121,15 @@ fn resolved(seen: &Observation, defaults: &Defaults) -> Result<Resolved, String>
             problems.collect::<Vec<_>>().join("; ")
         })
     };
-    check(&shards::sample(seen))?;
-    check(&whole)
+    Ok((check(&shards::sample(seen))?, check(&whole)?))
+}
+
+/// Lists the policies that the caches omit.
+pub(super) async fn policies(client: &Client, namespace: &str) -> Policies {
+    let foreign = format!("{}!={}", label::MANAGED_BY, label::MANAGER);
+    let api = Api::<NetworkPolicy>::namespaced(client.clone(), namespace);
+    let listed = api.list(&ListParams::default().labels(&foreign)).await;
+    listed.map(|it| it.items).map_err(|error| error.to_string())
 }
 
 /// The shards of a step by the node IDs of their servers.

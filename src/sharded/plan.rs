@@ -17,6 +17,7 @@ use super::{
 use crate::api::sharded::{SLOT_OWNER, ShardedPipelineStatus, StepStage, reason::Reason};
 
 pub(super) mod action;
+mod ingress;
 mod layout;
 mod record;
 mod reshard;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kube::ResourceExt as _;
 
-use super::{action::Write, record::Record, step};
+use super::{action::Write, ingress, record::Record, step};
 use crate::{
     api::{
         PasswordSecret, Pipeline, PipelineSpec, ServicesSpec, ShardSpec, image, label,
@@ -115,6 +115,9 @@ pub(super) fn changes(
             None if seen.taken.contains(&index) => {
                 changes.blocked = Some(name_is_taken(seen, index));
             }
+            None if seen.shards.is_empty() && seen.policies.is_err() => {
+                changes.blocked = ingress::obstacle(seen);
+            }
             None => {
                 changes.is_behind = true;
                 if seen.invalid.is_none() && seen.shared.blocked.is_none() {
@@ -193,6 +196,7 @@ impl Renderer<'_> {
             slots: slots.cloned().unwrap_or_default(),
             step: step.filter(|step| [step.from, step.to].contains(&index)),
             may_update: self.updating == Some(index),
+            isolated: ingress::isolated(seen, index),
         });
         // A step rewrites only its own two shards.
         let unchanged = before.filter(|it| it.slots == shard.slots && it.step == shard.step);

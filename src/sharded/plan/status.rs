@@ -3,7 +3,10 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt as _;
 
-use super::action::{Delay, Notice, Plan};
+use super::{
+    action::{Delay, Notice, Plan},
+    ingress,
+};
 use crate::{
     api::{
         BindingReference, Phase, Pipeline, Slots,
@@ -104,6 +107,7 @@ fn caveats(seen: &Observation) -> (Option<String>, Option<String>) {
     let template = &seen.parent.spec.template;
     let join = |all: &[String]| (!all.is_empty()).then(|| all.join("; "));
     let mut all = warning::of_spec(&seen.parent.metadata, "spec.template", template);
+    all.extend(ingress::warning(seen));
     let warnings = join(&all);
     if template.read_only {
         all.push("spec.template.readOnly makes it reject writes".to_owned());

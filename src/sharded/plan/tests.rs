@@ -14,6 +14,7 @@ use crate::{
 };
 
 mod caveats;
+mod ingress;
 mod model;
 mod released;
 mod sections;

@@ -34,6 +34,10 @@ pub struct ShardSpec {
     /// Whether a rolling update may restart serving pods now. One shard updates at a time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_update: bool,
+    /// Whether other network policies decide which clients reach the data pods. Otherwise the policy that
+    /// protects the cluster bus admits every source to the other ports.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub isolated: Option<bool>,
     /// How its backups and restores fit with those of the other shards.
     #[serde(default, skip_serializing_if = "ShardBackups::is_empty")]
     pub backups: ShardBackups,

@@ -53,8 +53,21 @@ pub(super) fn of_data_pods(resolved: &Resolved) -> Option<NetworkPolicy> {
         return asked;
     };
     let mut whole = asked.unwrap_or_else(|| {
-        let open = shard::all_but_bus(&[REDIS_PORT, REDIS_TLS_PORT, AGENT_PORT, METRICS_PORT]);
-        policy(resolved, Component::Data, resolved.names.data(), vec![open])
+        // A policy isolates the pods that it selects. Unless another one does so too, this one has to undo that.
+        let first = if spec.isolated == Some(true) {
+            rule(
+                &[REDIS_PORT, REDIS_TLS_PORT, AGENT_PORT],
+                vec![group(resolved)],
+            )
+        } else {
+            shard::all_but_bus(&[REDIS_PORT, REDIS_TLS_PORT, AGENT_PORT, METRICS_PORT])
+        };
+        policy(
+            resolved,
+            Component::Data,
+            resolved.names.data(),
+            vec![first],
+        )
     });
     // Slots migrate over the data ports.
     let ports = [REDIS_PORT, REDIS_TLS_PORT, CLUSTER_BUS_PORT];
@@ -85,13 +98,17 @@ fn users_of(resolved: &Resolved, access: &NetworkAccess) -> Vec<NetworkPolicyPee
     [access.clients.clone(), own_peers(resolved, access)].concat()
 }
 
-/// The group's own pods, and the operator.
-pub(super) fn own_peers(resolved: &Resolved, access: &NetworkAccess) -> Vec<NetworkPolicyPeer> {
+/// The group's own pods.
+fn group(resolved: &Resolved) -> NetworkPolicyPeer {
     let group = [(label::PIPELINE.to_owned(), resolved.name.clone())];
-    let group = NetworkPolicyPeer {
+    NetworkPolicyPeer {
         pod_selector: Some(labelled(group.into())),
         ..NetworkPolicyPeer::default()
-    };
+    }
+}
+
+/// The group's own pods, and the operator.
+pub(super) fn own_peers(resolved: &Resolved, access: &NetworkAccess) -> Vec<NetworkPolicyPeer> {
     let (key, name) = OPERATOR;
     let namespace = [(NAMESPACE.to_owned(), access.operator_namespace.clone())];
     let operator = NetworkPolicyPeer {
@@ -99,7 +116,7 @@ pub(super) fn own_peers(resolved: &Resolved, access: &NetworkAccess) -> Vec<Netw
         pod_selector: Some(labelled([(key.to_owned(), name.to_owned())].into())),
         ..NetworkPolicyPeer::default()
     };
-    vec![group, operator]
+    vec![group(resolved), operator]
 }
 
 /// Clients outside the cluster. Validation rules out an empty list, which would admit every address.

@@ -77,6 +77,8 @@ impl World {
             has_namesake: false,
             claims: BTreeMap::new(),
             shared: SharedChanges::default(),
+            pod_labels: BTreeMap::new(),
+            policies: Ok(Vec::new()),
             servers: BTreeMap::new(),
         };
         Self {

@@ -68,6 +68,26 @@ fn only_the_clusters_data_pods_reach_the_bus() {
 }
 
 #[test]
+fn an_isolated_shard_admits_only_the_clusters_own_pods() {
+    let open = shard("shop-s1", json!({})).unwrap();
+    let mut isolated = open.clone();
+    isolated.shard.as_mut().unwrap().spec.isolated = Some(true);
+    let (open, isolated) = (rendered(&open), rendered(&isolated));
+    assert_eq!(open.stateful_set, isolated.stateful_set);
+    let policy = json!(isolated.data_policy);
+    let rules = policy["spec"]["ingress"].as_array().unwrap().iter();
+    let sources: Vec<Value> = rules.map(|it| it["from"].clone()).collect();
+    let own = [
+        json!({ "kubernetes.lol/pipeline": "shop-s1" }),
+        json!({ "kubernetes.lol/component": "pipeline", "kubernetes.lol/sharded-pipeline": "shop" }),
+    ];
+    assert_eq!(
+        sources,
+        own.map(|it| json!([{ "podSelector": { "matchLabels": it } }]))
+    );
+}
+
+#[test]
 fn a_server_still_reports_which_configuration_it_started_with() {
     let text = server_config::text_for(&shard("shop-s1", json!({ "tls": {} })).unwrap());
     assert!(text.contains("\ntls-cluster yes\n") && !text.contains("\nreplicaof"));
