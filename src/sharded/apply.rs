@@ -92,6 +92,13 @@ fn managed() -> PatchParams {
     PatchParams::apply(FIELD_MANAGER)
 }
 
+fn posted() -> PostParams {
+    PostParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PostParams::default()
+    }
+}
+
 /// Acts on behalf of one `ShardedPipeline`.
 pub(super) struct Executor<'a> {
     pub(super) client: &'a Client,
@@ -173,12 +180,8 @@ impl Executor<'_> {
         status: ShardedPipelineStatus,
     ) -> Result<ShardedPipeline, Error> {
         parent.status = Some(status);
-        let parameters = PostParams {
-            field_manager: Some(FIELD_MANAGER.to_owned()),
-            ..PostParams::default()
-        };
         let (parents, name) = (self.parents(), parent.name_any());
-        let written = parents.replace_status(&name, &parameters, &parent).await;
+        let written = parents.replace_status(&name, &posted(), &parent).await;
         let written = written.map_err(refused(&"the status"))?;
         self.parents
             .remember_changed(DeserializeGuard(Ok(written.clone())));
@@ -253,6 +256,11 @@ impl Executor<'_> {
             Write::Update(shard) => {
                 let (name, patch) = (shard.name_any(), Patch::Apply(Whole(&**shard)));
                 let updated = pipelines.patch(&name, &managed().force(), &patch).await?;
+                cache.remember_changed(DeserializeGuard(Ok(updated)));
+            }
+            Write::ReportLoss(shard) => {
+                let name = shard.name_any();
+                let updated = pipelines.replace_status(&name, &posted(), shard).await?;
                 cache.remember_changed(DeserializeGuard(Ok(updated)));
             }
             Write::Delete { shard, uid } => {

@@ -228,6 +228,7 @@ impl Shard {
         };
         let server = Server {
             pod: pod.to_owned(),
+            id: view.myself().map(|it| it.id.clone()).unwrap_or_default(),
             is_master,
             job: job.filter(|_| is_master),
             error,

@@ -130,6 +130,8 @@ pub(super) enum Question {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Server {
     pub(super) pod: String,
+    /// Its node ID. Each start creates a new one.
+    pub(super) id: String,
     pub(super) is_master: bool,
     /// The shard that owns the step's slots in its view, if that is one of the step's two shards.
     pub(super) owner: Option<u16>,

@@ -19,6 +19,7 @@ use crate::api::sharded::{SLOT_OWNER, ShardedPipelineStatus, StepStage, reason::
 pub(super) mod action;
 mod ingress;
 mod layout;
+mod loss;
 mod record;
 mod reshard;
 pub(super) mod shards;
@@ -62,6 +63,7 @@ pub(super) fn plan(seen: &Observation) -> Plan {
         } else {
             findings.pending = Some("creating the shards");
         }
+        loss::track(seen, &mut plan);
         objects(seen, &mut findings, &mut plan);
     }
     // It is removed only after the status has recorded the decision, and must not decide a later cut-over.
@@ -106,6 +108,7 @@ fn slot_map(seen: &Observation, plan: &mut Plan) -> Result<(), String> {
             ..Record::default()
         };
         recovered.unwrap_or_else(even).install(status, &now);
+        status.data_holders = loss::missing(seen, status);
     }
     let restore = status.restore.as_ref().filter(|it| it.is_under_way());
     if let Some((restore, map)) = restore.zip(status.slot_map.as_mut())

@@ -8580,6 +8580,15 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              dataHolders:
+                additionalProperties:
+                  items:
+                    type: string
+                  type: array
+                description: |-
+                  For each shard that has keys, the UIDs of its Pipeline and of its PVCs or pods. A shard that returns
+                  with none of them has lost its data.
+                type: object
               image:
                 description: Server image of the shards. It stays in use while the template names none.
                 nullable: true
@@ -8645,6 +8654,13 @@ spec:
                         description: How often the copy was started.
                         format: int32
                         type: integer
+                      copies:
+                        description: >-
+                          Node IDs of the target's servers that have the keys, from the cut-over until a
+                          snapshot has them.
+                        items:
+                          type: string
+                        type: array
                       slots:
                         description: The slots.
                         type: string

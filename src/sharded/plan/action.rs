@@ -60,10 +60,24 @@ impl Notice {
 pub(in crate::sharded) enum Write {
     Create(Box<Pipeline>),
     Update(Box<Pipeline>),
-    Delete { shard: String, uid: String },
-    Switchover { shard: String, pod: String },
-    MarkClaim { claim: String, record: String },
-    DeleteClaim { claim: String, uid: String },
+    /// Replaces a shard's status, unless that has changed since.
+    ReportLoss(Box<Pipeline>),
+    Delete {
+        shard: String,
+        uid: String,
+    },
+    Switchover {
+        shard: String,
+        pod: String,
+    },
+    MarkClaim {
+        claim: String,
+        record: String,
+    },
+    DeleteClaim {
+        claim: String,
+        uid: String,
+    },
     RemoveDecision,
 }
 
@@ -73,6 +87,7 @@ impl Write {
         match self {
             Self::Create(_) => "CreateShard",
             Self::Update(_) => "UpdateShard",
+            Self::ReportLoss(_) => "ReportShardLoss",
             Self::Delete { .. } => "DeleteShard",
             Self::Switchover { .. } => "SpreadMaster",
             Self::MarkClaim { .. } => "RecordSlotMap",
@@ -83,7 +98,9 @@ impl Write {
 
     pub(in crate::sharded) fn target(&self) -> String {
         match self {
-            Self::Create(shard) | Self::Update(shard) => format!("Pipeline/{}", shard.name_any()),
+            Self::Create(shard) | Self::Update(shard) | Self::ReportLoss(shard) => {
+                format!("Pipeline/{}", shard.name_any())
+            }
             Self::Delete { shard, .. } | Self::Switchover { shard, .. } => {
                 format!("Pipeline/{shard}")
             }
@@ -110,6 +127,7 @@ impl Write {
                 format!("Requested a switchover of {shard} to {pod}, whose node has fewer masters"),
             ),
             Self::Update(_)
+            | Self::ReportLoss(_)
             | Self::MarkClaim { .. }
             | Self::DeleteClaim { .. }
             | Self::RemoveDecision => return None,

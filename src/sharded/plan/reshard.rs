@@ -9,7 +9,7 @@ use kube::ResourceExt as _;
 use super::{
     action::{Delay, Notice, Plan, Write},
     layout::{self, Move},
-    shards, step,
+    loss, shards, step,
 };
 use crate::{
     api::{
@@ -260,6 +260,12 @@ fn remove_shards(seen: &Observation, plan: &mut Plan) -> Delay {
         .and_then(|it| it.moved_at.as_ref());
     if moved_at.is_some_and(|at| seen.now.duration_since(at.0) < REDIRECT_TIME) {
         return waiting("clients to leave the drained shards");
+    }
+    let mut drained = seen.shards.range(seen.desired_shards()..);
+    if let Some(lost) = drained.find_map(|(_, shard)| loss::of(shard)) {
+        let message =
+            format!("a drained shard and its PVCs are kept until you acknowledge its loss. {lost}");
+        return Delay::new(Reason::DataLost, message);
     }
     let mut remains = false;
     let present = map(&plan.status).len();

@@ -5,7 +5,7 @@ use kube::ResourceExt as _;
 
 use super::{
     action::{Delay, Notice, Plan},
-    ingress,
+    ingress, loss,
 };
 use crate::{
     api::{
@@ -94,12 +94,30 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
                 .map_or(Time(seen.now), |it| it.last_transition_time.clone()),
         });
     }
-    let verdicts = backup::verdicts(&seen.parent, &seen.pipelines());
+    summarise(seen, before, plan);
+}
+
+/// Adds the conditions that repeat those of the shards.
+fn summarise(seen: &Observation, before: Vec<Condition>, plan: &mut Plan) {
+    let mut verdicts = backup::verdicts(&seen.parent, &seen.pipelines());
+    if let Some(lost) = loss::verdict(seen) {
+        let is_known =
+            |it: &Condition| it.type_ == lost.kind.as_str() && it.message == lost.message;
+        if !before.iter().any(is_known) {
+            plan.notices
+                .push(Notice::warning(Reason::DataLost, lost.message.clone()));
+        }
+        verdicts.push(lost);
+    }
     let is_judged = |known: &Condition| verdicts.iter().any(|it| it.kind.as_str() == known.type_);
-    status
-        .conditions
-        .extend(before.into_iter().filter(is_judged));
-    condition::merge(&mut status.conditions, &verdicts, generation, seen.now);
+    let conditions = &mut plan.status.conditions;
+    conditions.extend(before.into_iter().filter(is_judged));
+    condition::merge(
+        conditions,
+        &verdicts,
+        seen.parent.metadata.generation,
+        seen.now,
+    );
 }
 
 /// The warnings about the spec, and those together with the fence: all that a user would not expect of a `Ready` cluster.
@@ -207,6 +225,7 @@ fn phase(
             is_restoring.then(|| restoring.unwrap_or_default()),
         ),
         ("FailingOver", in_phase(Phase::FailingOver)),
+        ("Degraded", shards().find_map(loss::of)),
         ("Degraded", in_phase(Phase::Degraded)),
         (
             "Paused",

@@ -11,6 +11,7 @@ use kube::ResourceExt as _;
 
 use super::{
     action::{Command, Delay, Notice, Plan},
+    loss,
     record::Record,
 };
 use crate::{
@@ -89,6 +90,14 @@ impl Stage<'_> {
     fn at(&self, stage: StepStage) -> MigrationStep {
         let mut step = self.step.clone();
         (step.stage, step.started_at) = (stage, Time(self.seen.now));
+        step
+    }
+
+    /// The step at `stage`, with the target's present servers as the copies of its keys.
+    fn with_copies(&self, stage: StepStage) -> MigrationStep {
+        let servers = self.seen.servers_of(self.step.target).iter();
+        let mut step = self.at(stage);
+        step.copies = servers.map(|it| it.id.clone()).collect();
         step
     }
 
@@ -194,7 +203,7 @@ impl Stage<'_> {
         } else if jobs == [None, None] {
             return self.start(plan);
         } else if self.is_replicated() {
-            record(plan, self.at(StepStage::CuttingOver));
+            record(plan, self.with_copies(StepStage::CuttingOver));
             raise_version(plan);
         }
         None
@@ -343,7 +352,11 @@ impl Stage<'_> {
         let resharding = plan.status.resharding.as_mut()?;
         resharding.moved_slots += i32::try_from(step.slots.len()).unwrap_or_default();
         resharding.moved_at = Some(Time(self.seen.now));
-        record(plan, self.at(StepStage::Moved));
+        if step.stage == StepStage::Copying {
+            record(plan, self.with_copies(StepStage::Moved));
+        } else {
+            record(plan, self.at(StepStage::Moved));
+        }
         raise_version(plan);
         let note = format!("Moved {}", self.subject());
         plan.notices.push(Notice::normal(Reason::SlotsMoved, note));
@@ -358,27 +371,64 @@ impl Stage<'_> {
         if target.owner != Some(self.step.target) || self.is_named(self.step.source) {
             return None;
         }
-        let snapshots = [source.snapshot, target.snapshot];
-        if snapshots.contains(&Snapshot::Saving) {
+        if !self.is_accounted_for(target, plan) {
+            return None;
+        }
+        // The source saves last, because its former snapshot has the keys until the target's does.
+        let is_last = self.step.stage == StepStage::Saving && self.step.copies.is_empty();
+        let is = |state| target.snapshot == state || (is_last && source.snapshot == state);
+        if is(Snapshot::Saving) {
             return None;
         }
         if self.step.stage == StepStage::Moved {
-            self.revoke(plan);
-            let shards = self.shards().into_iter().zip(snapshots).rev();
-            let saves = shards.filter(|(_, snapshot)| *snapshot != Snapshot::Unneeded);
-            let saves: Vec<Command> = saves.map(|(index, _)| Command::Save(index)).collect();
-            let next = (!saves.is_empty()).then(|| self.at(StepStage::Saving));
-            plan.commands.extend(saves);
-            plan.commands.push(Command::Record(next));
-        } else if snapshots.contains(&Snapshot::Failed) {
+            self.save_target(source, target, plan);
+        } else if is(Snapshot::Failed) {
             if self.age() >= SAVE_RETRY {
                 record(plan, self.at(StepStage::Moved));
             }
             return Some(self.waiting("a snapshot, which failed; see the shards' status"));
-        } else {
+        } else if !is_last && self.step.copies.first() != Some(&target.id) {
+            // The master that was asked for the snapshot has been replaced.
+            record(plan, self.at(StepStage::Moved));
+        } else if is_last || source.snapshot == Snapshot::Unneeded {
             plan.commands.push(Command::Record(None));
+        } else if source.snapshot != Snapshot::Saving {
+            let mut last = self.at(StepStage::Saving);
+            last.copies.clear();
+            plan.commands
+                .extend([Command::Save(self.step.source), Command::Record(Some(last))]);
         }
         None
+    }
+
+    /// Whether the target's master has the moved keys, or its shard reports that it may not.
+    fn is_accounted_for(&self, target: &Server, plan: &mut Plan) -> bool {
+        let (index, copies) = (self.step.target, &self.step.copies);
+        let has_aof =
+            target.snapshot == Snapshot::Unneeded && !self.seen.claims_of(index).is_empty();
+        if has_aof || copies.is_empty() || copies.contains(&target.id) {
+            return true;
+        }
+        let what = format!(
+            "the servers restarted just after the move of {}, and may lack those keys",
+            self.subject()
+        );
+        let shard = self.seen.shards.get(&index);
+        shard.is_some_and(|shard| loss::report(self.seen, shard, &what, plan))
+    }
+
+    fn save_target(&self, source: &Server, target: &Server, plan: &mut Plan) {
+        self.revoke(plan);
+        if target.snapshot != Snapshot::Unneeded {
+            plan.commands.push(Command::Save(self.step.target));
+        }
+        let mut saving = self.with_copies(StepStage::Saving);
+        saving.copies.sort_by_key(|id| *id != target.id);
+        let is_needed = [source, target]
+            .iter()
+            .any(|it| it.snapshot != Snapshot::Unneeded);
+        plan.commands
+            .push(Command::Record(is_needed.then_some(saving)));
     }
 }
 

@@ -15,6 +15,7 @@ use crate::{
 
 mod caveats;
 mod ingress;
+mod loss;
 mod model;
 mod released;
 mod sections;
@@ -256,7 +257,7 @@ fn volumes_without_an_aof_are_saved_after_each_step() {
     world.snapshot = Snapshot::Idle;
     world.run_until(is_at(StepStage::Saving));
     assert!(
-        world.commands.contains(&Command::Save(0)) && world.commands.contains(&Command::Save(2))
+        world.commands.contains(&Command::Save(0)) && !world.commands.contains(&Command::Save(2))
     );
     for snapshot in [Snapshot::Saving, Snapshot::Failed] {
         world.snapshot = snapshot;
@@ -264,7 +265,10 @@ fn volumes_without_an_aof_are_saved_after_each_step() {
     }
     world.commands.clear();
     world.run_until(|world| world.commands.contains(&Command::Save(0)));
+    assert!(!world.commands.contains(&Command::Save(2)));
     world.snapshot = Snapshot::Idle;
+    world.run_until(|world| world.step().is_none());
+    assert!(world.commands.contains(&Command::Save(2)));
     world.settle();
 }
 

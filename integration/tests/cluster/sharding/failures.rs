@@ -163,6 +163,8 @@ async fn lose_shard(demo: &Sharded<'_>) -> Result<()> {
     .await?;
     demo.shard_reports(0, &["DataLost=True", "MasterAvailable=True"])
         .await?;
+    demo.reports(&["DataLost=True SeededWithLess: demo-s0"])
+        .await?;
     let master = demo.master(0).await?.name;
     let acknowledge = format!("annotate pipeline demo-s0 kubernetes.lol/accept-data-loss={master}");
     demo.kubectl(&acknowledge).await?;

@@ -1,5 +1,7 @@
 //! The kind `ShardedPipeline`: a cluster of shards, each of which is a Pipeline.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -167,6 +169,11 @@ pub struct ShardedPipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_resharded: Option<Time>,
 
+    /// For each shard that has keys, the UIDs of its Pipeline and of its PVCs or pods. A shard that returns
+    /// with none of them has lost its data.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub data_holders: BTreeMap<String, Vec<String>>,
+
     /// The Service Binding Secret.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<BindingReference>,
@@ -272,6 +279,10 @@ pub struct MigrationStep {
     #[schemars(with = "i32")]
     #[serde(default)]
     pub attempts: u16,
+
+    /// Node IDs of the target's servers that have the keys, from the cut-over until a snapshot has them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<String>,
 }
 
 impl MigrationStep {
@@ -286,6 +297,7 @@ impl MigrationStep {
             stage,
             started_at,
             attempts: 0,
+            copies: Vec::new(),
         }
     }
 }
@@ -300,6 +312,6 @@ pub enum StepStage {
     CuttingOver,
     /// The target owns the slots.
     Moved,
-    /// Both masters are saving a snapshot, because they have volumes but no AOF.
+    /// The target and then the source save a snapshot, because they have volumes but no AOF.
     Saving,
 }

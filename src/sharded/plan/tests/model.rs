@@ -44,6 +44,10 @@ pub(super) struct World {
     pub(super) library: BTreeMap<u16, u8>,
     /// Shards without a master.
     down: BTreeSet<u16>,
+    /// How often all servers have restarted.
+    pub(super) restarts: u8,
+    /// Counts the UIDs.
+    objects: u16,
     /// Shards whose servers and Dukes run, but do not answer the operator in time.
     pub(super) silent: BTreeSet<u16>,
     migration: Option<Migration>,
@@ -86,6 +90,8 @@ impl World {
             data: BTreeMap::new(),
             library: BTreeMap::new(),
             down: BTreeSet::new(),
+            restarts: 0,
+            objects: 0,
             silent: BTreeSet::new(),
             migration: None,
             maxmemory: 0,
@@ -120,6 +126,11 @@ impl World {
             .reason
     }
 
+    pub(super) fn loss(&self) -> Option<&str> {
+        let mut conditions = self.status().conditions.iter();
+        Some(&conditions.find(|it| it.type_ == "DataLost")?.message)
+    }
+
     pub(super) fn step(&self) -> Option<&MigrationStep> {
         self.status().resharding.as_ref()?.step.as_ref()
     }
@@ -152,6 +163,7 @@ impl World {
         });
         Server {
             pod: format!("pod-{}", u8::from(!is_master)),
+            id: format!("{index}-{}-{is_master}", self.restarts),
             is_master,
             owner: self.data.keys().copied().find(owns),
             job,
@@ -211,11 +223,15 @@ impl World {
         match write {
             Write::Create(mut shard) => {
                 let index = spec(&shard).index;
+                self.objects += 1;
                 shard.metadata.generation = Some(1);
+                shard.metadata.uid = Some(format!("pipeline-{}", self.objects));
+                let uid = format!("claim-{}", self.objects);
                 self.seen.claims.entry(index).or_insert_with(|| {
                     let name = format!("data-pipeline-{}-0", shard.name_any());
                     vec![Claim {
                         name,
+                        uid,
                         ..Claim::default()
                     }]
                 });
@@ -237,6 +253,10 @@ impl World {
                 let generation = live.metadata.generation.map(|it| it + raise);
                 (live.metadata, live.spec) = (shard.metadata, shard.spec);
                 live.metadata.generation = generation;
+            }
+            Write::ReportLoss(shard) => {
+                let live = self.seen.shards.get_mut(&spec(&shard).index).unwrap();
+                live.status = shard.status;
             }
             Write::Delete { shard, .. } => {
                 let index = shard.rsplit_once('s').unwrap().1.parse().unwrap();
@@ -321,12 +341,24 @@ impl World {
             let node = format!("node-{index}-{pod}");
             json!({ "pod": format!("pod-{pod}"), "node": node, "inSync": is_up, "revision": "" })
         };
+        let mut conditions = ["Ready", "MasterAvailable", "DukesAgree"]
+            .map(condition)
+            .to_vec();
+        let before = shard.status.iter().flat_map(|it| &it.conditions);
+        conditions.extend(
+            before
+                .filter(|it| it.type_ == "DataLost")
+                .map(|it| json!(it)),
+        );
+        let claim = self.seen.claims.get(&index).map(|all| &all[0].uid);
         let status = json!({
+            "hadData": true,
+            "dataNodes": [{ "pod": "pod-0", "uid": "", "node": "", "address": "", "claim": claim }],
             "observedGeneration": shard.metadata.generation,
             "phase": if is_up { "Ready" } else { "FailingOver" },
             "master": is_up.then_some("pod-0"),
             "nodes": [node(0), node(1)],
-            "conditions": [condition("Ready"), condition("MasterAvailable"), condition("DukesAgree")],
+            "conditions": conditions,
             "shard": {
                 "slots": is_up.then(|| &self.data[&index]), "joined": is_up,
                 "clusterState": "ok", "dukeVersion": spec(shard).version,

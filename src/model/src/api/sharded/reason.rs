@@ -44,4 +44,5 @@ reasons! {
     Unreadable,
     Waiting,
     SpecWarning,
+    DataLost,
 }
