@@ -52,6 +52,7 @@ use crate::{
 
 mod apply;
 pub(crate) mod backup;
+mod compatibility;
 mod functions;
 mod migration;
 mod observation;

@@ -28,6 +28,8 @@ pub(super) struct Observation {
     pub(super) parent: ShardedPipeline,
     /// Why the spec cannot be followed.
     pub(super) invalid: Option<String>,
+    /// What in the template may keep the cluster from resharding.
+    pub(super) warnings: Vec<String>,
     /// The error with which reconciles keep failing.
     pub(super) failure: Option<String>,
     /// The shards' Pipelines, including those that a predecessor of the same name left behind.

@@ -8,6 +8,7 @@ use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::{Client, ResourceExt as _, api::ListParams};
 
 use super::{
+    compatibility,
     migration::Shard,
     observation::{Claim, Observation, Policies, Question, Server, SharedChanges},
     plan::shards,
@@ -40,6 +41,7 @@ pub(super) fn objects(
         now: Timestamp::now(),
         parent: parent.clone(),
         invalid: None,
+        warnings: Vec::new(),
         failure: None,
         shards: BTreeMap::new(),
         taken: Vec::new(),
@@ -64,6 +66,7 @@ pub(super) fn objects(
     match resolved(&seen, defaults) {
         Ok((shard, whole)) => {
             seen.shared = shared::changes(&seen, &whole, caches, certificates);
+            seen.warnings = compatibility::warnings(&shard.data);
             let pods = stateful_set(&shard).spec.template.metadata;
             seen.pod_labels = pods.and_then(|it| it.labels).unwrap_or_default();
         }

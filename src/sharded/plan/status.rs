@@ -125,6 +125,7 @@ fn caveats(seen: &Observation) -> (Option<String>, Option<String>) {
     let template = &seen.parent.spec.template;
     let join = |all: &[String]| (!all.is_empty()).then(|| all.join("; "));
     let mut all = warning::of_spec(&seen.parent.metadata, "spec.template", template);
+    all.extend(seen.warnings.iter().cloned());
     all.extend(ingress::warning(seen));
     let warnings = join(&all);
     if template.read_only {

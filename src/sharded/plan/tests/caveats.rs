@@ -1,5 +1,7 @@
 //! What the status adds about a cluster that is `Ready`.
 
+use serde_json::json;
+
 use super::model::World;
 
 #[test]
@@ -39,4 +41,18 @@ fn a_bare_auth_in_the_template_is_reported_once() {
         );
         world.reconcile(usize::MAX);
     }
+}
+
+#[test]
+fn a_template_that_cannot_reshard_is_accepted_with_a_warning_at_creation() {
+    let mut world =
+        World::new(&json!({ "shards": 1, "template": { "pipeline": { "replicas": 2 } } }));
+    world.seen.warnings = vec!["remove io-threads".to_owned()];
+    world.reconcile(usize::MAX);
+    assert_eq!(world.events, ["SpecWarning"]);
+    world.settle();
+    assert_eq!(
+        world.status().phase_reason.as_deref(),
+        Some("remove io-threads")
+    );
 }

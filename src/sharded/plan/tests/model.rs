@@ -75,6 +75,7 @@ impl World {
             now: Timestamp::UNIX_EPOCH,
             parent: ShardedPipeline::decode_value(&parent).unwrap(),
             invalid: None,
+            warnings: Vec::new(),
             failure: None,
             shards: BTreeMap::new(),
             taken: Vec::new(),
