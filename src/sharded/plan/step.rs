@@ -353,6 +353,13 @@ impl Stage<'_> {
         resharding.moved_slots += i32::try_from(step.slots.len()).unwrap_or_default();
         resharding.moved_at = Some(Time(self.seen.now));
         if step.stage == StepStage::Copying {
+            let note = format!(
+                "The move of {} completed before the operator had announced it, so a failover at that moment could have \
+                 lost the keys. If this recurs, the server ignores the hold on migrations; reshard with Valkey 9.1 or Redis 8.8",
+                self.subject()
+            );
+            plan.notices
+                .push(Notice::warning(Reason::HoldIgnored, note));
             record(plan, self.with_copies(StepStage::Moved));
         } else {
             record(plan, self.at(StepStage::Moved));

@@ -86,6 +86,15 @@ fn three_shards_grow_to_five_and_shrink_to_two() {
         .filter(|it| **it == "ReshardingFinished");
     assert_eq!(finished.count(), 2);
     assert!(!world.events.contains(&"StepRolledBack"));
+    assert!(!world.events.contains(&"HoldIgnored"));
+}
+
+#[test]
+fn a_server_that_ignores_the_hold_is_reported() {
+    let mut world = shrinking();
+    world.ignores_hold = true;
+    world.settle();
+    assert!(world.events.contains(&"HoldIgnored") && !is_released(&world));
 }
 
 #[test]

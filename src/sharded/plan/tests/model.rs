@@ -56,6 +56,8 @@ pub(super) struct World {
     pub(super) is_cache: bool,
     /// Whether the target's replica makes no progress.
     pub(super) is_replica_frozen: bool,
+    /// Whether the servers accept the hold without obeying it.
+    pub(super) ignores_hold: bool,
     pub(super) snapshot: Snapshot,
     pub(super) commands: Vec<Command>,
     pub(super) events: Vec<&'static str>,
@@ -98,6 +100,7 @@ impl World {
             maxmemory: 0,
             is_cache: false,
             is_replica_frozen: false,
+            ignores_hold: false,
             snapshot: Snapshot::Unneeded,
             commands: Vec::new(),
             events: Vec::new(),
@@ -304,7 +307,7 @@ impl World {
                 self.migration = Some(Migration {
                     step,
                     ticks: 0,
-                    is_held: true,
+                    is_held: !self.ignores_hold,
                 });
             }
             Command::Release(_) => {

@@ -45,4 +45,5 @@ reasons! {
     Waiting,
     SpecWarning,
     DataLost,
+    HoldIgnored,
 }
