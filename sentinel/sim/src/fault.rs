@@ -2,7 +2,10 @@
 
 use std::fmt;
 
-use crate::{network::Host, queue::Micros};
+use crate::{
+    network::{ConnectionId, Host},
+    queue::Micros,
+};
 
 /// A kind of fault; a run has some of them and not others.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -71,6 +74,14 @@ pub enum Kind {
     StaleOperator,
     /// What the operator said a while ago comes once more.
     RepeatOrders,
+    /// A machine loses power, with its Duke and its server. Sometimes it returns with empty disks.
+    LoseMachine,
+    /// A machine is suspended for a while.
+    FreezeMachine,
+    /// A machine's processes get a few milliseconds of CPU between long stalls.
+    StarveMachine,
+    /// A machine is partitioned from all others. Its Duke, server and client still reach each other.
+    IsolateMachine,
 }
 
 impl Kind {
@@ -114,6 +125,14 @@ impl Kind {
         Self::StaleOperator,
         Self::RepeatOrders,
     ];
+
+    /// The faults that hit a server and the Duke on its machine together.
+    pub const MACHINE: [Self; 4] = [
+        Self::LoseMachine,
+        Self::FreezeMachine,
+        Self::StarveMachine,
+        Self::IsolateMachine,
+    ];
 }
 
 impl Kind {
@@ -153,7 +172,11 @@ impl Kind {
             | Self::Impostor
             | Self::Refuse
             | Self::Reject
-            | Self::Boast => true,
+            | Self::Boast
+            | Self::LoseMachine
+            | Self::FreezeMachine
+            | Self::StarveMachine
+            | Self::IsolateMachine => true,
         }
     }
 }
@@ -211,6 +234,8 @@ pub(crate) enum Undo {
     /// The operator goes on.
     Operate,
     Give(usize),
+    /// TCP keepalive ends the connections that a lost machine left half-open.
+    Expire(Vec<ConnectionId>),
 }
 
 impl fmt::Display for Fault {

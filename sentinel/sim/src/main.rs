@@ -105,6 +105,9 @@ struct Kind {
     /// A closed group in Cluster mode, as one shard of two.
     #[arg(long, conflicts_with = "open")]
     shard: bool,
+    /// Add faults of whole machines to every seed, in which a Duke and a server fail together.
+    #[arg(long, conflicts_with = "open")]
+    machines: bool,
 }
 
 impl Kind {
@@ -122,7 +125,12 @@ impl Kind {
         } else {
             Options::of(self.group(), seed)
         };
-        Options { mutation, ..base }
+        let options = Options { mutation, ..base };
+        if self.machines {
+            options.with_machine_faults()
+        } else {
+            options
+        }
     }
 
     fn mutations(self) -> &'static [Mutation] {

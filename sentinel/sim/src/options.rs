@@ -118,6 +118,12 @@ const BOUNDED: [u64; 32] = [
     0, 2, 3, 7, 9, 14, 22, 23, 25, 27, 30, 32, 34, 38, 40, 41, 51, 53, 54, 55, 57, 59, 62, 63, 65,
     70, 79, 80, 81, 84, 85, 92,
 ];
+/// The same of those in which whole machines fail, in every other hundred.
+const MACHINES: [u64; 18] = [
+    2, 3, 7, 14, 23, 25, 38, 40, 41, 51, 53, 55, 57, 70, 79, 81, 84, 92,
+];
+/// No machine fails in a lower seed, because the tests search those for each mutant.
+const MACHINES_FROM: u64 = 12_000;
 /// Free places where Dukes are replaced.
 const SPARES: usize = 3;
 
@@ -125,6 +131,38 @@ impl Options {
     /// What `seed` stands for.
     #[must_use]
     pub fn swarm(seed: u64) -> Self {
+        let options = Self::managed(seed);
+        if seed >= MACHINES_FROM && MACHINES.contains(&(seed % 200)) {
+            options.with_machine_faults()
+        } else {
+            options
+        }
+    }
+
+    /// Whether a Duke and a server can fail together.
+    #[must_use]
+    pub fn has_machine_faults(&self) -> bool {
+        self.faults.iter().any(|kind| Kind::MACHINE.contains(kind))
+    }
+
+    /// The same run with faults of whole machines, and fewer of the others. A run that has them already is unchanged.
+    #[must_use]
+    pub fn with_machine_faults(mut self) -> Self {
+        if self.has_machine_faults() {
+            return self;
+        }
+        let mut rng = ChaCha8Rng::seed_from_u64(self.seed ^ 0x3ac1);
+        self.faults
+            .retain(|kind| rng.random_bool(0.4) && *kind != Kind::Disobey);
+        let certain = pick(&mut rng, &Kind::MACHINE);
+        let kinds = Kind::MACHINE.into_iter();
+        self.faults
+            .extend(kinds.filter(|kind| rng.random_bool(0.5) || *kind == certain));
+        self
+    }
+
+    /// A managed group in which each process fails by itself.
+    fn managed(seed: u64) -> Self {
         let mut base = Self::base(seed);
         base.reports_within = REPORTING.contains(&(seed % 100)).then_some(4 * SECOND);
         if CONFIRMING.contains(&(seed % 100)) {

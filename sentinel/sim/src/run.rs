@@ -141,10 +141,15 @@ impl fmt::Display for Verdict {
                 Group::Closed => "",
                 Group::Open => " --open",
             };
+            let machines = if options.has_machine_faults() {
+                " --machines"
+            } else {
+                ""
+            };
             return write!(
                 f,
                 "seed {seed:#x}: {broken}\n  options: {options}\n  \
-                 again: cargo run --release -p duke-sim -- seed {seed:#x}{open}{mutation}"
+                 again: cargo run --release -p duke-sim -- seed {seed:#x}{open}{machines}{mutation}"
             );
         }
         write!(

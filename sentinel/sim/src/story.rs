@@ -16,6 +16,8 @@
 //! start n1                  it is started again
 //! freeze n1 | thaw n1       a process is not run
 //! cut d1 n1 n2 | heal       nothing passes between the first and the others; all cuts end
+//! power-off n1              the machine of n1 and d1 loses power; suspend n1: it is frozen; isolate n1: it is partitioned
+//! starve 5s n1              that machine gets a twentieth of a CPU for so long
 //! reset d1 n1 n2            the connections between the first and the others end, with what was on its way
 //! lag 30ms d1               packets to and from a host take so much longer
 //! write n1 3                a client writes so often
@@ -220,7 +222,7 @@ impl Story {
             ("migrate", []) => ensure!(self.world.migrate(), "the slots cannot move"),
             ("bootstrap", []) => self.world.tend_shard(),
             (
-                "cut" | "reset" | "reject" | "lag" | "slow" | "leap" | "bgsave",
+                "cut" | "reset" | "reject" | "lag" | "slow" | "leap" | "bgsave" | "starve",
                 [first, others @ ..],
             ) => {
                 for other in others {
@@ -246,6 +248,7 @@ impl Story {
             "reject" => self.world.shut_out(host, self.node(first)?),
             "lag" => self.world.delay_packets(host, time_of(first)?),
             "bgsave" => self.world.allow_save(self.node(name)?, time_of(first)?),
+            "starve" => self.world.starve(self.node(name)?, time_of(first)?),
             "slow" => self.world.slow_down(self.duke(name)?, time_of(first)?),
             _ => self.world.jump(self.duke(name)?, time_of(first)? / MILLI),
         }
@@ -261,6 +264,9 @@ impl Story {
             "empty" => world.kill(host, true),
             "freeze" if duke.is_ok() => world.spoil(Kind::FreezeDuke, [host; 2]),
             "freeze" => world.spoil(Kind::FreezeNode, [host; 2]),
+            "power-off" => world.spoil(Kind::LoseMachine, [node?; 2]),
+            "suspend" => world.spoil(Kind::FreezeMachine, [node?; 2]),
+            "isolate" => world.spoil(Kind::IsolateMachine, [node?; 2]),
             "break" => world.spoil(Kind::FailDisk, [duke?; 2]),
             "withhold" => world.spoil(Kind::Withhold, [node?; 2]),
             "lock" => world.spoil(Kind::Refuse, [node?; 2]),

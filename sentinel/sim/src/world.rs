@@ -11,6 +11,7 @@ mod client;
 mod duke;
 mod firewall;
 mod health;
+mod machine;
 mod name;
 mod node;
 mod open;
@@ -36,6 +37,7 @@ use self::{
     client::Client,
     duke::Duke,
     health::Health,
+    machine::Starvation,
     operator::Operator,
     script::nonsense::Distortion,
     shard::{Shard, ShardEvent},
@@ -149,6 +151,8 @@ pub(crate) enum Event {
     Shard(ShardEvent),
     /// A fault begins, drawn when it does.
     Trouble,
+    /// A starved machine stalls again.
+    Starve(Starvation),
     /// A fault ends.
     Undo(Undo),
 }
@@ -361,6 +365,7 @@ impl World {
             Event::Operate => self.operate(),
             Event::Shard(event) => self.shard_event(event),
             Event::Trouble => self.trouble(),
+            Event::Starve(starvation) => self.stall_machine(starvation),
             Event::Undo(undo) => self.undo(undo),
         }
     }

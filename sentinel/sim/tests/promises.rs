@@ -88,6 +88,26 @@ fn fresh_seeds_of_a_shard_pass() {
 }
 
 #[test]
+fn fresh_seeds_with_machine_faults_pass() {
+    for seed in 1_000_100..1_000_100 + SEEDS / 2 {
+        for options in [Options::swarm(seed), Options::shard(seed)] {
+            let verdict = run(&options.with_machine_faults(), false);
+            assert_eq!(verdict.broken, None, "{verdict}");
+        }
+    }
+}
+
+#[test]
+fn machines_fail_in_some_seeds_but_in_none_that_the_mutants_need() {
+    let has_them = |seed| Options::swarm(seed).has_machine_faults();
+    assert!(!(0..MUTANT_SEEDS).any(has_them));
+    assert!((1_000_000..1_000_000 + SEEDS).any(has_them));
+    let options = Options::shard(1_000_002);
+    assert!(options.has_machine_faults());
+    assert_eq!(options.clone().with_machine_faults(), options);
+}
+
+#[test]
 fn every_broken_rule_of_closed_groups_is_noticed() {
     every_broken_rule_is_noticed(Group::Closed);
 }

@@ -258,6 +258,7 @@ impl World {
             | Event::Operate
             | Event::Shard(_)
             | Event::Trouble
+            | Event::Starve(_)
             | Event::Exited { .. }
             | Event::Done { .. }
             | Event::Undo(_) => None,

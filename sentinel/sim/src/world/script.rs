@@ -92,6 +92,15 @@ impl World {
         });
     }
 
+    /// The machine of a server runs in short slices for so long.
+    pub(crate) fn starve(&mut self, host: Host, time: Micros) {
+        self.strike(Fault {
+            node: self.node(host),
+            time,
+            ..Fault::new(Kind::StarveMachine)
+        });
+    }
+
     /// A process dies, and what a Duke's disk was writing with it; `emptied` if its disk is lost, too.
     pub(crate) fn kill(&mut self, host: Host, emptied: bool) {
         if host < self.options.dukes {

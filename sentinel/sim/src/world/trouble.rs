@@ -121,14 +121,14 @@ impl World {
             Kind::RepeatOrders => self.repeat_orders(number),
             Kind::KillNode => self.take_node_down(node, end, false),
             Kind::EmptyNode => self.take_node_down(node, end, true),
-            Kind::PowerLoss => self.cut_power(one, end),
+            Kind::PowerLoss => self.cut_power(one, end, false),
+            Kind::LoseMachine => self.lose_machine(node, end, number),
+            Kind::FreezeMachine => self.freeze_machine(node, end),
+            Kind::StarveMachine => self.starve_machine(node, end, number),
+            Kind::IsolateMachine => self.isolate_machine(node, end),
             Kind::CutOneWay => self.cut(vec![(one, other)], end),
             Kind::Cut => self.cut(vec![(one, other), (other, one)], end),
-            Kind::Isolate => {
-                let others = (0..self.network.lag.len()).filter(|other| *other != one);
-                let cuts = others.flat_map(|other| [(one, other), (other, one)]);
-                self.cut(cuts.collect(), end);
-            }
+            Kind::Isolate => self.isolate(&[one], end),
             Kind::Split => self.split(number, end),
             Kind::Reset => self.reset(number),
             Kind::Lag => {
@@ -201,12 +201,16 @@ impl World {
         );
     }
 
-    fn cut_power(&mut self, host: Host, end: Micros) {
+    /// A host has no power until `end`, and loses its disk if `emptied`.
+    pub(super) fn cut_power(&mut self, host: Host, end: Micros, emptied: bool) {
         let (dukes, nodes) = (self.options.dukes, self.options.nodes);
         if host < dukes {
             if self.dukes[host].engine.is_some() {
                 let lucky = self.rng.random();
                 self.kill_duke(host, false, lucky);
+                if emptied {
+                    self.wipe(host);
+                }
                 let life = self.dukes[host].life;
                 self.queue
                     .push(end, Event::Undo(Undo::StartDuke(host, life)));
@@ -220,13 +224,13 @@ impl World {
                 Event::Undo(Undo::StartNode {
                     node,
                     life,
-                    emptied: false,
+                    emptied,
                 }),
             );
         }
     }
 
-    fn freeze_until(&mut self, host: Host, end: Micros) {
+    pub(super) fn freeze_until(&mut self, host: Host, end: Micros) {
         self.freeze(host, true);
         self.queue.push(end, Event::Undo(Undo::Thaw(host)));
     }
@@ -236,6 +240,14 @@ impl World {
             self.network.block(from, to, from != to);
         }
         self.queue.push(end, Event::Undo(Undo::Mend(cuts)));
+    }
+
+    /// These hosts reach only each other until `end`.
+    pub(super) fn isolate(&mut self, inside: &[Host], end: Micros) {
+        let outside = (0..self.network.lag.len()).filter(|host| !inside.contains(host));
+        let pairs = outside.flat_map(|far| inside.iter().map(move |near| (*near, far)));
+        let cuts = pairs.flat_map(|(near, far)| [(near, far), (far, near)]);
+        self.cut(cuts.collect(), end);
     }
 
     fn split(&mut self, sides: u64, end: Micros) {
@@ -354,6 +366,7 @@ impl World {
             Undo::Allow(node) => self.allow(node),
             Undo::Admit(node) => self.nodes[node].access = Access::Ours,
             Undo::Give(node) => self.nodes[node].withholds = false,
+            Undo::Expire(all) => all.into_iter().for_each(|id| self.reset_connection(id)),
         }
     }
 
