@@ -101,6 +101,10 @@ pub(crate) struct Info {
     pub(crate) logs: bool,
     /// It is writing a snapshot in the background.
     pub(crate) is_saving: bool,
+    /// Its resident memory, in bytes.
+    pub(crate) resident: u64,
+    /// Its `maxmemory`, in bytes; 0 if it has none.
+    pub(crate) maxmemory: u64,
     /// How many keys it holds, in all its databases; it names none that is empty.
     pub(crate) keys: u64,
     /// Seconds the link to the master has been down.
@@ -343,6 +347,8 @@ pub(crate) fn read(text: &[u8]) -> Info {
             "master_repl_offset" => master_offset = value.parse().unwrap_or(0),
             "loading" => info.loading = value == "1",
             "rdb_bgsave_in_progress" => info.is_saving = value == "1",
+            "used_memory_rss" => info.resident = value.parse().unwrap_or(0),
+            "maxmemory" => info.maxmemory = value.parse().unwrap_or(0),
             "aof_enabled" => info.logs = value == "1",
             "aof_rewrites" => has_no_rewrite = value == "0",
             "aof_rewrite_scheduled" => awaits_rewrite = value == "1",

@@ -120,6 +120,8 @@ pub(crate) struct Link<P> {
     pub(crate) answered: Time,
     /// Lapses of ours since then.
     lapses: u32,
+    /// When the last PING that showed life was sent. Unlike the time of its answer, a stall of this process cannot make it later.
+    pub(crate) responsive_at: Time,
     next_ping: Time,
     /// The last attempt failed for a [shortage](LinkError::Shortage) of our own.
     is_short: bool,
@@ -139,6 +141,7 @@ impl<P> Link<P> {
             replied: now,
             answered: now,
             lapses: 0,
+            responsive_at: now,
             next_ping: now,
             is_short: false,
             refusal: None,
@@ -391,6 +394,10 @@ impl<P> Link<P> {
         let sent = self.pings.pop_front();
         self.replied = now;
         if is_alive {
+            // A lapse moves the send times of outstanding PINGs.
+            if let Some(sent) = sent.filter(|_| self.lapses == 0) {
+                self.responsive_at = sent;
+            }
             self.waiting = None;
             self.lapses = 0;
             self.answered = now;

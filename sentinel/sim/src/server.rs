@@ -201,6 +201,8 @@ pub(crate) struct Server {
     pub(crate) denies_ping: bool,
     /// How long BGSAVE takes, if the Dukes may request it.
     pub(crate) save_time: Option<Micros>,
+    /// Its `maxmemory` in bytes, all of which it uses; 0 if it has none.
+    pub(crate) maxmemory: u64,
     /// When the running BGSAVE ends.
     saving_until: Option<Micros>,
     /// When it was last heard of its master.
@@ -283,6 +285,7 @@ impl Server {
             is_full: false,
             denies_ping: false,
             save_time: Some(SECOND / 50),
+            maxmemory: 0,
             saving_until: None,
             heard: 0,
             apart_since: 0,

@@ -29,6 +29,7 @@
 //! fill n1 | room n1         a node's disk is full: it refuses PING, and as master writes
 //! deny-ping n1              a node refuses the Dukes' PING
 //! bgsave 500ms n1           the Dukes may request a snapshot of a node, which takes so long
+//! maxmemory 128 n1          a node is filled to a `maxmemory` of so many MiB
 //! reject n1 d1 | allow n1   a firewall refuses somebody's connections to a node that lives
 //! lock n1 | unlock n1       a node does not let the Dukes in
 //! saturate n1 | relieve n1  a node is at `maxclients`; saturate-tls: it closes new connections without an error
@@ -222,7 +223,8 @@ impl Story {
             ("migrate", []) => ensure!(self.world.migrate(), "the slots cannot move"),
             ("bootstrap", []) => self.world.tend_shard(),
             (
-                "cut" | "reset" | "reject" | "lag" | "slow" | "leap" | "bgsave" | "starve",
+                "cut" | "reset" | "reject" | "lag" | "slow" | "leap" | "bgsave" | "maxmemory"
+                | "starve",
                 [first, others @ ..],
             ) => {
                 for other in others {
@@ -248,6 +250,7 @@ impl Story {
             "reject" => self.world.shut_out(host, self.node(first)?),
             "lag" => self.world.delay_packets(host, time_of(first)?),
             "bgsave" => self.world.allow_save(self.node(name)?, time_of(first)?),
+            "maxmemory" => self.world.set_maxmemory(self.node(name)?, number(first)?),
             "starve" => self.world.starve(self.node(name)?, time_of(first)?),
             "slow" => self.world.slow_down(self.duke(name)?, time_of(first)?),
             _ => self.world.jump(self.duke(name)?, time_of(first)? / MILLI),

@@ -57,6 +57,7 @@ impl Closed {
     /// There is a first sign that the master's process has ended.
     pub(super) fn suspect_death(&mut self, master: SocketAddr) {
         self.accounts.master_hung_up(self.now);
+        self.classify_crash();
         self.nodes.call_witnesses(master);
     }
 

@@ -12,6 +12,19 @@ fn lapse(late: u64, whole: u64) -> Lapse {
 }
 
 #[test]
+fn a_reply_that_is_read_late_shows_life_only_at_the_time_of_its_ping() {
+    let mut link = Link::<()>::new(at(0));
+    link.stands(at(1), LinkId(1));
+    link.pinged(at(10), at(260));
+    link.ponged(at(90), &Frame::simple("PONG"));
+    assert_eq!(link.responsive_at, at(10));
+    link.pinged(at(260), at(510));
+    link.forgive(at(900), lapse(390, 640));
+    link.ponged(at(900), &Frame::simple("PONG"));
+    assert_eq!(link.responsive_at, at(10));
+}
+
+#[test]
 fn silence_counts_from_the_oldest_attempt_and_survives_a_reconnection() {
     let mut link = Link::<()>::new(at(0));
     assert_eq!(link.silent_since(), None);

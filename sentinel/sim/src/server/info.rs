@@ -52,6 +52,9 @@ impl Server {
         if self.saving_until.is_some() {
             text.push_str("rdb_bgsave_in_progress:1\r\n");
         }
+        if let bytes @ 1.. = self.maxmemory {
+            let _ok = write!(text, "used_memory_rss:{bytes}\r\nmaxmemory:{bytes}\r\n");
+        }
         // How many there are Dukes do not mind, and a server that still loads does not tell.
         if !self.loading && history.has_writes(self.place) {
             let _ok = write!(text, "# Keyspace\r\ndb0:keys=1,expires=0\r\n");

@@ -240,6 +240,13 @@ impl World {
         self.nodes[node].save_time = Some(time);
     }
 
+    /// A server is filled to a `maxmemory` of so many MiB.
+    pub(crate) fn set_maxmemory(&mut self, host: Host, mebibytes: u32) {
+        let node = self.node(host);
+        self.nodes[node].maxmemory = u64::from(mebibytes) << 20;
+        self.nodes[node].changed();
+    }
+
     /// A node is at `maxclients` and rejects the Dukes' new connections, or accepts them again.
     pub(crate) fn saturate(&mut self, host: Host, rejection: Option<Rejection>) {
         let node = self.node(host);

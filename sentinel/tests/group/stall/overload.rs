@@ -4,6 +4,7 @@ use std::fs;
 
 use anyhow::ensure;
 use duke_resp::Frame;
+use duke_testkit::wire::command;
 
 use crate::wire::text;
 use crate::world::{Node, World, wait_for};
@@ -83,6 +84,39 @@ fn the_data_survives_the_crash_of_every_master_in_turn() {
         }
     }
     world.settled(master);
+    for node in &world.nodes {
+        assert_eq!(text(&ask(node, &["GET", "kept"])), "1");
+    }
+}
+
+#[test]
+fn the_data_of_a_group_of_two_survives_a_script_that_crashes_both_servers() {
+    let mut world = World::start("last-copy-of-two");
+    world.nodes.truncate(2);
+    world.bootstrap();
+    for node in &world.nodes {
+        ask(node, &["ACL", "SETUSER", "duke", "+bgsave"]);
+        ask(node, &["CONFIG", "SET", "busy-reply-threshold", "600"]);
+    }
+    write_everywhere(&world);
+    world.tolerate_silence();
+    let [first, second] = [0, 1].map(|index| world.nodes[index].address());
+    let crash = |node: &mut Node| {
+        let (mut client, mut observer) = (node.connect(), node.connect());
+        let script = command(&["EVAL", "while true do end", "0"]);
+        client.send(&script).unwrap();
+        wait_for("the script to block the server", || {
+            ensure!(observer.raw(&["PING"])?.as_error().is_some());
+            Ok(())
+        });
+        node.process.kill();
+    };
+    crash(world.node(first));
+    assert_eq!(world.next_master(first), second);
+    crash(world.node(second));
+    world.node(first).restart_empty();
+    world.node(second).restart();
+    world.settled(second);
     for node in &world.nodes {
         assert_eq!(text(&ask(node, &["GET", "kept"])), "1");
     }

@@ -4,7 +4,10 @@
 //! master is out of that load's reach, so the Dukes delay their election until it has written a snapshot. However often it crashes
 //! afterwards, it restarts with that data.
 //!
-//! A failover is not delayed while two replicas have the data, when the master is only silent, or for the first crash in a group of two.
+//! A failover is not delayed while two replicas have the data, or when the master is only silent. In a group of two the replica is always
+//! the last copy, so a first crash waits only if one command can have caused it: a server answers no PING while a command fills its memory.
+//!
+//! A snapshot that starts after the promotion would not do. The retried command ends the server, and the fork with it.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -12,16 +15,39 @@ use duke_resp::Frame;
 
 use crate::{
     closed::{Closed, link::purpose::Purpose, node::Node},
+    info::Info,
     time::Time,
 };
 
 /// Two crashes within this time are assumed to have the same cause.
 const REPEAT_WINDOW: Duration = Duration::from_mins(5);
-/// How long the snapshot may take after a repeated crash. After a first crash the limit is `failover-timeout`.
+/// How long the snapshot may take after a crash that is likely to recur. Otherwise the limit is `failover-timeout`.
 const REPEAT_TIMEOUT: Duration = Duration::from_mins(2);
 /// How long a connected replica may take to report what it has.
 const COUNT_TIMEOUT: Duration = Duration::from_millis(100);
 const POLL_PERIOD: Duration = Duration::from_millis(20);
+/// The most memory that one thread can touch for the first time in a millisecond, in bytes.
+const ALLOCATION_RATE: u64 = 4 << 20;
+/// The most free memory that a server is assumed to have, unless it uses more than that. Filling it takes two PING periods.
+const HEADROOM_MAX: u64 = 2 << 30;
+
+/// How the master's process ended.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Crash {
+    /// Too soon after a PING for a command to have filled its memory.
+    Sudden,
+    PossibleOverload,
+}
+
+/// The shortest time in which a command can fill a server's memory. The limit is assumed to be twice its `maxmemory`.
+fn time_to_fill(info: &Info) -> Duration {
+    let mut headroom = info.resident.max(HEADROOM_MAX);
+    if info.maxmemory > 0 {
+        let limit = info.maxmemory.saturating_mul(2);
+        headroom = headroom.min(limit.saturating_sub(info.resident));
+    }
+    Duration::from_millis(headroom / ALLOCATION_RATE)
+}
 
 /// The snapshot of the current outage.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -39,6 +65,8 @@ enum Snapshot {
 #[derive(Debug, Default)]
 pub(crate) struct LastCopy {
     snapshot: Snapshot,
+    /// Set at the first sign of the master's end. A Duke can miss that sign, and then assumes an overload.
+    crash: Option<Crash>,
     /// When a crashed master was last replaced.
     last_crash: Option<Time>,
 }
@@ -56,8 +84,14 @@ impl LastCopy {
         self.snapshot == Snapshot::Counting || self.awaited().is_some()
     }
 
+    /// The master's process still runs.
+    pub(crate) fn master_answered(&mut self) {
+        self.crash = None;
+    }
+
     pub(crate) fn master_replaced(&mut self, now: Time, has_crashed: bool) {
         self.snapshot = Snapshot::NotRequested;
+        self.crash = None;
         self.last_crash = has_crashed.then_some(now).or(self.last_crash);
     }
 }
@@ -76,6 +110,20 @@ impl Closed {
         self.finding().gone && self.reign.made_way().is_none()
     }
 
+    /// Called at each sign of the master's end. Later signs are delayed by the release of its memory, or come from its next process.
+    pub(crate) fn classify_crash(&mut self) {
+        if self.last_copy.crash.is_some() || self.reign.is_lost() {
+            return;
+        }
+        self.last_copy.crash = self.master().map(|master| {
+            if self.now.since(master.link.responsive_at) < time_to_fill(&master.info) {
+                Crash::Sudden
+            } else {
+                Crash::PossibleOverload
+            }
+        });
+    }
+
     /// Requests the snapshot when it is needed, and stops waiting for one that cannot finish in time.
     pub(crate) fn save_last_copy(&mut self) {
         let Some(since) = self.agreement.since() else {
@@ -84,8 +132,9 @@ impl Closed {
         };
         let last_crash = self.last_copy.last_crash;
         let is_repeated = last_crash.is_some_and(|at| since.since(at) < REPEAT_WINDOW);
+        let may_recur = is_repeated || self.last_copy.crash != Some(Crash::Sudden);
         let timeout = self.master_settings().failover_timeout;
-        let timeout = if is_repeated {
+        let timeout = if may_recur {
             timeout.max(REPEAT_TIMEOUT)
         } else {
             timeout
@@ -102,7 +151,7 @@ impl Closed {
             self.last_copy.snapshot,
             Snapshot::NotRequested | Snapshot::Counting
         ) {
-            let is_guarded = is_repeated || self.nodes.len() > 2;
+            let is_guarded = may_recur || self.nodes.len() > 2;
             let is_unbegun = !self.succession.is_on() && !self.waits_for_another();
             self.last_copy.snapshot = if is_guarded && is_unbegun && self.has_master_crashed() {
                 self.count_copies(since)

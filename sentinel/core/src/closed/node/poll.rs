@@ -151,6 +151,9 @@ impl Closed {
         if is_master {
             self.accounts.forget_hang_up();
             self.master_informed(address, update.process);
+            if !self.reign.is_lost() {
+                self.last_copy.master_answered();
+            }
         } else if update.process == Process::Other {
             self.publish_node("+reboot", address);
         }
