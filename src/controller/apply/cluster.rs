@@ -1,5 +1,7 @@
 //! Sends the commands that only a shard needs.
 
+use redis::cmd;
+
 use super::{Error, Executor};
 use crate::{
     api::{REDIS_PORT, REDIS_TLS_PORT, shard::replication_user},
@@ -8,7 +10,7 @@ use crate::{
         plan::step::cluster::{ClusterCommand, Verb},
         shard_access::ShardAccess,
     },
-    redis_client::{Connection, duke::slots, node::shard},
+    redis_client::{self, Connection, cluster, duke::slots, node::shard},
 };
 
 impl Executor<'_> {
@@ -23,6 +25,7 @@ impl Executor<'_> {
             let connection = &Connection::open(command.address, &credentials, ANSWER_LIMIT).await?;
             match &command.verb {
                 Verb::AssignSlots(spec) => slots::assign(connection, spec).await,
+                Verb::Fence { is_master, rivals } => fence(connection, *is_master, rivals).await,
                 Verb::Forget(ids) => shard::forget(connection, ids).await,
                 Verb::Meet { id, masters } => {
                     let port = match credentials.tls {
@@ -52,4 +55,23 @@ impl Executor<'_> {
         let found = self.caches.pipelines.get(self.namespace, peer)?;
         ShardAccess::of(found.0.as_ref().ok()?, self.caches)
     }
+}
+
+/// Reads the role only after the disconnect, when no command of an earlier leader can change it any more.
+async fn fence(
+    connection: &Connection,
+    is_master: bool,
+    rivals: &[String],
+) -> Result<(), redis_client::Error> {
+    let mut disconnect = cmd("CLIENT");
+    disconnect.arg("KILL").arg("USER").arg("duke");
+    connection.ask::<()>(&disconnect).await?;
+    let view = cluster::view(connection).await?;
+    if view.myself().is_none_or(|it| it.is_master != is_master) {
+        return Err(redis_client::Error::Changed {
+            address: connection.address(),
+            message: "its role has changed since the operator selected the master".to_owned(),
+        });
+    }
+    shard::forget(connection, rivals).await
 }

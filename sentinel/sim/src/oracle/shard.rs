@@ -1,6 +1,6 @@
 //! In Cluster mode, gossip never deposes the Dukes' newest master in favour of a server that an earlier leader promoted.
 //!
-//! The Dukes of an earlier generation are exempt: their elections share no voter with the later ones.
+//! That includes a master that the operator has bootstrapped, and the leaders of earlier generations.
 
 use std::net::SocketAddr;
 
@@ -18,8 +18,7 @@ impl Oracle {
         let Some((epoch, _)) = newest.filter(|(_, master)| **master == loser) else {
             return;
         };
-        let is_earlier = |it: &&(_, _)| it.0 == epoch.0 && it.1 < epoch.1;
-        if let Some(earlier) = self.promotions.get(&winner).filter(is_earlier) {
+        if let Some(earlier) = self.promotions.get(&winner).filter(|it| *it < epoch) {
             self.fail(format!(
                 "{winner}, which was promoted in {earlier:?}, deposes {loser}, the master of {epoch:?}"
             ));

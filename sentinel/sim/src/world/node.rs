@@ -294,7 +294,7 @@ impl World {
     }
 
     /// Closes every connection of clients, Dukes among them, but for one.
-    fn drop_clients(&mut self, node: usize, spared: Option<ConnectionId>) {
+    pub(super) fn drop_clients(&mut self, node: usize, spared: Option<ConnectionId>) {
         let host = self.nodes[node].host;
         for (id, side) in self.connections_of(host) {
             let connection = self.network.get(id);

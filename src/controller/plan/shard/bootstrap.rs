@@ -3,6 +3,9 @@
 //! The ordinary rules select the server. The other shards then forget this shard's old identities, the server takes
 //! over, and it gets exactly the shard's slots. It meets the other masters afterwards, in [`super::join`]. In another
 //! order an old identity or a surplus claim could take slots from their owner, which then deletes their keys.
+//!
+//! Lost Dukes may have been promoting another server, whose config epoch would depose the selected one. So the replicas that
+//! answer are disconnected from all Dukes first, and the selected server forgets every other server of the shard.
 
 use std::{collections::BTreeSet, net::SocketAddr};
 
@@ -35,7 +38,16 @@ pub(crate) fn adapt(now: &Situation<'_>, memory: &mut Memory, seeding: Seeding) 
         return seeding;
     };
     let mut adapted = Vec::new();
+    let mut is_fenced = false;
     for step in steps {
+        // A server that is master already gets no promotion.
+        if let Action::SeedDuke { seed, .. } = &step.action
+            && !std::mem::replace(&mut is_fenced, true)
+            && let Some(master) = now.seen.data_at(seed.master.ip()).and_then(Server::of)
+        {
+            adapted.extend(fence_replicas(now, master));
+            adapted.push(fence_master(now, master, seed.master));
+        }
         let Action::Promote { node, expected } = &step.action else {
             adapted.push(step.clone());
             continue;
@@ -53,6 +65,8 @@ pub(crate) fn adapt(now: &Situation<'_>, memory: &mut Memory, seeding: Seeding) 
             may_be_linked: expected.may_be_linked || now.stage() == Some(FollowStage::Promoting),
             ..expected.clone()
         };
+        is_fenced = true;
+        adapted.extend(fence_replicas(now, chosen));
         adapted.extend(promotion(now, shard, chosen, (*node, expected), &step.why));
     }
     Seeding::Steps(adapted)
@@ -137,6 +151,46 @@ fn unreached(now: &Situation<'_>, is_late: bool) -> Option<String> {
     })
 }
 
+/// The replicas that the selected server knows, which follow it by gossip. All others return with new identities.
+fn staying<'a>(now: &Situation<'a>, chosen: Server<'_>) -> Vec<Server<'a>> {
+    let own = now.seen.data.iter().filter_map(Server::of);
+    own.filter(|it| !it.node.is_master && chosen.view.get(&it.node.id).is_some())
+        .collect()
+}
+
+fn fence_replicas(now: &Situation<'_>, chosen: Server<'_>) -> Vec<Step> {
+    let fence = |replica: Server<'_>| {
+        let name = &replica.pod.facts.name;
+        let verb = Verb::Fence {
+            is_master: false,
+            rivals: Vec::new(),
+        };
+        let why = format!("the previous Dukes may have been promoting {name}");
+        Some(verb.step(None, name, replica.pod.address()?, why))
+    };
+    let replicas = staying(now, chosen).into_iter();
+    let others = replicas.filter(|it| it.node.id != chosen.node.id);
+    others.filter_map(fence).collect()
+}
+
+/// Gossip passes on what the master forgets, so its bootstrap does not wait for the other shards.
+fn fence_master(now: &Situation<'_>, master: Server<'_>, address: SocketAddr) -> Step {
+    let (staying, current) = (staying(now, master), topology::identities(now));
+    let is_rival = |node: &ClusterNode| {
+        let mut known = topology::recorded(now).iter().chain(&current);
+        let is_ours =
+            node.master.as_ref() == Some(&master.node.id) || known.any(|it| it.id == node.id);
+        is_ours && staying.iter().all(|it| it.node.id != node.id)
+    };
+    let verb = Verb::Fence {
+        is_master: true,
+        rivals: forgettable(master.view, is_rival),
+    };
+    let name = &master.pod.facts.name;
+    let why = format!("the previous Dukes may have been replacing {name}");
+    verb.step(None, name, address, why)
+}
+
 fn promotion(
     now: &Situation<'_>,
     shard: &Shard,
@@ -144,9 +198,7 @@ fn promotion(
     (address, expected): (SocketAddr, Expected),
     why: &str,
 ) -> Vec<Step> {
-    // Replicas that the server knows follow it by gossip. All others return with new identities.
-    let own = now.seen.data.iter().filter_map(Server::of);
-    let staying = own.filter(|it| !it.node.is_master && chosen.view.get(&it.node.id).is_some());
+    let staying = staying(now, chosen).into_iter();
     let mut kept = topology::foreign_ids(now);
     kept.extend(staying.map(|it| it.node.id.as_str()));
     let current = topology::identities(now);

@@ -21,6 +21,11 @@ pub(crate) struct ClusterCommand {
 pub(crate) enum Verb {
     /// Give a Duke the slots and the open step.
     AssignSlots(Box<ShardSpec>),
+    /// Disconnect all Dukes, which drops their commands in flight. Then forget these node IDs, if the server still has this role.
+    Fence {
+        is_master: bool,
+        rivals: Vec<String>,
+    },
     /// Forget these node IDs.
     Forget(Vec<String>),
     /// Meet these masters, if the server still has this node ID.
@@ -55,6 +60,7 @@ impl Verb {
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::AssignSlots(_) => "AssignSlots",
+            Self::Fence { .. } => "FenceServer",
             Self::Forget(_) => "ForgetNodes",
             Self::Meet { .. } => "MeetNodes",
             Self::SettleSlots(_) => "SettleSlots",
@@ -64,9 +70,13 @@ impl Verb {
 }
 
 impl ClusterCommand {
-    /// Whether later steps build on it. A bootstrap forgets, promotes and settles the slots before the Dukes hear of it.
+    /// Whether later steps build on it. A bootstrap fences, forgets, promotes and settles the slots before the Dukes hear of it.
     pub(super) fn is_foundation(&self) -> bool {
-        self.peer.is_some() || matches!(self.verb, Verb::TakeOver { .. } | Verb::SettleSlots(_))
+        self.peer.is_some()
+            || matches!(
+                self.verb,
+                Verb::Fence { .. } | Verb::TakeOver { .. } | Verb::SettleSlots(_)
+            )
     }
 }
 

@@ -157,6 +157,7 @@ fn commands(scene: &mut Scene) -> Vec<String> {
         let arguments = match &command.verb {
             Verb::AssignSlots(spec) => spec.version.to_string(),
             Verb::Forget(ids)
+            | Verb::Fence { rivals: ids, .. }
             | Verb::TakeOver {
                 predecessors: ids, ..
             } => ids.join(" "),
@@ -262,12 +263,36 @@ fn a_replica_with_a_stale_view_is_not_promoted() {
     );
     spec(&mut scene).slots = "0-99".parse().unwrap();
     assert_eq!(
-        commands(&mut scene)[3..6],
+        commands(&mut scene)[3..7],
         [
+            "FenceServer pipeline-tea-2 ",
             "ForgetNodes peer0 own0",
             "ForgetNodes peer1 own0",
             "Promote pipeline-tea-1 own0"
         ]
+    );
+}
+
+#[test]
+fn a_master_that_outlives_its_dukes_forgets_the_servers_that_they_may_have_promoted() {
+    let mut scene = settled();
+    scene.dukes_forget();
+    let fence = |ordinal: u8| format!("FenceServer pipeline-tea-{ordinal} ");
+    assert_eq!(commands(&mut scene)[3..], [fence(1), fence(2), fence(0)]);
+    scene.mute_data(2);
+    assert_eq!(
+        commands(&mut scene)[3..],
+        [fence(1), "FenceServer pipeline-tea-0 own2".to_owned()]
+    );
+    let steps = scene.plan().steps;
+    let is_fence = |it: &Step| it.action.name() == "FenceServer";
+    let last_fence = steps.iter().rposition(is_fence).unwrap();
+    let first_seed = steps.iter().position(|it| it.action.name() == "SeedDuke");
+    assert!(last_fence < first_seed.unwrap());
+    assert!(
+        steps
+            .iter()
+            .all(|it| !is_fence(it) || it.action.is_foundation())
     );
 }
 

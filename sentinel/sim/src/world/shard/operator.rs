@@ -4,7 +4,7 @@ use duke_resp::Frame;
 use rand::RngExt as _;
 
 use crate::{
-    cluster::{MOVING, PacketKind, Slots},
+    cluster::{Id, MOVING, PacketKind, Slots},
     world::{World, operator::OPERATOR},
 };
 
@@ -164,6 +164,7 @@ impl World {
     /// Promotes a server with the shard's slots, after the other shard has forgotten their previous owner.
     pub(in crate::world) fn bootstrap_in_cluster(&mut self, node: usize) {
         let (now, slots) = (self.now, self.shard_slots());
+        let rivals = self.fence_shard(node);
         let (Some(shard), Some(member)) = (&mut self.shard, &mut self.nodes[node].member) else {
             return;
         };
@@ -175,6 +176,9 @@ impl World {
             member.take_over();
             member.cluster.forget(head, now);
         }
+        for rival in rivals {
+            member.cluster.forget(rival, now);
+        }
         for (range, is_owned) in slots.into_iter().enumerate() {
             if is_owned != (member.cluster.owner(range) == Some(id)) {
                 member.cluster.assign(range, is_owned.then_some(id));
@@ -182,6 +186,34 @@ impl World {
         }
         self.apply_cluster_role(node);
         self.meet_other_shard(node);
+    }
+
+    /// Disconnects the Dukes from the chosen server, if it is a master, and from the replicas that the operator reaches. Returns the
+    /// shard's other identities, which the chosen server must forget.
+    fn fence_shard(&mut self, chosen: usize) -> Vec<Id> {
+        let Some(view) = self.cluster_at(self.nodes[chosen].host).cloned() else {
+            return Vec::new();
+        };
+        if view.is_master() {
+            self.drop_clients(chosen, None);
+        }
+        let mut rivals = Vec::new();
+        for id in view.others() {
+            let Some(node) = self.node_at(id.address) else {
+                continue;
+            };
+            let host = self.nodes[node].host;
+            let stays = self.is_conversation_possible(self.operator_host(), host)
+                && self
+                    .cluster_at(host)
+                    .is_some_and(|it| it.id == id && !it.is_master());
+            if stays {
+                self.drop_clients(node, None);
+            } else {
+                rivals.push(id);
+            }
+        }
+        rivals
     }
 
     /// Has a master meet the other shard's, unless they know each other.
