@@ -70,6 +70,14 @@ fn a_disconnected_leader_does_not_depose_the_master_of_a_later_one() {
 }
 
 #[test]
+fn a_master_that_is_promoted_again_is_not_deposed_by_a_successor_that_it_missed() {
+    for seed in [0x2d_cb4b, 0x2d_ce4e] {
+        let verdict = run(&Options::shard(seed).with_machine_faults(), false);
+        assert_eq!(verdict.broken, None, "{verdict}");
+    }
+}
+
+#[test]
 fn fresh_seeds_pass() {
     for group in GROUPS {
         for seed in 1_000_000..1_000_000 + SEEDS {

@@ -153,6 +153,9 @@ impl Closed {
             let found = shard.servers.ids().find(|(_, known)| *known == id);
             found.map(|(address, _)| address)
         };
+        // A candidate that missed the last promotion lists the failed master as a replica, and does not know its epoch.
+        let may_be_outranked =
+            self.is_contested(epoch) || address_of(head_id) != self.durable.master;
         let rivals = view.others.iter().filter(|node| {
             let address = address_of(&node.id);
             let is_head = node.id == head_id;
@@ -164,7 +167,7 @@ impl Closed {
             }
             let is_sibling = address.is_some() || node.master_id.as_deref() == Some(head_id);
             let was_ordered = address.is_some_and(|at| shard.last_promotion == Some((epoch, at)));
-            is_head || was_ordered || (is_sibling && self.is_contested(epoch))
+            is_head || was_ordered || (is_sibling && may_be_outranked)
         });
         rivals.map(|node| node.id.as_str()).collect()
     }
