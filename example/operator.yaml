@@ -8877,6 +8877,14 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+  # Check in a dry run that a pod's successor would be admitted. The operator creates no pod or PVC itself,
+  # and its StatefulSets can create both anyway. Without these two rules, updates proceed unchecked.
+  - apiGroups: [""]
+    resources: [pods, persistentvolumeclaims]
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list]
   # Change the CPU and memory of running pods.
   - apiGroups: [""]
     resources: [pods/resize]

@@ -7,6 +7,7 @@ pub(crate) use pipeline_model::kubernetes::{decode, error, pod, request, resourc
 #[doc(inline)]
 pub use pipeline_model::kubernetes::{kind, ownership};
 
+pub(crate) mod admission;
 pub mod backoff;
 pub mod cache;
 pub(crate) mod client;

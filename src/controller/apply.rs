@@ -25,6 +25,7 @@ use super::{
 use crate::{
     api::label::ROLE_MASTER,
     kubernetes::{
+        admission::Verdict,
         drift::baseline::Deviations,
         kind::{Kind, Object},
         ownership::Owner,
@@ -63,6 +64,26 @@ fn log_failure(step: &Step, error: &Error) {
     } else {
         let cause = std::error::Error::source(&error).map(ToString::to_string);
         warn!(step = name, why = step.why, %error, cause, "step failed");
+    }
+}
+
+/// What a successful step has learnt from the API server.
+enum Reply {
+    /// The fields that admission rewrote, if the step writes an object.
+    Rewritten(Deviations),
+    /// The key of a trial, and its verdict.
+    Admission(String, Verdict),
+}
+
+impl Reply {
+    fn record(self, step: &Step, memory: &mut Memory, at: Instant) {
+        match (self, step.action.object()) {
+            (Self::Rewritten(fields), Some(object)) => {
+                memory.baselines.note_response(object.id(), fields);
+            }
+            (Self::Rewritten(_), None) => {}
+            (Self::Admission(key, verdict), _) => memory.admissions.record(&key, verdict, at),
+        }
     }
 }
 
@@ -153,10 +174,8 @@ impl Executor<'_> {
                 };
                 self.metrics.stepped(name, counted);
                 match outcome {
-                    Ok(rewritten) => {
-                        if let Some(object) = step.action.object() {
-                            memory.baselines.note_response(object.id(), rewritten);
-                        }
+                    Ok(reply) => {
+                        reply.record(step, memory, at + begun.elapsed());
                         info!(step = name, why = step.why, "step completed");
                         execution.done.push(step);
                     }
@@ -194,7 +213,7 @@ impl Executor<'_> {
         &self,
         batch: &'s [Step],
         memory: &Memory,
-    ) -> Vec<(&'s Step, Result<Deviations, Error>)> {
+    ) -> Vec<(&'s Step, Result<Reply, Error>)> {
         let mut by_server: BTreeMap<Option<SocketAddr>, Vec<&Step>> = BTreeMap::new();
         for step in batch {
             by_server
@@ -226,17 +245,17 @@ impl Executor<'_> {
         outcomes.into_iter().flatten().collect()
     }
 
-    /// Returns what admission rewrote, if the step writes an object.
-    async fn execute_step(&self, action: &Action, memory: &Memory) -> Result<Deviations, Error> {
+    async fn execute_step(&self, action: &Action, memory: &Memory) -> Result<Reply, Error> {
         let taken = match action {
             Action::Adopt {
                 object,
                 uid,
                 resource_version,
             } => self.adopt(object, uid, resource_version).await,
-            Action::Apply(object) => return self.apply(object).await,
+            Action::Apply(object) => return self.apply(object).await.map(Reply::Rewritten),
             Action::Create(object) => {
-                return self.create(object, memory.is_foreign(&object.id())).await;
+                let created = self.create(object, memory.is_foreign(&object.id())).await;
+                return created.map(Reply::Rewritten);
             }
             Action::DeleteObject {
                 id,
@@ -250,7 +269,7 @@ impl Executor<'_> {
                 role,
                 deposes: _,
             } => self.label(name, uid, *role).await,
-            Action::Maintain(maintenance) => self.maintain(maintenance).await,
+            Action::Maintain(maintenance) => return self.maintain(maintenance).await,
             Action::RefreshSlice { name, emptied } => self.refresh_slice(name, emptied).await,
             Action::RenewFiles { name, uid, at } => self.renew_files(name, uid, *at).await,
             Action::RecordSeed {
@@ -275,7 +294,7 @@ impl Executor<'_> {
             | Action::TellPasswords { .. }
             | Action::TellRoster { .. } => self.command_server(action).await,
         };
-        taken.map(|()| Deviations::default())
+        taken.map(|()| Reply::Rewritten(Deviations::default()))
     }
 
     /// Steps at data nodes and Dukes.

@@ -24,6 +24,7 @@ use crate::{
     redis_client::duke::Member,
 };
 
+mod admissions;
 mod replication;
 mod sections;
 mod unkept;
@@ -288,6 +289,8 @@ pub struct Memory {
     pub(crate) replication: replication::Replication,
     /// The zones of the nodes that the pods run on.
     pub(crate) zones: zones::Zones,
+    /// Whether the API server would admit the pods that the operator is about to create.
+    pub(crate) admissions: admissions::Admissions,
 }
 
 impl Memory {

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 pub(crate) use self::config::{sizing, tls};
 use self::{
     config::{Config, config_file::ConfigFile, credentials::PasswordStatus, tls::Wish},
-    master::{Master, membership::respread::respread, roles::Endpoints},
+    master::{Master, roles::Endpoints},
     mode::Change,
     objects::{external, renewal, writes::Writes},
     order::OrderAnswer,
@@ -235,6 +235,7 @@ pub fn plan(
     renderer: &impl Render,
     memory: &mut Memory,
 ) -> Plan {
+    memory.admissions.forget_unused();
     // Mode
     let selection = Selection::of(wanted, seen, memory);
     let (now, sizing) = (&Situation::of(&selection.wanted, seen), &selection.sizing);
@@ -293,7 +294,8 @@ pub fn plan(
     steps.extend(replacement.into_iter().chain(switchover));
     // Renewals change the resource versions of pods, on which deletions are conditional.
     steps.extend(renewals.into_iter().chain(backup.steps).chain(update.steps));
-    steps.extend(respread(now, now.deployment(), memory, steps.is_empty()));
+    steps.extend(writes.holds.dry_runs);
+    steps.extend(update::reschedule_duke(now, memory, steps.is_empty()));
     check(now, &steps);
     let requeue = master
         .follow

@@ -26,6 +26,7 @@ use super::{
 };
 use crate::api::FIELD_MANAGER;
 
+mod dry_run;
 mod maintenance;
 
 /// A version that no object ever has: an application that names it can only make an object, and

@@ -8,7 +8,7 @@ use kube::{
 };
 use serde_json::json;
 
-use super::{Error, Executor};
+use super::{Error, Executor, Reply};
 use crate::{
     api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label, sections::StatusSections},
     controller::plan::step::{
@@ -97,7 +97,7 @@ impl Executor<'_> {
         marked.map_err(|source| refused("LabelPod", name, source))
     }
 
-    pub(super) async fn maintain(&self, maintenance: &Maintenance) -> Result<(), Error> {
+    pub(super) async fn maintain(&self, maintenance: &Maintenance) -> Result<Reply, Error> {
         let (Maintenance { name, uid, task }, writer) = (maintenance, self.writer());
         let done = match task {
             Task::MarkPod(mark) => {
@@ -118,9 +118,17 @@ impl Executor<'_> {
             Task::ExpandClaim(size) => writer.expand_claim(name, uid, size).await,
             Task::DeleteClaim(version) => writer.delete_claim(name, uid, version).await,
             Task::Orphan(successor) => writer.orphan(uid, successor).await,
-            Task::Cluster(command) => return self.command_cluster(command).await,
+            Task::DryRun(trial) => match Box::pin(writer.dry_run(trial)).await {
+                Ok(verdict) => return Ok(Reply::Admission(trial.key.clone(), verdict)),
+                Err(error) => Err(error),
+            },
+            Task::Cluster(command) => {
+                self.command_cluster(command).await?;
+                Ok(())
+            }
         };
-        done.map_err(|source| refused(task.name(), name, source))
+        done.map_err(|source| refused(task.name(), name, source))?;
+        Ok(Reply::Rewritten(Deviations::default()))
     }
 
     /// Writes down at a pod when its files were asked for: kubelets renew the files of a pod that changes.

@@ -28,6 +28,7 @@ pub fn halt(
     why: Halt<'_>,
     memory: &mut Memory,
 ) -> Plan {
+    memory.admissions.forget_unused();
     let wanted = selection::halted(wanted, seen);
     let now = Situation::of(&wanted, seen);
     shard::remember(&now, memory);

@@ -121,6 +121,7 @@ impl Change {
                 | Task::ResizePod(_)
                 | Task::FinishResize(_)
                 | Task::DeleteClaim(_)
+                | Task::DryRun(_)
                 | Task::Orphan(_) => Self::RollingUpdate,
             },
             Action::DeleteUser { .. }

@@ -19,6 +19,7 @@ use crate::{
     kubernetes::kind::{Kind, Object, ObjectId},
 };
 
+mod admission;
 pub(super) mod external;
 mod legacy;
 mod refresh;

@@ -6,3 +6,4 @@ pub(super) mod resize;
 pub mod roll;
 pub mod scale;
 pub(super) mod storage;
+pub(super) mod successor;

@@ -4,7 +4,12 @@ use std::fmt;
 
 use super::{
     config::Config,
-    master::{Master, membership, seeding::Seeding, switchover},
+    master::{
+        Master,
+        membership::{self, respread::respread},
+        seeding::Seeding,
+        switchover,
+    },
     mode::Change,
     objects::{foreign_mount, writes::Writes},
     pods::{
@@ -12,15 +17,19 @@ use super::{
         resize,
         roll::{self, Roll, Supervised},
         storage,
+        successor::{self, Hold},
     },
     selection::Selection,
     situation::Situation,
-    step::Step,
+    step::{Action, Step},
 };
 use crate::{
     api::condition::Reason,
     controller::{memory::Memory, observe::DataPod},
-    kubernetes::kind::{Kind, ObjectId},
+    kubernetes::{
+        admission::Obstacle,
+        kind::{Kind, ObjectId},
+    },
 };
 
 /// Why the rolling update's next step has to wait.
@@ -35,6 +44,7 @@ enum Blocker {
     SwitchoverRequest,
     DukeUpdate,
     ConfigMapUpdate,
+    Admission(Hold),
 }
 
 impl fmt::Display for Blocker {
@@ -50,6 +60,7 @@ impl fmt::Display for Blocker {
             Self::StatefulSetUpdate => roll::UPDATING,
             Self::Pause => roll::PAUSED,
             Self::Data(why) => why,
+            Self::Admission(hold) => return f.write_str(&hold.report().1),
             Self::SwitchoverRequest => switchover::AWAITED,
             Self::DukeUpdate => "waiting for the rolling update of the Dukes",
             Self::ConfigMapUpdate => "waiting for the ConfigMap to be updated",
@@ -114,7 +125,7 @@ impl<'a> Candidate<'a> {
         // A pod that does not serve is replaced without waiting for the Dukes or the new claim template.
         let serves = self.pod.is_some_and(|pod| pod.facts.ready);
         // The agent comes from the Dukes' image, which has to start in a Duke first.
-        let awaits_dukes = serves && !membership::dukes_are_updated(now, now.deployment());
+        let awaits_dukes = serves && awaits_dukes(now, writes);
         let awaits_file = self.pod.is_some() && writes.changes.differs(&files.to_string());
         let blockers = [
             matches!(master.seeding, Seeding::Steps(_)).then_some(Blocker::Bootstrap),
@@ -128,6 +139,12 @@ impl<'a> Candidate<'a> {
                 .contains(&Kind::StatefulSet)
                 .then_some(Blocker::Pause),
             self.blocker.take(),
+            writes
+                .holds
+                .data
+                .clone()
+                .filter(|_| serves)
+                .map(Blocker::Admission),
             awaits_dukes.then_some(Blocker::DukeUpdate),
             awaits_file.then_some(Blocker::ConfigMapUpdate),
             // The pod would come back with the former storage, and be replaced again.
@@ -135,6 +152,71 @@ impl<'a> Candidate<'a> {
         ];
         blockers.into_iter().flatten().next()
     }
+
+    /// Keeps a pod whose server is ready until its successor has passed a dry run.
+    fn check_successor(
+        &self,
+        now: &Situation<'_>,
+        memory: &mut Memory,
+        steps: &mut Vec<Step>,
+    ) -> Option<Hold> {
+        let pod = self
+            .pod
+            .filter(|it| it.facts.ready || it.facts.hindrance.is_some())?;
+        let subject = format!("the successor of {}", pod.facts.name);
+        successor::check(now, (successor::of_pod(now, pod)?, &subject), memory, steps)
+    }
+}
+
+/// Whether the Dukes have to be updated before the data pods. Dukes that lack quota may be waiting for those to shrink.
+fn awaits_dukes(now: &Situation<'_>, writes: &Writes) -> bool {
+    match &writes.holds.dukes {
+        Some(hold) => !matches!(hold.obstacle, Some(Obstacle::Quota { .. })),
+        None => !membership::dukes_are_updated(now, now.deployment()) && !dukes_lack_quota(now),
+    }
+}
+
+fn dukes_lack_quota(now: &Situation<'_>) -> bool {
+    let status = now.deployment().and_then(|it| it.status.as_ref());
+    let mut conditions = status
+        .into_iter()
+        .flat_map(|it| it.conditions.iter().flatten());
+    conditions.any(|it| {
+        let is_quota = it
+            .message
+            .as_ref()
+            .is_some_and(|it| it.contains("exceeded quota"));
+        is_quota
+            && it.type_.as_deref() == Some("ReplicaFailure")
+            && it.status.as_deref() == Some("True")
+    })
+}
+
+/// Evicts a Duke from a crowded node once its successor has passed a dry run. A rejection counts as an attempt.
+pub(super) fn reschedule_duke(
+    now: &Situation<'_>,
+    memory: &mut Memory,
+    is_idle: bool,
+) -> Vec<Step> {
+    let before = memory.crowding;
+    let Some(eviction) = respread(now, now.deployment(), memory, is_idle) else {
+        return Vec::new();
+    };
+    let (mut steps, mut hold) = (Vec::new(), None);
+    if let Action::DeletePod { name, uid, .. } = &eviction.action
+        && let Some(mut trial) = now
+            .deployment()
+            .and_then(|it| successor::of_dukes(now, it, uid.clone()))
+    {
+        trial.replaced = vec![name.clone()];
+        hold = successor::check(now, (trial, "a rescheduled Duke"), memory, &mut steps);
+    }
+    match hold {
+        None => steps.push(eviction),
+        Some(hold) if hold.obstacle.is_none() => memory.crowding = before,
+        Some(_) => {}
+    }
+    steps
 }
 
 /// The decisions about pods and volumes.
@@ -156,9 +238,15 @@ impl Update {
         mut candidate: Candidate<'_>,
         master: &Master<'_>,
         writes: &Writes,
-        memory: &Memory,
+        memory: &mut Memory,
     ) -> Self {
-        let blocker = candidate.take_blocker(now, master, writes, memory);
+        let (mut dry_runs, mut hold) = (Vec::new(), None);
+        let blocker = candidate
+            .take_blocker(now, master, writes, memory)
+            .or_else(|| {
+                hold = candidate.check_successor(now, memory, &mut dry_runs);
+                hold.clone().map(Blocker::Admission)
+            });
         let is_supervised = candidate.is_supervised && blocker.is_none();
         let mut update = Self {
             roll: blocker.map_or(candidate.roll, |it| Roll::Waiting(it.to_string())),
@@ -170,12 +258,19 @@ impl Update {
             update.steps = storage::expansions(now, writes.successor.is_some());
         }
         update.steps.extend(selection.hibernation.steps(now));
+        update.steps.extend(dry_runs);
         if now.may(Change::RollingUpdate) {
             if let Some(set) = writes.stateful_set() {
                 update.marks = resize::marks(now, set);
             } else if selection.sizing.blocker.is_none() {
                 update.unfinished = update.advance(now, writes, is_supervised, memory);
             }
+            let holds = [&writes.holds.data, &hold, &writes.holds.dukes];
+            let first = holds
+                .into_iter()
+                .flatten()
+                .min_by_key(|it| it.obstacle.is_none());
+            update.unfinished = first.map(Hold::report).or(update.unfinished);
             if let Hibernation::Refused(why) = &selection.hibernation {
                 let why = format!("the group cannot hibernate: {why}");
                 update.unfinished.get_or_insert((Reason::Blocked, why));
@@ -205,7 +300,12 @@ impl Update {
         is_supervised: bool,
         memory: &Memory,
     ) -> Option<(Reason, String)> {
-        let (reason, next) = match &writes.successor {
+        // The recreated StatefulSet would have the template that is held back.
+        let successor = writes
+            .successor
+            .as_ref()
+            .filter(|_| writes.holds.data.is_none());
+        let (reason, next) = match successor {
             Some(successor) => match storage::template::recreate(now, successor) {
                 Ok(step) => (Reason::RollingUpdate, Some(Ok(step))),
                 Err(waiting) => return Some(waiting),

@@ -174,32 +174,28 @@ async fn a_bad_image_of_the_dukes_is_told_on_a_running_group() -> Result<()> {
     told_on_a_running_group(&Bed::alone().await?).await
 }
 
-/// The pod that a roll has taken away cannot be made again. The roll takes no second one, and goes on when there is room.
+/// The quota would admit no successor, so the rolling update removes no pod until there is room.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "told in the long form"]
 async fn a_quota_that_stops_a_roll_is_told_and_costs_no_write() -> Result<()> {
     let bed = Bed::alone().await?;
     let group = Group::whole(&bed, "reason-roll", &json!({})).await?;
     let writer = group.writes_by_sentinel(50).await?;
-    let before = group.data().await?;
+    let pods = async || anyhow::Ok([group.data().await?, group.dukes().await?].concat());
+    let before = pods().await?;
     obstruct(&group, QUOTA).await?;
     let resources = json!({ "requests": { "cpu": "11m", "memory": "33Mi" } });
+    let data = json!({ "resources": resources, "storage": { "size": "64Mi" } });
     group
-        .change(&json!({ "pipeline": { "resources": resources, "resizePolicy": "Restart" } }))
+        .change(&json!({ "pipeline": data, "duke": { "resources": resources } }))
         .await?;
-    patiently("the roll has taken a pod", SETTLE, async || {
-        ensure!(group.data().await?.len() < before.len(), "all are there");
-        Ok(())
-    })
-    .await?;
-    group.says(&["quota"], TOLD).await?;
+    group.says(&["ResourceQuota narrow"], TOLD).await?;
     bed.window().await?;
-    let left = group.data().await?.len();
-    ensure!(left == 2, "{left} data pods are left");
+    let is_new = |pod: &PodView| before.iter().all(|old| old.uid != pod.uid);
+    let left = pods().await?.iter().filter(|it| !is_new(it)).count();
+    ensure!(left == before.len(), "{left} pods are left");
     let quotas = group.scene.kind("", "v1", "ResourceQuota").await?;
     quotas.delete("narrow", &DeleteParams::default()).await?;
     group.settled().await?;
-    let is_new = |pod: &PodView| before.iter().all(|old| old.uid != pod.uid);
     ensure!(
         group.data().await?.iter().all(is_new),
         "the roll is not over"

@@ -76,6 +76,24 @@ pub fn keep(objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
     behind
 }
 
+/// The desired template as JSON, if it differs from the one that was last written.
+pub(super) fn changed<'a>(wanted: &'a Object, live: &Object) -> Option<&'a str> {
+    let (text, before) = annotation(wanted, TEMPLATE).zip(annotation(live, TEMPLATE))?;
+    (text != before && made_for(wanted) != made_for(live)).then_some(text)
+}
+
+/// Gives a desired workload the live template back, and the hash of the spec behind it.
+pub(super) fn restore(wanted: &mut Object, live: &Object) {
+    let (InForce::Rendered(kept) | InForce::Found(kept)) = in_force(live);
+    let annotations = wanted.meta_mut().annotations.get_or_insert_default();
+    annotations.insert(
+        MADE_FOR.to_owned(),
+        made_for(live).unwrap_or_default().to_owned(),
+    );
+    let text = value(&kept).to_string();
+    set(wanted, Some(kept), text);
+}
+
 /// The order to restart pods that an object's template follows, as it was written.
 pub(super) fn restarted_at(object: &Object) -> Option<&str> {
     let annotations = template(object)?.metadata.as_ref()?.annotations.as_ref()?;

@@ -6,7 +6,8 @@ use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use kube::ResourceExt as _;
 
 use super::{
-    Changes, Troubles, changes, external, foreign_mount, retention, surplus, template, troubles,
+    Changes, Troubles, admission::Holds, changes, external, foreign_mount, retention, surplus,
+    template, troubles,
 };
 use crate::{
     api::label,
@@ -39,6 +40,7 @@ pub(crate) struct Writes {
     pub(crate) deferred: Vec<Kind>,
     /// The desired StatefulSet, while the live one has another claim template.
     pub(crate) successor: Option<StatefulSet>,
+    pub(crate) holds: Holds,
 }
 
 impl Writes {
@@ -51,6 +53,7 @@ impl Writes {
         let successor = substitute_interim(now, &mut rendered);
         retention::share_with_volumes(now, &mut rendered);
         let behind = template::keep(&mut rendered, now.seen);
+        let holds = Holds::plan(now, &mut rendered, memory);
         let mut changes = changes(rendered, now.seen, memory);
         let troubles = troubles(&changes, memory);
         for id in unsafe_to_write(now, sizing, memory) {
@@ -61,6 +64,8 @@ impl Writes {
             if !may_write_workload(now, &id) && changes.differs(&id.to_string()) {
                 changes.hold_back(&id);
                 deferred.push(id.kind);
+            } else if holds.is_pending(id.kind) {
+                changes.hold_back(&id);
             }
         }
         Self {
@@ -70,6 +75,7 @@ impl Writes {
             behind,
             deferred,
             successor,
+            holds,
         }
     }
 

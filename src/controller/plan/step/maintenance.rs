@@ -3,7 +3,7 @@
 use k8s_openapi::api::apps::v1::StatefulSet;
 
 use super::{Action, Step};
-use crate::kubernetes::resources::Resources;
+use crate::kubernetes::{admission::Trial, resources::Resources};
 
 /// A request about one pod, PVC or StatefulSet.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,6 +28,8 @@ pub(crate) enum Task {
     DeleteClaim(String),
     /// Delete the StatefulSet but not its pods, to make room for this one.
     Orphan(Box<StatefulSet>),
+    /// Ask the API server whether it would admit a pod.
+    DryRun(Box<Trial>),
     /// Send a command to a server or Duke of a cluster.
     Cluster(Box<super::ClusterCommand>),
 }
@@ -54,6 +56,7 @@ impl Task {
             Self::ExpandClaim(_) => "ExpandClaim",
             Self::DeleteClaim(_) => "DeleteClaim",
             Self::Orphan(_) => "OrphanStatefulSet",
+            Self::DryRun(_) => "DryRun",
             Self::Cluster(command) => command.verb.name(),
         }
     }
@@ -61,7 +64,7 @@ impl Task {
     /// The reason of the event that reports it, if any.
     pub(crate) fn event(&self) -> Option<&'static str> {
         match self {
-            Self::MarkPod(_) | Self::ResizePod(_) | Self::Cluster(_) => None,
+            Self::MarkPod(_) | Self::ResizePod(_) | Self::DryRun(_) | Self::Cluster(_) => None,
             Self::FinishResize(_) => Some("ResizedPod"),
             Self::ExpandClaim(_) => Some("ExpandingVolume"),
             Self::DeleteClaim(_) | Self::Orphan(_) => Some("DeletedObject"),

@@ -12,6 +12,7 @@ use crate::{
     redis_client::{duke::AWAITS_REQUEST, node::LastSave},
 };
 
+mod admission;
 mod model;
 mod modes;
 

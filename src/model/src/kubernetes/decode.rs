@@ -8,7 +8,8 @@ use std::marker::PhantomData;
 use k8s_openapi::api::{
     coordination::v1::Lease,
     core::v1::{
-        Affinity, Event, Node, PersistentVolumeClaim, Pod, PodSpec, PodTemplateSpec, Toleration,
+        Affinity, Event, Node, PersistentVolumeClaim, Pod, PodSpec, PodTemplateSpec, ResourceQuota,
+        Toleration,
     },
 };
 use kube::core::{
@@ -62,6 +63,7 @@ decoders!(
     Node,
     PersistentVolumeClaim,
     Pod,
+    ResourceQuota,
     Status
 );
 decoders!(

@@ -22,7 +22,7 @@ use crate::{
     render::stateful_set::retention,
 };
 
-pub(super) fn claim(set: &StatefulSet) -> Option<&PersistentVolumeClaim> {
+pub(in crate::controller::plan::pods) fn claim(set: &StatefulSet) -> Option<&PersistentVolumeClaim> {
     set.spec.volume_claim_templates.as_ref()?.first()
 }
 

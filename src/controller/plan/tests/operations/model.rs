@@ -27,6 +27,7 @@ use crate::{
         resolve::{Defaults, lifecycle::keep_pinned_template, resolve},
     },
     kubernetes::{
+        admission::Verdict,
         decode::Decode,
         kind::{Kind, Object},
         resources::Resources,
@@ -78,6 +79,8 @@ pub(super) struct Model {
     pub(super) growth: Growth,
     /// Whether the operator is killed after each write, and loses its memory.
     pub(super) crashes: bool,
+    /// The verdict of every dry run.
+    pub(super) admission: Verdict,
     master: u16,
     epoch: u64,
 }
@@ -92,6 +95,7 @@ impl Model {
             defaults: Defaults::default(),
             growth: Growth::Online,
             crashes: false,
+            admission: Ok(()),
             master: 0,
             epoch: 5,
         };
@@ -104,7 +108,24 @@ impl Model {
         model
     }
 
+    /// The plan that follows the dry runs.
     pub(super) fn plan(&mut self) -> Plan {
+        let plan = self.plan_once();
+        let mut is_final = true;
+        for step in &plan.steps {
+            if let Action::Maintain(Maintenance {
+                task: Task::DryRun(_),
+                ..
+            }) = step.action
+            {
+                self.execute(step.action.clone());
+                is_final = false;
+            }
+        }
+        if is_final { plan } else { self.plan() }
+    }
+
+    pub(super) fn plan_once(&mut self) -> Plan {
         let pipeline = Pipeline::new("tea", Decode::decode_value(&self.spec).unwrap());
         let mut resolved = resolve(&pipeline, &self.defaults).unwrap();
         keep_pinned_template(&mut resolved, &pipeline.spec, self.set());
@@ -239,12 +260,12 @@ impl Model {
         match task {
             Task::MarkPod(mark) => {
                 let facts = &mut self.scene.pod(ordinal()).facts;
-                facts.resize = Some(ResizeFacts {
-                    mark,
+                let resize = facts.resize.get_or_insert_with(|| ResizeFacts {
                     requested: Resources::requested(&spec),
                     actual: Resources::requested(&spec),
                     ..ResizeFacts::default()
                 });
+                resize.mark = mark;
             }
             Task::ResizePod(resources) => {
                 let limit = self.memory_limit();
@@ -271,6 +292,12 @@ impl Model {
             Task::DeleteClaim(_) => {
                 assert_ne!(ordinal(), self.master, "the master's volume was deleted");
                 self.scene.seen.claims.get_mut(&ordinal()).unwrap().leaving = true;
+            }
+            Task::DryRun(trial) => {
+                let Scene { seen, memory, .. } = &mut self.scene;
+                memory
+                    .admissions
+                    .record(&trial.key, self.admission.clone(), seen.at);
             }
             Task::Cluster(_) => unreachable!("the model is no shard"),
             Task::Orphan(_) => {

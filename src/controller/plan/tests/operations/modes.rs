@@ -36,7 +36,7 @@ const CHANGES: [fn(&mut Model); 9] = [
     crowd_dukes,
 ];
 
-fn crowd_dukes(model: &mut Model) {
+pub(super) fn crowd_dukes(model: &mut Model) {
     for (index, node) in (0..).zip(["a", "b", "c"]) {
         model.scene.pod(index).facts.node = Some(node.to_owned());
         model.scene.duke(index.into()).facts.node = Some("a".to_owned());

@@ -1,0 +1,168 @@
+//! Plans the dry runs that precede the replacement of healthy pods. Pure.
+
+use k8s_openapi::{
+    api::{
+        apps::v1::{Deployment, StatefulSet},
+        core::v1::{
+            PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, Pod, PodTemplateSpec, Volume,
+        },
+    },
+    apimachinery::pkg::apis::meta::v1::OwnerReference,
+};
+use kube::{Resource as _, ResourceExt as _};
+
+use super::storage;
+use crate::{
+    api::condition::Reason,
+    controller::{
+        memory::Memory,
+        observe::DataPod,
+        plan::{
+            situation::{Situation, current_revision},
+            step::{Step, maintenance::Task},
+        },
+    },
+    kubernetes::admission::{Obstacle, Trial},
+};
+
+/// Why pods are not replaced yet.
+#[derive(Clone, Debug)]
+pub(crate) struct Hold {
+    /// The successors, as the status calls them.
+    subject: String,
+    /// `None` until the API server has answered.
+    pub(crate) obstacle: Option<Obstacle>,
+}
+
+impl Hold {
+    /// The reason and message for the condition `Updated`.
+    pub(crate) fn report(&self) -> (Reason, String) {
+        let subject = &self.subject;
+        let Some(obstacle) = &self.obstacle else {
+            let why = format!("checking that Kubernetes would admit {subject}");
+            return (Reason::RollingUpdate, why);
+        };
+        let why = format!(
+            "the update is held back, because Kubernetes would not admit {subject}: {}",
+            obstacle.explain()
+        );
+        (Reason::Blocked, why)
+    }
+}
+
+/// Returns a hold unless the trial has passed, and adds the dry run to `steps` if it is due.
+pub(crate) fn check(
+    now: &Situation<'_>,
+    (trial, subject): (Trial, &str),
+    memory: &mut Memory,
+    steps: &mut Vec<Step>,
+) -> Option<Hold> {
+    let (verdict, is_due) = memory.admissions.read(&trial.key, now.seen.at);
+    if is_due {
+        let (name, why) = (
+            trial.pod.name_any(),
+            format!("checking the admission of {subject}"),
+        );
+        steps.push(Task::DryRun(Box::new(trial)).step(&name, "", why));
+    }
+    (verdict != Some(Ok(()))).then(|| Hold {
+        subject: subject.to_owned(),
+        obstacle: verdict.and_then(Result::err),
+    })
+}
+
+/// The trial for replacing one data pod from the live StatefulSet, with its PVC if it needs a new one.
+pub(crate) fn of_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Trial> {
+    let live = now.seen.stateful_set(&now.wanted.names)?;
+    let key = format!("{} {}", pod.facts.uid, current_revision(live)?);
+    let needs_claim = storage::outdated_claim(now, pod).is_some()
+        || now
+            .seen
+            .claims
+            .get(&pod.ordinal)
+            .is_none_or(|it| it.leaving);
+    Some(Trial {
+        replaced: vec![pod.facts.name.clone()],
+        claim: claim(live, &pod.facts.name).filter(|_| needs_claim),
+        ..of_data(now, live, key)?
+    })
+}
+
+/// The trial for replacing all data pods that stay.
+pub(crate) fn of_data(now: &Situation<'_>, set: &StatefulSet, key: String) -> Option<Trial> {
+    // With an unused name, the API server returns the pod as admission has changed it.
+    let ordinal = now.holders_end();
+    let name = now.wanted.names.pod(ordinal);
+    let mut pod = pod_from(&set.spec.template, &name, set.controller_owner_ref(&()))?;
+    let labels = [
+        ("statefulset.kubernetes.io/pod-name", name.clone()),
+        ("apps.kubernetes.io/pod-index", ordinal.to_string()),
+    ];
+    pod.labels_mut()
+        .extend(labels.map(|(key, value)| (key.to_owned(), value)));
+    let spec = pod.spec.as_mut()?;
+    if let Some((template, claim)) = storage::template::claim(set).zip(claim(set, &name)) {
+        let volumes = spec.volumes.get_or_insert_default();
+        volumes.retain(|it| it.name != template.name_any());
+        volumes.push(Volume {
+            name: template.name_any(),
+            persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource {
+                claim_name: claim.name_any(),
+                read_only: None,
+            }),
+            ..Volume::default()
+        });
+    }
+    spec.hostname = Some(name);
+    spec.subdomain.clone_from(&set.spec.service_name);
+    let staying = 0..now.live_data()?.min(now.wanted.data);
+    Some(Trial {
+        key,
+        pod,
+        replaced: staying.map(|it| now.wanted.names.pod(it)).collect(),
+        claim: None,
+    })
+}
+
+/// The trial for replacing all Dukes.
+pub(crate) fn of_dukes(now: &Situation<'_>, dukes: &Deployment, key: String) -> Option<Trial> {
+    let name = format!("{}-dry-run", now.wanted.names.duke());
+    let mut replaced: Vec<_> = now
+        .seen
+        .dukes
+        .iter()
+        .map(|it| it.facts.name.clone())
+        .collect();
+    let live = now.deployment()?.spec.replicas.unwrap_or(0).unsigned_abs();
+    let count = usize::try_from(live.min(now.wanted.dukes)).ok()?;
+    // A Duke that is missing for the moment needs its room too.
+    replaced.resize(replaced.len().max(count), name.clone());
+    Some(Trial {
+        key,
+        pod: pod_from(&dukes.spec.template, &name, dukes.controller_owner_ref(&()))?,
+        replaced,
+        claim: None,
+    })
+}
+
+fn pod_from(template: &PodTemplateSpec, name: &str, owner: Option<OwnerReference>) -> Option<Pod> {
+    let mut metadata = template.metadata.clone().unwrap_or_default();
+    metadata.name = Some(name.to_owned());
+    metadata.generate_name = owner.as_ref().map(|it| format!("{}-", it.name));
+    metadata.owner_references = owner.map(|it| vec![it]);
+    Some(Pod {
+        metadata,
+        spec: Some(template.spec.clone()?),
+        status: None,
+    })
+}
+
+/// The PVC that the StatefulSet controller creates for a pod.
+fn claim(set: &StatefulSet, pod: &str) -> Option<PersistentVolumeClaim> {
+    let mut claim = storage::template::claim(set)?.clone();
+    claim.metadata.name = Some(format!("{}-{pod}", claim.name_any()));
+    let labels = set.spec.selector.match_labels.clone();
+    claim.labels_mut().extend(labels.unwrap_or_default());
+    claim.status = None;
+    Some(claim)
+}
