@@ -62,10 +62,17 @@ fn failure(set: &StatefulSet) -> Option<String> {
     Some(format!("{FAILED}{}-{template}", shape(set)?))
 }
 
-fn is_marked_for(mark: &str, set: &StatefulSet) -> bool {
+/// A failure ends when the values change, or when the kubelet applies them after all.
+fn is_marked_for(resize: &ResizeFacts, set: &StatefulSet) -> bool {
+    let mark = &resize.mark;
+    let target = || set.spec.template.spec.as_ref().map(Resources::requested);
+    let is_applied =
+        || target().is_some_and(|it| resize.requested.includes(&it) && resize.actual.includes(&it));
     shape(set).is_some_and(|shape| match mark.strip_prefix(FAILED) {
-        Some(rest) => rest.starts_with(&shape) && failure(set).as_deref() != Some(mark),
-        None => mark == shape,
+        Some(rest) => {
+            rest.starts_with(&shape) && (failure(set).as_ref() != Some(mark) || is_applied())
+        }
+        None => *mark == shape,
     })
 }
 
@@ -79,7 +86,7 @@ fn is_resizable(now: &Situation<'_>, pod: &DataPod) -> bool {
 pub(crate) fn covers(now: &Situation<'_>, pod: &DataPod) -> bool {
     pod.facts.resize.as_ref().is_some_and(|resize| {
         let live = now.seen.stateful_set(&now.wanted.names);
-        is_resizable(now, pod) && live.is_some_and(|live| is_marked_for(&resize.mark, live))
+        is_resizable(now, pod) && live.is_some_and(|live| is_marked_for(resize, live))
     })
 }
 
@@ -89,7 +96,12 @@ pub(crate) fn marks(now: &Situation<'_>, wanted: &StatefulSet) -> Vec<Step> {
     let Some(live) = live.filter(|live| rendered(live) != rendered(wanted)) else {
         return Vec::new();
     };
-    let Some(mark) = shape(wanted).filter(|mark| shape(live).as_ref() == Some(mark)) else {
+    // The only copy cannot be replaced. The mark lets it be resized if the spec returns to its shape with other values.
+    let is_irreplaceable =
+        !now.wanted.persists && now.seen.data.iter().filter(|it| it.facts.ready).count() == 1;
+    let Some(mark) =
+        shape(live).filter(|mark| is_irreplaceable || shape(wanted).as_ref() == Some(mark))
+    else {
         return Vec::new();
     };
     let pods = now.seen.data.iter();

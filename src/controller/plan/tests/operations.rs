@@ -411,3 +411,35 @@ fn a_failed_resize_of_the_only_copy_ends_when_the_spec_is_corrected() {
         });
     }
 }
+
+#[test]
+fn a_failed_resize_ends_when_the_kubelet_applies_it_later() {
+    let [from, to] = ["1Gi", "2Gi"].map(|memory| {
+        let mut spec = limited(memory);
+        spec["pipeline"]["replicas"] = json!(1);
+        spec
+    });
+    changing(&from, &to, |model| {
+        model.growth = Growth::NeedsRestart;
+        assert_settles(model, "ResizePod 0", "Updating RollingUpdate");
+        let resize = model.scene.pod(0).facts.resize.as_mut().unwrap();
+        resize.actual = resize.requested.clone();
+        assert_settles(model, "", READY);
+    });
+}
+
+#[test]
+fn the_only_copy_is_resized_back_after_a_change_that_it_could_not_take() {
+    let [from, to] = ["1Gi", "2Gi"].map(|memory| {
+        let mut spec = limited(memory);
+        spec["pipeline"]["replicas"] = json!(1);
+        spec
+    });
+    changing(&from, &to, |model| {
+        assert_settles(model, "ResizePod 0", READY);
+        model.spec["pipeline"]["image"] = json!("redis:7.4");
+        assert_settles(model, "", "Updating RollingUpdate");
+        model.spec = from.clone();
+        assert_settles(model, "ResizePod 0", READY);
+    });
+}
