@@ -16,7 +16,7 @@ use super::{
         hibernation::Hibernation,
         resize,
         roll::{self, Roll, Supervised},
-        storage,
+        scale, storage,
         successor::{self, Hold},
     },
     selection::Selection,
@@ -260,6 +260,7 @@ impl Update {
         update.steps.extend(selection.hibernation.steps(now));
         update.steps.extend(dry_runs);
         if now.may(Change::RollingUpdate) {
+            update.steps.extend(scale::remove_leftover(now));
             if let Some(set) = writes.stateful_set() {
                 update.marks = resize::marks(now, set);
             } else if selection.sizing.blocker.is_none() {

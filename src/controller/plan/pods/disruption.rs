@@ -107,6 +107,9 @@ pub fn may_leave(now: &Situation<'_>, ordinal: u16) -> Result<(), String> {
     if pod.is_some_and(|pod| has_nothing(now, pod) && pod.facts.claim.is_none()) {
         return Ok(());
     }
+    if is_unused(now, ordinal, pod) {
+        return Ok(());
+    }
     nobody_else_leaves(now, pod)?;
     if let Some(master) = pod.filter(|pod| is_master(now, pod)) {
         return Err(format!("{} is master", master.facts.name));
@@ -124,7 +127,7 @@ pub(super) fn frees_room(now: &Situation<'_>) -> Option<u16> {
     let last = now.live_data().filter(|live| *live > now.wanted.data)? - 1;
     the_dukes_hold(now).ok()?;
     let pod = |ordinal: u16| now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
-    let has_copy = |ordinal: &u16| pod(*ordinal).is_some_and(|pod| holds(now, pod).is_ok());
+    let has_copy = |ordinal: &u16| pod(*ordinal).is_some_and(|pod| keeps_a_copy(now, pod).is_ok());
     let lacks_room = |ordinal: u16| match pod(ordinal) {
         Some(DataPod { facts, .. }) => {
             let refusal = facts.trouble.as_deref().unwrap_or_default();
@@ -136,9 +139,8 @@ pub(super) fn frees_room(now: &Situation<'_>) -> Option<u16> {
             .iter()
             .any(|it| it.contains("exceeded quota")),
     };
-    let (synced, waiting): (Vec<u16>, Vec<u16>) = (0..now.wanted.data).partition(has_copy);
-    let is_blocked =
-        !synced.is_empty() && !waiting.is_empty() && waiting.into_iter().all(lacks_room);
+    let waiting: Vec<u16> = (0..now.wanted.data).filter(|it| !has_copy(it)).collect();
+    let is_blocked = !waiting.is_empty() && waiting.into_iter().all(lacks_room);
     let copies = (0..last).filter(has_copy).count();
     (is_blocked && copies + 1 >= usize::from(now.wanted.data) && copies > replicas_for_writes(now))
         .then_some(last)
@@ -170,6 +172,13 @@ pub fn may_hand_over(now: &Situation<'_>, master: &DataPod) -> Result<(), String
     nobody_else_leaves(now, Some(master))?;
     if frees_room(now) == Some(master.ordinal) {
         return shard::may_disrupt(now, Some(master));
+    }
+    let live = now.seen.stateful_set(&now.wanted.names);
+    if master.facts.claim.is_none()
+        && live.is_some_and(|it| it.spec.volume_claim_templates.is_some())
+    {
+        // Pods get their PVCs in ascending order, so one with a broken sidecar may have to wait for this one.
+        return each_who_stays(now, Some(master), keeps_a_copy);
     }
     each_who_stays(now, Some(master), holds)
 }
@@ -300,6 +309,26 @@ fn is_newcomer(now: &Situation<'_>, pod: &DataPod) -> bool {
     let recorded = &now.seen.status.data_nodes;
     let is_recorded = recorded.iter().any(|node| node.uid == pod.facts.uid);
     pod.facts.role.is_none() && !recorded.is_empty() && !is_recorded
+}
+
+/// Whether a surplus ordinal was never in sync and has no data that the group needs. Its pod may occupy the place of a Duke or
+/// of a remaining pod, so it must not wait for them.
+fn is_unused(now: &Situation<'_>, ordinal: u16, pod: Option<&DataPod>) -> bool {
+    let (recorded, name) = (&now.seen.status.data_nodes, now.wanted.names.pod(ordinal));
+    let is_new = !recorded.is_empty() && recorded.iter().all(|node| node.pod != name);
+    let has_no_data = match pod {
+        // With Dukes it is about to sync.
+        Some(pod) if pod.facts.main != MainContainer::NeverRan => {
+            let is_blank = pod.answer.given().is_some_and(NodeReport::is_blank);
+            is_blank && is_empty(pod) && !now.has_majority()
+        }
+        Some(_) | None => {
+            let claim = now.seen.claims.get(&ordinal);
+            (claim.is_none_or(|it| it.volume.is_blank) && !now.has_majority())
+                || (now.master_answers() && the_dukes_hold(now).is_ok())
+        }
+    };
+    ordinal >= now.wanted.data && is_new && has_no_data
 }
 
 /// Whether a pod's server ran and does not any more.

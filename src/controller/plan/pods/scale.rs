@@ -7,8 +7,14 @@
 //!
 //! Where writes are confirmed they leave the lists one at a time, too: Dukes need as many witnesses as go with the pods of record.
 
-use super::disruption::{frees_room, may_leave, those_who_stay_hold};
-use crate::controller::plan::situation::Situation;
+use super::{
+    disruption::{frees_room, may_leave, those_who_stay_hold},
+    storage,
+};
+use crate::controller::plan::{
+    situation::Situation,
+    step::{Action, Removal, Step},
+};
 
 /// Below which ordinal data pods may be followed and promoted; the master may whatever its ordinal.
 #[must_use]
@@ -35,6 +41,30 @@ pub fn data_now(now: &Situation<'_>) -> u16 {
         Some(live) if live > wanted => live,
         Some(_) | None => wanted,
     }
+}
+
+/// Deletes a pod that has passed the gate and left the StatefulSet, if Kubernetes will not.
+///
+/// Its controller removes no pod while it fails to create or update another one, which may be waiting for this pod's quota.
+pub(crate) fn remove_leftover(now: &Situation<'_>) -> Option<Step> {
+    let live = now.seen.stateful_set(&now.wanted.names)?.spec.replicas?;
+    let live = u16::try_from(live)
+        .ok()
+        .filter(|it| *it >= now.wanted.data)?;
+    let mut pods = now.seen.data.iter();
+    let pod = pods.rfind(|it| it.ordinal >= live && !it.facts.terminating)?;
+    let is_stalled = pods.filter(|it| it.ordinal < live).count() < usize::from(live)
+        || storage::first_without_claim(now).is_some_and(|it| it.ordinal < live);
+    let has_other_master =
+        now.master_answers() && now.master.is_some_and(|it| it.ordinal != pod.ordinal);
+    (is_stalled && has_other_master).then(|| {
+        let removal = Removal::Deletion {
+            resource_version: pod.facts.resource_version.clone(),
+            grace_period: None,
+        };
+        let why = format!("{}: scaling down removes it", pod.facts.name);
+        Step::new(Action::delete_pod(&pod.facts, removal), why)
+    })
 }
 
 /// Why the highest ordinal does not leave yet, if one is to leave.

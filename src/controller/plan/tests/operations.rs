@@ -8,6 +8,7 @@ use self::model::{Growth, Model};
 use super::scene::{Scene, blank, follower, lines, orphan, syncing};
 use crate::{
     api::{Phase, condition::ConditionType},
+    controller::observe::Hindrance,
     kubernetes::backoff::Refusal,
     redis_client::{duke::AWAITS_REQUEST, node::LastSave},
 };
@@ -426,6 +427,33 @@ fn a_failed_resize_ends_when_the_kubelet_applies_it_later() {
         resize.actual = resize.requested.clone();
         assert_settles(model, "", READY);
     });
+}
+
+#[test]
+fn a_scale_down_delays_a_new_claim_template_unless_a_remaining_pod_lacks_its_volume() {
+    for is_unbound in [false, true] {
+        let mut model = Model::running(&stored("1Gi", "missing"));
+        model.spec = stored("1Gi", "a");
+        model.spec["pipeline"]["replicas"] = json!(2);
+        model.scene.strand(1);
+        model.volume(1).is_blank = is_unbound;
+        execute_once(&mut model);
+        model.scene.seen.status = model.plan().status;
+        let steps = lines(&model.plan()).concat();
+        assert_eq!(steps.contains("OrphanStatefulSet"), is_unbound, "{steps}");
+    }
+}
+
+#[test]
+fn the_master_hands_over_for_its_volume_although_a_later_pod_has_a_broken_sidecar() {
+    let mut model = Model::running(&json!({}));
+    model.spec = stored("1Gi", "a");
+    for _ in 0..3 {
+        execute_once(&mut model);
+    }
+    let facts = &mut model.scene.pod(2).facts;
+    (facts.ready, facts.hindrance) = (false, Some(Hindrance::Sidecar));
+    assert_eq!(lines(&model.plan()), ["FailOver by 10.0.1.1 to 10.0.0.2"]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use super::scene::{Scene, blank, data_pod, follower, loaded, master, node, orpha
 use crate::{
     api::Durability,
     controller::{
-        observe::MainContainer,
+        observe::{ClaimFacts, Hindrance, MainContainer, VolumeFacts},
         plan::{SOON, config_file, scale, settings::Settings, situation::Situation, step::Action},
     },
     redis_client::node::NodeReport,
@@ -409,4 +409,118 @@ fn a_scale_down_that_cannot_free_a_node_names_the_remedy() {
     scene.wanted.durability = Durability::Acked;
     let report = scene.plan().status.waiting_for.join("; ");
     assert!(report.contains("make room for pipeline-tea-1"), "{report}");
+}
+
+#[test]
+fn a_surplus_pod_is_deleted_only_while_the_stateful_set_controller_is_stalled() {
+    let changes: [fn(&mut Scene); 4] = [
+        |_| {},
+        |scene| scene.seen.data.insert(1, data_pod(1)),
+        |scene| scene.crash(0),
+        // The operator has not shrunk this StatefulSet.
+        |scene| scene.wanted.data = 4,
+    ];
+    for (index, change) in changes.into_iter().enumerate() {
+        let mut scene = Scene::settled(4, 3);
+        scene.wanted.data = 3;
+        scene.live(3, "r1", 3);
+        scene.seen.data.remove(1);
+        change(&mut scene);
+        let expected = Vec::from_iter((index == 0).then_some("pipeline-tea-3"));
+        assert_eq!(scene.deleted(), expected, "case {index}");
+    }
+}
+
+#[test]
+fn without_dukes_only_a_pod_that_never_had_data_is_scaled_away() {
+    for (report, is_recorded, expected) in [
+        (blank(), false, 2),
+        (blank(), true, 3),
+        (loaded(5), false, 3),
+        (syncing(0), false, 3),
+    ] {
+        let mut scene = Scene::settled(3, 1);
+        scene.wanted.data = 2;
+        scene.seen.dukes.clear();
+        scene
+            .seen
+            .status
+            .data_nodes
+            .truncate(if is_recorded { 3 } else { 2 });
+        scene.pod(2).facts.role = None;
+        scene.data(2, report);
+        assert_eq!(data_now(&scene), expected);
+    }
+}
+
+#[test]
+fn a_surplus_ordinal_that_never_ran_does_not_wait_for_the_remaining_pods() {
+    for (has_pod, is_recorded, has_master, expected) in [
+        (true, false, true, 2),
+        (false, false, true, 2),
+        (true, true, true, 3),
+        (true, false, false, 3),
+    ] {
+        let mut scene = Scene::settled(3, 3);
+        scene.wanted.data = 2;
+        scene
+            .seen
+            .status
+            .data_nodes
+            .truncate(if is_recorded { 3 } else { 2 });
+        let claim = ClaimFacts {
+            name: "data-pipeline-tea-2".to_owned(),
+            uid: "claim".to_owned(),
+            inherited: false,
+            leaving: false,
+            volume: VolumeFacts::default(),
+        };
+        scene.strand(2);
+        (scene.pod(2).facts.ip, scene.pod(2).facts.claim) = (None, Some(claim.name.clone()));
+        scene.seen.claims.insert(2, claim);
+        scene.seen.data.truncate(if has_pod { 3 } else { 2 });
+        scene.crash(u16::from(has_master));
+        assert_eq!(
+            data_now(&scene),
+            expected,
+            "{has_pod} {is_recorded} {has_master}"
+        );
+    }
+}
+
+#[test]
+fn a_scale_down_frees_a_node_when_only_surplus_pods_have_the_data() {
+    for (live, expected) in [(3, 2), (2, 2)] {
+        let mut scene = Scene::settled(live, 3);
+        scene.wanted.data = 1;
+        for ordinal in 1..live {
+            scene.data(
+                ordinal,
+                if ordinal == 1 {
+                    master(100)
+                } else {
+                    follower(1, 100)
+                },
+            );
+        }
+        scene.dukes_know(1, 1, 6);
+        unschedule(&mut scene, 0);
+        obey(&mut scene);
+        assert_eq!(data_now(&scene), expected, "{live} pods");
+    }
+}
+
+/// Gives a pod the broken sidecar of an earlier revision.
+fn break_sidecar(scene: &mut Scene, ordinal: u16) {
+    let facts = &mut scene.pod(ordinal).facts;
+    (facts.ready, facts.hindrance) = (false, Some(Hindrance::Sidecar));
+    facts.revision = "old".to_owned();
+}
+
+#[test]
+fn a_replica_with_a_broken_sidecar_counts_as_a_copy_when_a_node_is_freed() {
+    let mut scene = displaced(3);
+    break_sidecar(&mut scene, 2);
+    obey(&mut scene);
+    assert_eq!(data_now(&scene), 3);
 }

@@ -22,7 +22,9 @@ use crate::{
     render::stateful_set::retention,
 };
 
-pub(in crate::controller::plan::pods) fn claim(set: &StatefulSet) -> Option<&PersistentVolumeClaim> {
+pub(in crate::controller::plan::pods) fn claim(
+    set: &StatefulSet,
+) -> Option<&PersistentVolumeClaim> {
     set.spec.volume_claim_templates.as_ref()?.first()
 }
 
@@ -126,7 +128,7 @@ pub(in crate::controller::plan) fn recreate(
             && target_class(now, true) == now.seen.status.target_storage_class
     });
     let live = live.ok_or_else(|| (Reason::RollingUpdate, why.to_owned()))?;
-    if now.live_data() != Some(now.wanted.data) {
+    if now.live_data() != Some(now.wanted.data) && !(claim(live).is_some() && lacks_volume(now)) {
         let why = "the storage changes after scaling has finished";
         return Err((Reason::Scaling, why.to_owned()));
     }
@@ -135,6 +137,15 @@ pub(in crate::controller::plan) fn recreate(
     }
     let (name, uid) = (live.name_any(), live.uid().unwrap_or_default());
     Ok(Task::Orphan(Box::new(successor.clone())).step(&name, &uid, why.to_owned()))
+}
+
+/// Whether a remaining pod has no volume. A scale-down waits for that pod, which may need the new claim template.
+fn lacks_volume(now: &Situation<'_>) -> bool {
+    let claims = &now.seen.claims;
+    let is_unbound = |ordinal: u16| claims.get(&ordinal).is_none_or(|it| it.volume.is_blank);
+    now.live_data() > Some(now.wanted.data)
+        && now.master_answers()
+        && (0..now.wanted.data).any(is_unbound)
 }
 
 /// Kubernetes cannot replace every pod while some lack their PVC, so the group must be complete first.
