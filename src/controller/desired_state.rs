@@ -253,7 +253,7 @@ fn live_directives(caches: &Caches, namespace: &str, names: &Names) -> String {
     listed.cloned().unwrap_or_default()
 }
 
-fn wanted(
+pub(super) fn wanted(
     pipeline: &Pipeline,
     resolved: &Resolved,
     live_before: &str,

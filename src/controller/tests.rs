@@ -28,11 +28,11 @@ use crate::{
     redis_client::listen::Listeners,
 };
 
-mod api;
+pub(super) mod api;
 mod auth;
 mod backup;
 mod external;
-mod fields;
+pub(super) mod fields;
 mod gitops;
 mod monitoring;
 mod network;

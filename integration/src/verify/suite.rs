@@ -386,6 +386,13 @@ pub(super) const SUITES: &[Suite] = &[
     .long()
     .with(&[("DISASTERS", "100000")]),
     tests(
+        "edits-long",
+        60,
+        "test --package pipeline-operator --locked --lib plan::tests::edits:: -- --nocapture",
+    )
+    .long()
+    .with(&[("EDIT_SEEDS", "0..5000")]),
+    tests(
         "empty-restarts",
         15,
         "test --package duke --locked --test group back_empty",

@@ -371,7 +371,7 @@ fn prune(object: &mut Value, last: &Value, next: &Value) {
 }
 
 /// Lays `patch` over `object`, lists whole; a `null` takes away (RFC 7386).
-pub(super) fn merge(object: &mut Value, patch: &Value) {
+pub(in crate::controller) fn merge(object: &mut Value, patch: &Value) {
     let Value::Object(patch) = patch else {
         return object.clone_from(patch);
     };

@@ -58,6 +58,19 @@ struct Generator {
 }
 
 impl Generator {
+    fn of_schema() -> Self {
+        let mut generator = Self {
+            hints: serde_saphyr::from_str(&fs::read_to_string(HINTS).unwrap()).unwrap(),
+            ..Self::default()
+        };
+        let schema = json!(crd::definition().spec.versions[0].schema);
+        let fields = &schema["openAPIV3Schema"]["properties"]["spec"]["properties"];
+        for (name, schema) in fields.as_object().unwrap() {
+            generator.visit(name, schema, &json!({}), &Hint::default());
+        }
+        generator
+    }
+
     fn visit(&mut self, path: &str, schema: &Value, outer: &Value, inherited: &Hint) {
         let mut hint = self.hints.remove(path).unwrap_or_default();
         hint.ignore.extend_from_slice(&inherited.ignore);
@@ -89,6 +102,14 @@ impl Generator {
             hint,
         });
     }
+}
+
+/// A spec for each sample value of each field, with what else the field needs.
+pub(in crate::controller) fn examples() -> Vec<Value> {
+    let cases = Generator::of_schema().cases.into_iter();
+    cases
+        .flat_map(|case| case.specs.into_iter().skip(1))
+        .collect()
 }
 
 /// The fields of an object, or of a list's first item.
@@ -271,15 +292,7 @@ async fn check(case: &Case, created: &mut Created) -> Result<()> {
 
 #[tokio::test]
 async fn a_changed_pipeline_has_the_objects_of_a_new_one() {
-    let mut generator = Generator {
-        hints: serde_saphyr::from_str(&fs::read_to_string(HINTS).unwrap()).unwrap(),
-        ..Generator::default()
-    };
-    let schema = json!(crd::definition().spec.versions[0].schema);
-    let fields = &schema["openAPIV3Schema"]["properties"]["spec"]["properties"];
-    for (name, schema) in fields.as_object().unwrap() {
-        generator.visit(name, schema, &json!({}), &Hint::default());
-    }
+    let mut generator = Generator::of_schema();
     let stale = generator
         .hints
         .keys()

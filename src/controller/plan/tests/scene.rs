@@ -47,7 +47,7 @@ mod fixture;
 mod transcript;
 
 /// Draws what is there: objects have tests of their own.
-struct Traced(Vec<Object>);
+pub(super) struct Traced(pub(super) Vec<Object>);
 
 impl Render for Traced {
     fn render(&self, input: &RenderInput) -> Vec<Object> {

@@ -1,0 +1,506 @@
+//! Runs the real planner against the modelled cluster, and checks each removal of a healthy pod.
+
+use std::{slice, sync::Arc, time::Duration};
+
+use k8s_openapi::{
+    api::{
+        apps::v1::{Deployment, StatefulSet, StatefulSetStatus},
+        core::v1::{self as core, PodSpec},
+    },
+    apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::Time},
+};
+use serde_json::{Value, json};
+
+use super::{
+    cluster::{Cluster, STORAGE, has_tiny_limit},
+    controllers::{ReplicaSet, claim_size, revision},
+};
+use crate::{
+    api::{Pipeline, PipelineStatus, follow, quantity, resolved::Resolved},
+    controller::{
+        desired_state,
+        memory::{Attempt, Memory, Setting},
+        observe::ResizeFacts,
+        plan::{
+            Halt, Kept, Plan, Render, RenderInput, RenderSlices, Requirements, config_file, halt,
+            mode::workloads,
+            plan,
+            roles::Endpoints,
+            situation::Situation,
+            step::{
+                Action,
+                maintenance::{Maintenance, Task},
+            },
+            tests::scene::{Scene, Traced, lines},
+        },
+        resolve::{Defaults, resolve},
+    },
+    kubernetes::{
+        admission::{Trial, Verdict, judge, quota},
+        backoff::Refusal,
+        decode::Decode as _,
+        kind::Object,
+        resources::Resources,
+    },
+    render::{
+        deployment::{deployment, replace_at_once},
+        hash,
+        server_config::{Files, config_map},
+        stateful_set::stateful_set,
+    },
+};
+
+/// A valid spec, with the objects that decide about its pods.
+struct Desired {
+    pipeline: Pipeline,
+    resolved: Resolved,
+    set: StatefulSet,
+    dukes: Deployment,
+}
+
+impl Render for Desired {
+    fn render(&self, input: &RenderInput) -> Vec<Object> {
+        let (mut set, mut dukes) = (self.set.clone(), self.dukes.clone());
+        set.spec.replicas = Some(if input.stops_data {
+            0
+        } else {
+            input.data.into()
+        });
+        dukes.spec.replicas = input.dukes.try_into().ok();
+        if input.has_blank_dukes {
+            replace_at_once(&mut dukes);
+        }
+        let files = hash::stamp(config_map(&self.resolved, &input.files));
+        vec![files.into(), set.into(), dukes.into()]
+    }
+}
+
+impl RenderSlices for Desired {
+    fn render_slices(&self, _: &Endpoints) -> Vec<Object> {
+        Vec::new()
+    }
+
+    fn render_kept(&self, _: &Kept) -> Vec<Object> {
+        Vec::new()
+    }
+}
+
+pub(super) struct World {
+    pub(super) cluster: Cluster,
+    pub(super) spec: Value,
+    /// Whether any valid spec has asked for PVCs.
+    pub(super) had_volumes: bool,
+    /// Whether any has asked for more than one data pod.
+    pub(super) had_replicas: bool,
+    scene: Scene,
+    desired: Result<Desired, String>,
+    replica_sets: Vec<ReplicaSet>,
+}
+
+impl World {
+    pub(super) fn new() -> Self {
+        let mut scene = Scene::fresh(0, 0);
+        scene.seen.live.clear();
+        scene.seen.spec_generation = Some(0);
+        Self {
+            cluster: Cluster::default(),
+            spec: Value::Null,
+            had_volumes: false,
+            had_replicas: false,
+            scene,
+            desired: Err(String::new()),
+            replica_sets: Vec::new(),
+        }
+    }
+
+    pub(super) fn status(&self) -> &PipelineStatus {
+        &self.scene.seen.status
+    }
+
+    /// Whether a pod that the spec no longer has was in sync once.
+    pub(super) fn has_surplus_copy(&self) -> bool {
+        let wanted = &self.scene.wanted;
+        let mut recorded = self.status().data_nodes.iter();
+        recorded.any(|it| wanted.names.ordinal(&it.pod) >= Some(wanted.data))
+    }
+
+    /// Changes the spec, unless the CRD rejects it.
+    pub(super) fn apply(&mut self, spec: Value) {
+        let object = json!({ "apiVersion": "kubernetes.lol/v1", "kind": "Pipeline", "metadata": { "name": "tea" }, "spec": spec });
+        let Ok(pipeline) = Pipeline::decode_value(&object) else {
+            return;
+        };
+        let resolved = resolve(&pipeline, &Defaults::default()).map_err(|it| it.to_string());
+        if let Ok(resolved) = &resolved {
+            let bytes = |size: Option<&String>| quantity::bytes(&Quantity(size?.clone()));
+            let size = bytes(resolved.lifecycle.volume_size.as_ref());
+            if size < bytes(self.status().volume_size.as_ref())
+                || (self.had_volumes && size.is_none())
+            {
+                return;
+            }
+            self.had_volumes |= size.is_some();
+            self.had_replicas |= resolved.data.replicas > 1;
+        }
+        self.desired = resolved.map(|resolved| Desired {
+            set: stateful_set(&resolved),
+            dukes: deployment(&resolved),
+            pipeline,
+            resolved,
+        });
+        self.cluster.note(&format!("spec: {spec}"));
+        self.spec = spec;
+        *self.scene.seen.spec_generation.as_mut().unwrap() += 1;
+    }
+
+    pub(super) fn restart_operator(&mut self) {
+        self.cluster.note("the operator restarts");
+        self.scene.memory = Memory::default();
+    }
+
+    fn set(&self) -> Option<&StatefulSet> {
+        self.scene.seen.stateful_set(&self.scene.wanted.names)
+    }
+
+    fn dukes(&self) -> Option<&Deployment> {
+        let [_, id] = workloads(&self.scene.wanted.names);
+        self.scene.seen.live.get(&id)?.as_deployment()
+    }
+
+    fn files(&self) -> Option<Files> {
+        config_file::present(&Situation::of(&self.scene.wanted, &self.scene.seen))
+    }
+
+    /// Reconciles, then lets the cluster react. Returns whether the operator changed anything, or else the violated property.
+    pub(super) fn tick(&mut self) -> Result<bool, String> {
+        let mut is_active = false;
+        // The reconcile that uses a dry run follows it at once.
+        for _ in 0..3 {
+            let plan = self.plan();
+            let (all, records_seed) = (lines(&plan), plan.records_seed());
+            let is_dry = |line: &String| line.starts_with("DryRun");
+            is_active |= !all.iter().all(is_dry) || plan.status != *self.status();
+            self.log(&plan, &all);
+            if !records_seed {
+                self.scene.seen.status = plan.status;
+            }
+            let asked: Vec<_> = plan
+                .steps
+                .iter()
+                .filter_map(|it| Some(it.action.request()?.0))
+                .collect();
+            self.scene
+                .memory
+                .refusals
+                .retain(|target, _| asked.contains(target));
+            for step in plan.steps {
+                self.check(&step.action)?;
+                self.execute(step.action);
+            }
+            if !all.iter().any(is_dry) {
+                break;
+            }
+        }
+        let time = Duration::from_secs(if is_active { 5 } else { 20 });
+        self.cluster.time += time;
+        self.scene.wait(time);
+        self.run_cluster();
+        Ok(is_active)
+    }
+
+    fn log(&mut self, plan: &Plan, lines: &[String]) {
+        let routine = ["Set", "Tell", "Label", "Seed", "Renew", "DryRun"];
+        for line in lines
+            .iter()
+            .filter(|line| !routine.iter().any(|it| line.starts_with(it)))
+        {
+            self.cluster.note(&format!("  {line}"));
+        }
+        if plan.status.phase_reason != self.status().phase_reason {
+            let why = plan.status.phase_reason.as_deref().unwrap_or("Ready");
+            self.cluster.note(&format!("    {why:.220}"));
+        }
+    }
+
+    fn plan(&mut self) -> Plan {
+        self.cluster.observe(&mut self.scene.seen);
+        let live = self.files().map(|it| it.live).unwrap_or_default();
+        match &self.desired {
+            Ok(desired) => {
+                let Scene {
+                    wanted,
+                    seen,
+                    memory,
+                } = &mut self.scene;
+                *wanted = Requirements {
+                    backup: None,
+                    external: Vec::new(),
+                    follow: follow::Request::default(),
+                    ..desired_state::wanted(&desired.pipeline, &desired.resolved, &live, None)
+                };
+                plan(wanted, seen, desired, memory)
+            }
+            Err(errors) => {
+                let data = self
+                    .set()
+                    .and_then(|it| it.spec.replicas)
+                    .unwrap_or(1)
+                    .max(1);
+                let dukes = self
+                    .dukes()
+                    .and_then(|it| it.spec.replicas)
+                    .unwrap_or(1)
+                    .max(1);
+                let Scene {
+                    wanted,
+                    seen,
+                    memory,
+                } = &mut self.scene;
+                *wanted = Scene::fresh(data.try_into().unwrap(), dukes.unsigned_abs()).wanted;
+                halt(
+                    wanted,
+                    seen,
+                    &Traced(Vec::new()),
+                    Halt::BadSpec(errors),
+                    memory,
+                )
+            }
+        }
+    }
+
+    fn run_cluster(&mut self) {
+        let files = self.files();
+        self.cluster.run_pods(files.as_ref());
+        let (seen, [set, dukes]) = (&mut self.scene.seen, workloads(&self.scene.wanted.names));
+        seen.warnings.clear();
+        if let Some(Object::StatefulSet(set)) = seen.live.get(&set) {
+            let failure = self.cluster.run_stateful_set(set).err();
+            let pods = self.cluster.pods.iter().filter(|it| !it.is_duke).count();
+            // The operator reads events only while there are too few pods.
+            let lacks_pods = set.spec.replicas > pods.try_into().ok();
+            seen.warnings.extend(failure.filter(|_| lacks_pods));
+        }
+        if let Some(Object::Deployment(dukes)) = seen.live.get_mut(&dukes) {
+            let status = self.cluster.run_deployment(dukes, &mut self.replica_sets);
+            Arc::make_mut(dukes).status = Some(status);
+        }
+        self.cluster.run_group();
+    }
+
+    /// Fails if the action costs a healthy pod whose successor cannot run, for a reason that the operator could know.
+    fn check(&self, action: &Action) -> Result<(), String> {
+        if self.scene.wanted.lifecycle.hibernated {
+            return Ok(());
+        }
+        let cluster = &self.cluster;
+        let replaceable = |template: Option<&PodSpec>, pods: &[String]| {
+            let spec = cluster.admit(template.unwrap(), pods.len() as u64, pods)?;
+            if has_tiny_limit(&spec) {
+                Err("the memory limit has a mistaken unit".to_owned())
+            } else {
+                Ok(())
+            }
+        };
+        let mut healthy = cluster.pods.iter().filter(|it| it.facts.ready);
+        let checked = if let Action::DeletePod { name, .. } = action {
+            match (healthy.find(|it| it.facts.name == *name), self.set()) {
+                (Some(pod), _) if pod.is_duke => replaceable(
+                    self.dukes().unwrap().spec.template.spec.as_ref(),
+                    slice::from_ref(name),
+                ),
+                (Some(pod), Some(set)) if Some(i32::from(pod.index)) < set.spec.replicas => {
+                    let claim = cluster.claims.get(&pod.index).map(|it| &it.facts);
+                    let size = claim_size(set).filter(|_| claim.is_none_or(|it| it.leaving));
+                    let freed = Vec::from_iter(claim.map(|it| it.name.clone()));
+                    replaceable(set.spec.template.spec.as_ref(), slice::from_ref(name)).and_then(
+                        |()| size.map_or(Ok(()), |size| cluster.charge(STORAGE, size, &freed)),
+                    )
+                }
+                _ => Ok(()),
+            }
+        } else if let Action::Apply(object) = action
+            && let Some(new) = object.as_deployment()
+            && revision(&new.metadata) != revision(&self.dukes().unwrap().metadata)
+            && healthy.any(|it| it.is_duke)
+        {
+            let dukes = cluster.pods.iter().filter(|it| it.is_duke);
+            let dukes: Vec<_> = dukes.map(|it| it.facts.name.clone()).collect();
+            replaceable(new.spec.template.spec.as_ref(), &dukes)
+        } else {
+            Ok(())
+        };
+        checked.map_err(|why| format!("{} costs a healthy pod: {why}", action.name()))
+    }
+
+    fn execute(&mut self, action: Action) {
+        if let Some(object) = action.object() {
+            self.store(object.clone());
+        } else if let Action::Maintain(maintenance) = &action {
+            if let Err(message) = self.maintain(maintenance) {
+                let (target, content) = action.request().unwrap();
+                let before = self
+                    .scene
+                    .memory
+                    .refusals
+                    .remove(&target)
+                    .filter(|it| it.content == content);
+                let refusal = Refusal {
+                    content,
+                    failures: before.map_or(0, |it| it.failures) + 1,
+                    until: self.scene.seen.at,
+                    message: Some(message),
+                    is_foreign: false,
+                };
+                self.scene.memory.refusals.insert(target, refusal);
+            }
+        } else if let Action::DeletePod { name, .. } = action {
+            self.cluster.remove(&name);
+        } else if let Action::LabelPod { name, role, .. } = action {
+            self.cluster.pod(&name).unwrap().facts.role = role.map(str::to_owned);
+        } else if let Action::RecordSeed { status, .. } = action {
+            self.scene.seen.status = *status;
+        } else {
+            if let Action::SetNode {
+                run_id,
+                directive,
+                value,
+                ..
+            } = action.clone()
+            {
+                let attempt = Attempt {
+                    value,
+                    refusal: None,
+                };
+                self.scene
+                    .memory
+                    .attempts
+                    .insert(Setting { run_id, directive }, attempt);
+            }
+            self.cluster.command(action);
+        }
+    }
+
+    fn store(&mut self, mut object: Object) {
+        if let Object::StatefulSet(set) = &mut object {
+            let set = Arc::make_mut(set);
+            set.metadata.creation_timestamp = Some(Time(self.cluster.time));
+            if let Some(live) = self.set() {
+                assert_eq!(
+                    live.spec.volume_claim_templates,
+                    set.spec.volume_claim_templates
+                );
+                set.metadata
+                    .creation_timestamp
+                    .clone_from(&live.metadata.creation_timestamp);
+            }
+            set.status = Some(StatefulSetStatus {
+                update_revision: Some(revision(&set.metadata)),
+                ..StatefulSetStatus::default()
+            });
+        }
+        self.scene.memory.note_written(object.id(), object.hash());
+        self.scene.seen.live.insert(object.id(), object);
+    }
+
+    fn maintain(&mut self, Maintenance { name, task, .. }: &Maintenance) -> Result<(), String> {
+        let ordinal = || name.rsplit('-').next().unwrap().parse::<u16>().unwrap();
+        match task {
+            Task::MarkPod(mark) => {
+                let pod = self.cluster.pod(name).ok_or("not found")?;
+                let resize = pod.facts.resize.get_or_insert_with(|| ResizeFacts {
+                    requested: Resources::requested(&pod.spec),
+                    actual: Resources::requested(&pod.applied),
+                    ..ResizeFacts::default()
+                });
+                resize.mark.clone_from(mark);
+            }
+            Task::ResizePod(_) => self.resize(name)?,
+            Task::FinishResize(revision) => {
+                let facts = &mut self.cluster.pod(name).ok_or("not found")?.facts;
+                (facts.resize, facts.revision) = (None, revision.clone());
+            }
+            Task::ExpandClaim(size) => {
+                let size = quantity::bytes(&Quantity(size.clone()));
+                self.cluster
+                    .charge(STORAGE, size.unwrap(), slice::from_ref(name))?;
+                let volume = &mut self
+                    .cluster
+                    .claims
+                    .get_mut(&ordinal())
+                    .unwrap()
+                    .facts
+                    .volume;
+                (volume.request, volume.capacity) = (size, size);
+            }
+            Task::DeleteClaim(_) => {
+                self.cluster
+                    .claims
+                    .get_mut(&ordinal())
+                    .unwrap()
+                    .facts
+                    .leaving = true;
+            }
+            Task::Orphan(_) => {
+                let [set, _] = workloads(&self.scene.wanted.names);
+                self.scene.seen.live.remove(&set);
+            }
+            Task::DryRun(trial) => {
+                let verdict = self.dry_run(trial);
+                self.scene
+                    .memory
+                    .admissions
+                    .record(&trial.key, verdict, self.scene.seen.at);
+            }
+            Task::Cluster(_) => unreachable!("the group is no shard"),
+        }
+        Ok(())
+    }
+
+    /// Gives a pod the resources of the StatefulSet's template.
+    fn resize(&mut self, name: &String) -> Result<(), String> {
+        let template = self.set().unwrap().spec.template.spec.as_ref().unwrap();
+        let spec = self.cluster.admit(template, 1, slice::from_ref(name))?;
+        let pod = self.cluster.pod(name).ok_or("not found")?;
+        let resize = pod.facts.resize.as_mut().unwrap();
+        resize.requested = Resources::requested(&spec);
+        (resize.pending_since, resize.is_infeasible) = (None, false);
+        pod.spec = spec;
+        Ok(())
+    }
+
+    /// The model's replies to a trial, as the operator judges them.
+    fn dry_run(&self, trial: &Trial) -> Verdict {
+        let (cluster, quotas) = (&self.cluster, self.cluster.listed_quotas());
+        let admitted = cluster.admit(trial.pod.spec.as_ref().unwrap(), 1, &[]);
+        let created = core::Pod {
+            spec: admitted.clone().ok().or_else(|| trial.pod.spec.clone()),
+            ..core::Pod::default()
+        };
+        let usage = |name: &String| cluster.object(name).map(|it| quota::of_pod(&it));
+        let freed: Vec<_> = trial
+            .replaced
+            .iter()
+            .map(|it| usage(it).unwrap_or_default())
+            .collect();
+        judge(
+            admitted.err().as_deref(),
+            quota::of_pod(&created),
+            &freed,
+            &quotas,
+        )?;
+        let Some(claim) = &trial.claim else {
+            return Ok(());
+        };
+        let mut old = cluster.claims.values().map(|it| &it.facts);
+        let old = old.find(|it| Some(&it.name) == claim.metadata.name.as_ref());
+        let freed = old
+            .and_then(|it| it.volume.request)
+            .map(|size| (STORAGE.to_owned(), i128::from(size) * 1000));
+        judge(
+            None,
+            quota::of_claim(claim),
+            &[freed.into_iter().collect()],
+            &quotas,
+        )
+    }
+}
