@@ -120,6 +120,7 @@ async fn a_standby_routes_clients_when_the_master_is_lost_with_the_leading_opera
     // That node needs a data pod, and at most one Duke.
     let spec = json!({ "hardAntiAffinity": true });
     let group = Group::whole(&bed, "standby-routes", &spec).await?;
+    group.scene.client_pod_on(Some(CLIENTS)).await?;
     group.master_on(&node).await?;
     let master = group.settled().await?;
     let fault = async || {
