@@ -266,7 +266,7 @@ impl<'a> Upgrade<'a> {
     async fn restart(&self) -> Result<()> {
         let pods = self.pods().await?;
         let annotation = format!("{RESTARTED_AT}={}", jiff::Timestamp::now());
-        self.kubectl(&["annotate", "pipeline", "demo", &annotation])
+        self.kubectl(&["annotate", "--overwrite", "pipeline", "demo", &annotation])
             .await?;
         self.are_replaced(&pods).await
     }
