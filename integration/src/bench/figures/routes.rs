@@ -18,7 +18,7 @@ use crate::{
     },
     cluster::{Cluster, operator},
     place, process, progress,
-    scene::{PodView, Scene},
+    scene::{PodView, Scene, patiently},
     verify::clients::{self, Program},
 };
 
@@ -60,7 +60,7 @@ impl Fault {
         match self {
             Self::Process | Self::Container | Self::LateProbes => json!({}),
             Self::GatedContainer(size) => {
-                json!({ "durability": "Synchronous", "pipeline": limited(size * 5 / 2 + 500) })
+                json!({ "pipeline": limited(size * 5 / 2 + 500) })
             }
             Self::Script => json!({ "pipeline": limited(256) }),
             // The lost node then has a data pod, and only one Duke.
@@ -160,6 +160,17 @@ async fn prepare(group: &Group<'_>, fault: Fault) -> Result<PodView> {
         let mut fill = cluster.command_in_node(CLIENTS, place::program()?)?;
         fill.args(["fill", &format!("{}:6379", master.ip), "--witnesses", "2"]);
         process::run(fill.args(["--keys", &(size * 1000).to_string()])).await?;
+        // The gate would have disconnected that client, which bypasses it.
+        group
+            .patch(json!({ "spec": { "durability": "Synchronous" } }))
+            .await?;
+        patiently("the gate is active", PATIENCE, async || {
+            let view = scene.view(NAME).await?;
+            let condition = view.conditions.get("Synchronous");
+            ensure!(condition.is_some_and(|it| it.0 == "True"), "{view:?}");
+            Ok(())
+        })
+        .await?;
     }
     if fault == Fault::Node {
         let node = leaders_own_node(cluster).await?;
