@@ -128,6 +128,9 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
         }
     };
     let agent = Agent::start(settings, Environment::read()?)?;
+    if registration.as_ref().is_some_and(|it| it.was_master) {
+        agent.watch_restarted_master();
+    }
     agent.report_to_forwarder(registration);
     let guards = agent.start_guards();
     let hook = tokio::select! {
@@ -287,14 +290,16 @@ impl Agent {
         })
     }
 
+    /// Starts the task that disconnects clients whose writes a restarted master rejects with `READONLY`.
+    fn watch_restarted_master(&self) {
+        let (late, monitor) = (LateClients::new(&self.settings), Arc::clone(&self.monitor));
+        tokio::spawn(async move { late.watch_restarted(&monitor).await });
+    }
+
     fn report_to_forwarder(&self, registration: Option<Registration>) {
         let Some(registration) = registration else {
             return;
         };
-        if registration.was_master {
-            let (late, monitor) = (LateClients::new(&self.settings), Arc::clone(&self.monitor));
-            tokio::spawn(async move { late.watch_restarted(&monitor).await });
-        }
         let (settings, dukes, gate) =
             (self.settings.clone(), self.dukes.clone(), self.gate.clone());
         let report = move || {
