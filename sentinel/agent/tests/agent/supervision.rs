@@ -112,8 +112,11 @@ fn the_end_of_a_master_is_reported_by_its_run_id() {
     };
     let is_online = |replica: String| replica.contains("state=online");
     wait_for("the replica", || field("slave0:").is_some_and(is_online));
-    let looks = field("cmdstat_role:");
-    wait_for("the agent to see it", || field("cmdstat_role:") != looks);
+    // The agent reads the run ID after its first `ROLE`, so only a second one shows that it has both.
+    for _ in 0..2 {
+        let looks = field("cmdstat_role:");
+        wait_for("the agent to see it", || field("cmdstat_role:") != looks);
+    }
     wait_for("the Duke to be asked", || duke.was_asked());
     let run_id = field("run_id:").unwrap();
     assert_eq!(duke.exited(), [""; 0]);
