@@ -3,10 +3,15 @@
 use std::{
     env, fs,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use anyhow::{Context, Result, ensure};
-use integration::{image::Archive, process, progress, scene::Scene};
+use integration::{
+    image::Archive,
+    process, progress,
+    scene::{Scene, patiently},
+};
 use pipeline_model::api::image::REDIS;
 use tokio::process::Command;
 
@@ -17,6 +22,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const REPOSITORY: &str = "registry.example/team/pipelineoperator";
 /// Names the folder of a release that was built with `--repository` [`REPOSITORY`], to use in place of a new build.
 const REUSE: &str = "TESTBED_RELEASE";
+const LABELS_WITHIN: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "builds a release; the suite cluster-release runs it"]
@@ -111,6 +117,18 @@ async fn drill(bed: &Bed, scene: &Scene, plugin: &Path) -> Result<()> {
     let replication = run(&["cli", "demo", "--", "INFO", "replication"]).await?;
     let replicas = replication.matches("state=online").count();
     ensure!(replicas == 2, "{replication}");
+    patiently("the role labels follow", LABELS_WITHIN, async || {
+        for pod in scene.pods("demo", "pipeline").await? {
+            let role = if pod.name == after {
+                "master"
+            } else {
+                "replica"
+            };
+            ensure!(pod.role == role, "{} is labelled {:?}", pod.name, pod.role);
+        }
+        Ok(())
+    })
+    .await?;
     let greeting = run(&["cli", "demo", "--", "GET", "greeting"]).await?;
     ensure!(greeting.trim() == "hello", "{greeting}");
     Ok(())
