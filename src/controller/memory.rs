@@ -230,6 +230,8 @@ pub struct Memory {
     pub departure: Option<Departure>,
     /// Since when a group of one pod has had no room for the replica that it borrows.
     pub(crate) no_room_since: Option<Instant>,
+    /// Since when the group has had data pods, but no StatefulSet.
+    pub(crate) old_pods_since: Option<Instant>,
     /// What was tried against one node's holding a majority of the Dukes.
     pub crowding: Option<Crowding>,
     /// The last status that was not kept as it was written.

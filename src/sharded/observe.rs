@@ -51,7 +51,6 @@ pub(super) fn objects(
         taken: Vec::new(),
         has_namesake: caches.full_pipelines.get(&namespace, &name).is_some(),
         undo_pod: None,
-        old_pods: BTreeMap::new(),
         claims: BTreeMap::new(),
         shared: SharedChanges::default(),
         pod_labels: BTreeMap::new(),
@@ -66,8 +65,6 @@ pub(super) fn objects(
                 Some(pipeline) => drop(seen.shards.insert(index, pipeline.clone())),
                 None => seen.taken.push(index),
             }
-        } else if let Some(pod) = data_pod(caches, &namespace, &shard) {
-            seen.old_pods.insert(index, pod);
         }
         let claims = claims(&parent.spec.template, caches, &namespace, &shard);
         seen.claims.insert(index, claims);
@@ -109,12 +106,6 @@ fn pod_hosts(seen: &Observation, caches: &Caches) -> Vec<String> {
 fn is_shard_of(pipeline: &Pipeline, parent: &str) -> bool {
     let shard = pipeline.spec.shard.as_ref();
     shard.is_some_and(|shard| shard.parent == parent)
-}
-
-fn data_pod(caches: &Caches, namespace: &str, shard: &str) -> Option<String> {
-    let (names, pods) = (Names::new(shard), caches.pods.of_pipeline(namespace, shard));
-    let mut pods = pods.iter().map(|pod| pod.name_any());
-    pods.find(|pod| names.ordinal(pod).is_some())
 }
 
 /// The plugin's pod that is about to change the keys of `shard`, or is changing them.

@@ -34,6 +34,7 @@ pub(crate) struct Cached {
     live: BTreeMap<ObjectId, Object>,
     lost: BTreeMap<ObjectId, Object>,
     data: Box<[(u16, PodFacts)]>,
+    has_owned_pods: bool,
     dukes: Box<[PodFacts]>,
     movers: Vec<mover::MoverPod>,
     jobs: Vec<job::BackupJob>,
@@ -54,11 +55,12 @@ impl Cached {
                 .filter(|it| owner.ownership(it.meta()) == ownership);
             chosen.map(|object| (object.id(), object.clone())).collect()
         };
-        let facts = |component| {
-            let all = pods(caches, namespace, &names, component).into_iter();
-            all.filter_map(|pod| PodFacts::of(&pod))
-        };
-        let data = facts(Component::Data).filter_map(|it| Some((names.ordinal(&it.name)?, it)));
+        let [data, dukes] =
+            [Component::Data, Component::Duke].map(|it| pods(caches, namespace, &names, it));
+        let has_owned_pods = data.iter().any(|pod| !pod.owner_references().is_empty());
+        let [data, dukes] =
+            [data, dukes].map(|it| it.into_iter().filter_map(|pod| PodFacts::of(&pod)));
+        let data = data.filter_map(|it| Some((names.ordinal(&it.name)?, it)));
         let mut data: Box<[(u16, PodFacts)]> = data.collect();
         data.sort_by_key(|(ordinal, _)| *ordinal);
         let master_slices = master_slices(caches, namespace, &names);
@@ -66,7 +68,8 @@ impl Cached {
             live: objects(Ownership::Ours),
             lost: objects(Ownership::Lost),
             data,
-            dukes: facts(Component::Duke).filter(|it| !it.is_over()).collect(),
+            has_owned_pods,
+            dukes: dukes.filter(|it| !it.is_over()).collect(),
             movers: mover::read(caches, namespace, &names),
             jobs: job::read(caches, namespace, pipeline),
             claims: claim::of(caches, pipeline, &names).into_iter().collect(),
@@ -125,6 +128,7 @@ impl Cached {
             jobs: self.jobs.clone(),
             mover_warnings: Vec::new(),
             data: data.collect(),
+            has_owned_pods: self.has_owned_pods,
             gates: BTreeMap::new(),
             one_pod: OnePodFacts::default(),
             dukes: dukes.collect(),

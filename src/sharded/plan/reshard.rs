@@ -222,10 +222,6 @@ fn add_shards(seen: &Observation, plan: &mut Plan) -> Delay {
             }
             None => {}
         }
-        // A new StatefulSet would fail to create a pod of the same name, and then back off for minutes.
-        if let Some(pod) = seen.old_pods.get(&index) {
-            return waiting(&format!("the deletion of pod {pod}"));
-        }
     }
     begin(seen, plan);
     resize(plan, seen.desired_shards());

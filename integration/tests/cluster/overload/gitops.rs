@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
 use integration::scene::patiently;
-use k8s_openapi::{ByteString, api::core::v1::Secret};
+use k8s_openapi::{
+    ByteString,
+    api::{apps::v1::StatefulSet, core::v1::Secret},
+};
 use kube::Api;
 use pipeline_model::api::resource::Pipeline;
 use serde_json::{Value, json};
@@ -82,6 +85,39 @@ async fn a_recreated_pipeline_keeps_its_data_password_and_ca() -> Result<()> {
         let is_kept = credentials(&group).await? == before;
         ensure!(is_kept, "{cascade}: the password or the CA changed");
     }
+    group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reapplied_pipeline_gets_its_stateful_set_after_the_old_pods_are_gone() -> Result<()> {
+    let bed = Bed::get().await?;
+    let spec = json!({});
+    let group = Group::begin(&bed, "reapplied", &spec).await?;
+    let scene = &group.scene;
+    let master = scene.ready("demo", 2 * SETTLE).await?.master;
+    let sets: Api<StatefulSet> = Api::namespaced(scene.client.clone(), &scene.namespace);
+    let is_missing = async || {
+        let set = sets.get_opt("pipeline-demo").await?;
+        ensure!(set.is_none(), "the StatefulSet exists");
+        Ok(())
+    };
+    bed.with_lingering_pod(scene, &master, async || {
+        submit(&group, &["delete"], &manifest(&spec)).await?;
+        patiently("the StatefulSet is deleted", SETTLE, async || {
+            is_missing().await
+        })
+        .await?;
+        submit(&group, &["apply"], &manifest(&spec)).await?;
+        patiently("the operator reconciles", SETTLE, async || {
+            let status = scene.view("demo").await?;
+            ensure!(!status.phase.is_empty(), "there is no status");
+            Ok(())
+        })
+        .await?;
+        is_missing().await
+    })
+    .await?;
+    scene.settled("demo", 3, 2 * SETTLE).await?;
     group.end().await
 }
 

@@ -6,8 +6,8 @@ use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use kube::ResourceExt as _;
 
 use super::{
-    Changes, Troubles, admission::Holds, changes, external, foreign_mount, has_open_drift,
-    retention, surplus, template, troubles,
+    Changes, Troubles, admission::Holds, changes, departure, external, foreign_mount,
+    has_open_drift, retention, surplus, template, troubles,
 };
 use crate::{
     api::label,
@@ -104,13 +104,13 @@ impl Writes {
         for id in unsafe_to_write(now, sizing, memory) {
             changes.hold_back(&id);
         }
+        let withholds_pods = departure::is_awaited(now, memory) || hostnames.withholds_pods();
         let mut deferred = Vec::new();
         for id in workloads(&now.wanted.names) {
             if !may_write_workload(now, &id) && changes.differs(&id.to_string()) {
                 changes.hold_back(&id);
                 deferred.push(id.kind);
-            } else if holds.is_pending(id.kind)
-                || (id.kind == Kind::StatefulSet && hostnames.withholds_pods())
+            } else if holds.is_pending(id.kind) || (id.kind == Kind::StatefulSet && withholds_pods)
             {
                 changes.hold_back(&id);
             }

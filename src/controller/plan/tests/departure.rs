@@ -1,0 +1,88 @@
+//! When a group gets a new StatefulSet while the pods of a deleted one still exist.
+
+use std::time::Duration;
+
+use jiff::SignedDuration;
+
+use super::{
+    replan::plan,
+    scene::{Scene, Traced},
+};
+use crate::{controller::plan::step::Action, kubernetes::kind::Kind};
+
+/// A group whose StatefulSet was just deleted.
+struct Deleted {
+    scene: Scene,
+    renderer: Traced,
+}
+
+impl Deleted {
+    fn new() -> Self {
+        let mut scene = Scene::settled(3, 3);
+        let renderer = Traced(scene.seen.live.values().cloned().collect());
+        scene.seen.live.retain(|id, _| id.kind != Kind::StatefulSet);
+        scene.seen.has_owned_pods = true;
+        Self { scene, renderer }
+    }
+
+    fn with_terminating_pod(grace_seconds: i64) -> Self {
+        let mut group = Self::new();
+        let gone_by = group.scene.seen.time + SignedDuration::from_secs(grace_seconds);
+        group.scene.seen.data.truncate(1);
+        let pod = &mut group.scene.pod(0).facts;
+        (pod.terminating, pod.gone_by) = (true, Some(gone_by));
+        group
+    }
+
+    /// Whether the operator creates the StatefulSet after this many more seconds.
+    fn creates_after(&mut self, seconds: u64) -> bool {
+        let (scene, time) = (&mut self.scene, Duration::from_secs(seconds));
+        scene.wait(time);
+        scene.seen.time += time;
+        let plan = plan(
+            &scene.wanted,
+            &mut scene.seen,
+            &self.renderer,
+            &mut scene.memory,
+        );
+        let mut actions = plan.steps.iter().map(|step| &step.action);
+        actions.any(|it| matches!(it, Action::Create(set) if set.kind() == Kind::StatefulSet))
+    }
+}
+
+#[test]
+fn the_stateful_set_is_created_when_the_old_pods_are_gone() {
+    let mut group = Deleted::with_terminating_pod(30);
+    assert!(!group.creates_after(0));
+    assert!(!group.creates_after(20));
+    group.scene.seen.data.clear();
+    assert!(group.creates_after(0));
+}
+
+#[test]
+fn the_garbage_collector_gets_a_moment_to_delete_the_pods() {
+    let mut group = Deleted::new();
+    assert!(!group.creates_after(0));
+    assert!(group.creates_after(10));
+}
+
+#[test]
+fn a_pod_on_a_lost_node_is_not_awaited_for_long() {
+    for (grace_seconds, limit) in [(30, 46), (3600, 120)] {
+        let mut group = Deleted::with_terminating_pod(grace_seconds);
+        assert!(!group.creates_after(0));
+        assert!(!group.creates_after(limit - 1));
+        assert!(group.creates_after(1));
+    }
+}
+
+#[test]
+fn orphaned_pods_and_paused_groups_get_their_stateful_set_at_once() {
+    let mut group = Deleted::new();
+    group.scene.seen.has_owned_pods = false;
+    assert!(group.creates_after(0));
+
+    let mut group = Deleted::with_terminating_pod(30);
+    group.scene.wanted.lifecycle.paused = true;
+    assert!(group.creates_after(0));
+}
