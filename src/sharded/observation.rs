@@ -40,6 +40,8 @@ pub(super) struct Observation {
     pub(super) has_namesake: bool,
     /// A pod of the plugin that undoes writes in a shard, or rolls it back. Moving slots or masters would interrupt it.
     pub(super) undo_pod: Option<String>,
+    /// For each shard without a Pipeline, a data pod that Kubernetes has yet to delete.
+    pub(super) old_pods: BTreeMap<u16, String>,
     pub(super) claims: BTreeMap<u16, Vec<Claim>>,
     pub(super) shared: SharedChanges,
     /// The labels in the first shard's template of data pods.

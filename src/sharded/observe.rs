@@ -1,10 +1,10 @@
 //! Reads a `ShardedPipeline`'s objects from the caches, and queries the servers that a resharding involves.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use futures::future::join_all;
 use jiff::Timestamp;
-use k8s_openapi::api::networking::v1::NetworkPolicy;
+use k8s_openapi::api::{core::v1::Pod, networking::v1::NetworkPolicy};
 use kube::{Client, ResourceExt as _, api::ListParams};
 
 use super::{
@@ -51,6 +51,7 @@ pub(super) fn objects(
         taken: Vec::new(),
         has_namesake: caches.full_pipelines.get(&namespace, &name).is_some(),
         undo_pod: None,
+        old_pods: BTreeMap::new(),
         claims: BTreeMap::new(),
         shared: SharedChanges::default(),
         pod_labels: BTreeMap::new(),
@@ -60,16 +61,19 @@ pub(super) fn objects(
     };
     for index in 0..SHARDS_MAX {
         let shard = seen.shard_name(index);
+        let pods = caches.pods.of_pipeline(&namespace, &shard);
         if let Some(found) = caches.full_pipelines.get(&namespace, &shard) {
             match found.0.as_ref().ok().filter(|it| is_shard_of(it, &name)) {
                 Some(pipeline) => drop(seen.shards.insert(index, pipeline.clone())),
                 None => seen.taken.push(index),
             }
+        } else if let Some(pod) = departing_pod(caches, &namespace, &shard, &pods) {
+            seen.old_pods.insert(index, pod);
         }
         let claims = claims(&parent.spec.template, caches, &namespace, &shard);
         seen.claims.insert(index, claims);
         if seen.undo_pod.is_none() {
-            seen.undo_pod = undo_pod(caches, &namespace, &shard);
+            seen.undo_pod = undo_pod(&pods);
         }
     }
     match standby::refusal(&seen).map_or_else(|| resolved(&seen, defaults), Err) {
@@ -108,9 +112,27 @@ fn is_shard_of(pipeline: &Pipeline, parent: &str) -> bool {
     shard.is_some_and(|shard| shard.parent == parent)
 }
 
-/// The plugin's pod that is about to change the keys of `shard`, or is changing them.
-fn undo_pod(caches: &Caches, namespace: &str, shard: &str) -> Option<String> {
-    let pods = caches.pods.of_pipeline(namespace, shard);
+/// A data pod that Kubernetes is deleting or is about to delete. Pods that `--cascade=orphan` left do not count.
+fn departing_pod(
+    caches: &Caches,
+    namespace: &str,
+    shard: &str,
+    pods: &[Arc<Pod>],
+) -> Option<String> {
+    let names = Names::new(shard);
+    let is_departing = |pod: &Pod| {
+        let set = caches.stateful_sets.get(namespace, &names.data());
+        let is_orphaned = pod.owner_references().is_empty()
+            || set.is_some_and(|it| it.owner_references().is_empty());
+        pod.metadata.deletion_timestamp.is_some() || !is_orphaned
+    };
+    pods.iter()
+        .find(|pod| names.ordinal(&pod.name_any()).is_some() && is_departing(pod))
+        .map(|pod| pod.name_any())
+}
+
+/// The plugin's pod that is about to change a shard's keys, or is changing them.
+fn undo_pod(pods: &[Arc<Pod>]) -> Option<String> {
     let undoing = pods
         .iter()
         .filter(|pod| pod.labels().get(TASK).is_some_and(|it| it == UNDO_TASK));
@@ -276,6 +298,43 @@ mod tests {
         let bundle = created().iter().find_map(|it| Bundle::read(it.downcast()?));
         let lacking = certificate::missing_names(&bundle.unwrap().certificate, &hosts);
         assert_eq!(lacking, [""; 0]);
+    }
+
+    #[tokio::test]
+    async fn a_removed_shard_is_awaited_unless_its_pods_were_orphaned() {
+        let object = |name: &str, owner: Option<&str>, deleted: Option<&str>| {
+            let owner = owner.map(|kind| {
+                json!({ "apiVersion": "v1", "kind": kind, "name": "old", "uid": "0", "controller": true })
+            });
+            json!({ "metadata": {
+                "name": name, "namespace": "tea", "uid": "1", "resourceVersion": "1",
+                "labels": { (label::PIPELINE): "shop-s1" },
+                "ownerReferences": Vec::from_iter(owner), "deletionTimestamp": deleted,
+            } })
+        };
+        let set = |owner| vec![object("pipeline-shop-s1", owner, None)];
+        let (owner, deleted) = (Some("StatefulSet"), Some("2027-01-01T00:00:00Z"));
+        for (case, sets, owner, deleted, is_awaited) in [
+            ("Pipeline gone", set(Some("Pipeline")), owner, None, true),
+            ("StatefulSet gone", vec![], owner, None, true),
+            ("terminating", vec![], None, deleted, true),
+            ("StatefulSet orphaned", set(None), owner, None, false),
+            ("pod orphaned", vec![], None, None, false),
+        ] {
+            let pod = object("pipeline-shop-s1-0", owner, deleted);
+            let (service, _handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
+            let caches = Caches::of(Client::new(service, "tea"), |resource| {
+                let items = match resource {
+                    "pods" => json!([pod]),
+                    "statefulsets" => json!(sets),
+                    _ => json!([]),
+                };
+                items.to_string().into_bytes()
+            });
+            let pods = caches.pods.of_pipeline("tea", "shop-s1");
+            let found = departing_pod(&caches, "tea", "shop-s1", &pods);
+            assert_eq!(found.is_some(), is_awaited, "{case}");
+        }
     }
 
     #[tokio::test]

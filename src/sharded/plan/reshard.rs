@@ -222,6 +222,10 @@ fn add_shards(seen: &Observation, plan: &mut Plan) -> Delay {
             }
             None => {}
         }
+        // The new shard would take this pod for its own, and could receive slots just before the pod stops.
+        if let Some(pod) = seen.old_pods.get(&index) {
+            return waiting(&format!("the deletion of pod {pod}"));
+        }
     }
     begin(seen, plan);
     resize(plan, seen.desired_shards());

@@ -122,6 +122,25 @@ fn a_resharding_waits_for_an_undo() {
 }
 
 #[test]
+fn a_shard_is_added_again_only_after_its_old_pods_are_gone() {
+    let mut world = World::ready(1);
+    let old_pod = "pipeline-shop-s1-1";
+    world.seen.old_pods.insert(1, old_pod.to_owned());
+    world.seen.parent.spec.shards = 2;
+    for _ in 0..5 {
+        world.reconcile(usize::MAX);
+        world.tick();
+    }
+    assert_eq!(world.seen.shards.len(), 1);
+    let mut messages = world.status().conditions.iter().map(|it| &it.message);
+    assert!(messages.any(|it| it.contains(&format!("the deletion of pod {old_pod}"))));
+
+    world.seen.old_pods.clear();
+    world.settle();
+    assert_eq!(world.seen.shards.len(), 2);
+}
+
+#[test]
 fn a_server_that_ignores_the_hold_is_reported() {
     let mut world = shrinking();
     world.ignores_hold = true;

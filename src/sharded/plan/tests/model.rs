@@ -88,6 +88,7 @@ impl World {
             taken: Vec::new(),
             has_namesake: false,
             undo_pod: None,
+            old_pods: BTreeMap::new(),
             claims: BTreeMap::new(),
             shared: SharedChanges::default(),
             pod_labels: BTreeMap::new(),
