@@ -230,7 +230,7 @@ pub struct Memory {
     pub departure: Option<Departure>,
     /// Since when a group of one pod has had no room for the replica that it borrows.
     pub(crate) no_room_since: Option<Instant>,
-    /// Since when the group has had data pods, but no StatefulSet.
+    /// Since when the group has had the pods of a deleted StatefulSet.
     pub(crate) old_pods_since: Option<Instant>,
     /// What was tried against one node's holding a majority of the Dukes.
     pub crowding: Option<Crowding>,
@@ -343,6 +343,12 @@ impl Memory {
     #[must_use]
     pub fn lasted(since: Option<Instant>, now: Instant) -> Duration {
         since.map_or(Duration::ZERO, |since| now.saturating_duration_since(since))
+    }
+
+    /// Notes since when the pods of a deleted StatefulSet have been seen.
+    pub(crate) fn note_old_pods(&mut self, seen: &Observation) {
+        let since = self.old_pods_since.unwrap_or(seen.at);
+        self.old_pods_since = (!seen.old_pods.is_empty()).then_some(since);
     }
 
     /// Notes that a field of an object is not as it was written; says whether to write it again.

@@ -129,8 +129,8 @@ pub struct Observation {
     pub warnings: Vec<String>,
     /// The data pods, by ordinal.
     pub data: Vec<DataPod>,
-    /// Whether any of them has an owner. A deletion with `--cascade=orphan` leaves pods without one.
-    pub(crate) has_owned_pods: bool,
+    /// The data pods of a deleted StatefulSet, unless it orphaned them. A Pipeline that never had a master lists them only here.
+    pub(crate) old_pods: Vec<(u16, PodFacts)>,
     /// What their agents report of the gate, by pod uid.
     pub(crate) gates: BTreeMap<String, Answer<gate::GateReport>>,
     /// The first pod's node and agent, if the group is or was one of a single pod.

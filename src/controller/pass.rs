@@ -439,6 +439,7 @@ impl Pass<'_> {
             memory.reticent = seen.reticent();
             memory.is_in_reach = seen.is_in_reach();
             memory.is_unresponsive = seen.has_timeouts();
+            memory.note_old_pods(&seen);
             memory.mark_older_claims(&mut seen, &Names::new(&self.key.1));
         }
         if seen.anyone_answers() {

@@ -355,7 +355,6 @@ fn stages<E>(
     // Configuration
     let config = Config::plan(now, memory);
     // Objects
-    objects::departure::remember(now, memory);
     let candidate = Candidate::select(now, &selection, &master, &config, memory);
     let input = render_input(now, &selection, &master, &config, &candidate);
     let writes = objects(now, &selection, &config, input, memory)?;

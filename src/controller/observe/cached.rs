@@ -22,7 +22,7 @@ use crate::{
         resource::Pipeline,
     },
     kubernetes::{
-        kind::{Object, ObjectId},
+        kind::{Kind, Object, ObjectId},
         ownership::{Owner, Ownership},
         store::Caches,
     },
@@ -34,7 +34,7 @@ pub(crate) struct Cached {
     live: BTreeMap<ObjectId, Object>,
     lost: BTreeMap<ObjectId, Object>,
     data: Box<[(u16, PodFacts)]>,
-    has_owned_pods: bool,
+    old_pods: Vec<(u16, PodFacts)>,
     dukes: Box<[PodFacts]>,
     movers: Vec<mover::MoverPod>,
     jobs: Vec<job::BackupJob>,
@@ -63,13 +63,24 @@ impl Cached {
         let data = data.filter_map(|it| Some((names.ordinal(&it.name)?, it)));
         let mut data: Box<[(u16, PodFacts)]> = data.collect();
         data.sort_by_key(|(ordinal, _)| *ordinal);
+        let mut dukes: Box<[PodFacts]> = dukes.filter(|it| !it.is_over()).collect();
+        let [live, lost]: [BTreeMap<ObjectId, Object>; 2] =
+            [Ownership::Ours, Ownership::Lost].map(objects);
+        let mut all = live.keys().chain(lost.keys());
+        let are_old = has_owned_pods && !all.any(|id| id.kind == Kind::StatefulSet);
+        let old_pods = if are_old { data.to_vec() } else { Vec::new() };
+        let status = pipeline.status.as_ref().map(|it| &it.base);
+        if are_old && status.is_none_or(|it| it.master.is_none() && it.last_master.is_none()) {
+            // A reapplied Pipeline starts anew. It would otherwise record its predecessor's master and data as its own.
+            (data, dukes) = Default::default();
+        }
         let master_slices = master_slices(caches, namespace, &names);
         Self {
-            live: objects(Ownership::Ours),
-            lost: objects(Ownership::Lost),
+            live,
+            lost,
             data,
-            has_owned_pods,
-            dukes: dukes.filter(|it| !it.is_over()).collect(),
+            old_pods,
+            dukes,
             movers: mover::read(caches, namespace, &names),
             jobs: job::read(caches, namespace, pipeline),
             claims: claim::of(caches, pipeline, &names).into_iter().collect(),
@@ -128,7 +139,7 @@ impl Cached {
             jobs: self.jobs.clone(),
             mover_warnings: Vec::new(),
             data: data.collect(),
-            has_owned_pods: self.has_owned_pods,
+            old_pods: self.old_pods.clone(),
             gates: BTreeMap::new(),
             one_pod: OnePodFacts::default(),
             dukes: dukes.collect(),

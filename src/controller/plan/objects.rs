@@ -24,7 +24,7 @@ use crate::{
 };
 
 mod admission;
-pub(super) mod departure;
+mod departure;
 pub(super) mod external;
 mod legacy;
 mod refresh;

@@ -389,8 +389,9 @@ impl<'a> Situation<'a> {
             let ordinals = recorded.filter_map(|node| self.wanted.names.ordinal(&node.pod));
             return Some(ordinals.max().map_or(0, |last| last.saturating_add(1)));
         }
-        let pods = self.seen.data.iter();
-        replicas.or_else(|| pods.map(|pod| pod.ordinal.saturating_add(1)).max())
+        let old = self.seen.old_pods.iter().map(|(ordinal, _)| *ordinal);
+        let ordinals = self.seen.data.iter().map(|pod| pod.ordinal).chain(old);
+        replicas.or_else(|| ordinals.max().map(|last| last.saturating_add(1)))
     }
 
     /// Below which ordinal pods and volumes may hold the group's data: one that is to leave may have the only copy.

@@ -22,7 +22,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const REPOSITORY: &str = "registry.example/team/pipelineoperator";
 /// Names the folder of a release that was built with `--repository` [`REPOSITORY`], to use in place of a new build.
 const REUSE: &str = "TESTBED_RELEASE";
-const LABELS_WITHIN: Duration = Duration::from_secs(60);
+const LABELS_WITHIN: Duration = Duration::from_mins(1);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "builds a release; the suite cluster-release runs it"]

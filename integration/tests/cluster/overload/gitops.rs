@@ -89,12 +89,13 @@ async fn a_recreated_pipeline_keeps_its_data_password_and_ca() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reapplied_pipeline_gets_its_stateful_set_after_the_old_pods_are_gone() -> Result<()> {
+async fn a_reapplied_pipeline_starts_anew_after_the_old_pods_are_gone() -> Result<()> {
     let bed = Bed::get().await?;
-    let spec = json!({});
+    let spec = json!({ "pipeline": { "resources": { "limits": { "memory": "256Mi" } } } });
     let group = Group::begin(&bed, "reapplied", &spec).await?;
     let scene = &group.scene;
     let master = scene.ready("demo", 2 * SETTLE).await?.master;
+    scene.redis(&master, &["SET", "session", "old"]).await?;
     let sets: Api<StatefulSet> = Api::namespaced(scene.client.clone(), &scene.namespace);
     let is_missing = async || {
         let set = sets.get_opt("pipeline-demo").await?;
@@ -117,7 +118,9 @@ async fn a_reapplied_pipeline_gets_its_stateful_set_after_the_old_pods_are_gone(
         is_missing().await
     })
     .await?;
-    scene.settled("demo", 3, 2 * SETTLE).await?;
+    let master = scene.settled("demo", 3, 2 * SETTLE).await?.name;
+    let limit = bed.setting(scene, &master, "maxmemory").await?;
+    ensure!(limit != "0", "the new group has no maxmemory");
     group.end().await
 }
 

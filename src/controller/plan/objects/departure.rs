@@ -1,16 +1,19 @@
-//! Delays a new StatefulSet until the pods of a deleted one are gone. Pure.
+//! Delays a group's pods until the pods of a deleted StatefulSet are gone. Pure.
 //!
 //! Kubernetes cannot create a pod while an old pod has its name. It retries with a back-off that
 //! soon reaches minutes, and the old pod's deletion does not trigger a retry.
 
 use std::time::Duration;
 
-use crate::controller::{
-    memory::Memory,
-    plan::{
-        mode::{Change, workloads},
-        situation::Situation,
+use crate::{
+    controller::{
+        memory::Memory,
+        plan::{
+            mode::{Change, workloads},
+            situation::Situation,
+        },
     },
+    kubernetes::kind::ObjectId,
 };
 
 /// How long the garbage collector may take to delete the pods of a deleted StatefulSet.
@@ -18,22 +21,29 @@ const COLLECTION: Duration = Duration::from_secs(10);
 /// The longest wait for terminating pods. A pod on a lost node never finishes.
 const TERMINATION: Duration = Duration::from_mins(2);
 
-/// Notes since when the group has had data pods, but no StatefulSet.
-pub(crate) fn remember(now: &Situation<'_>, memory: &mut Memory) {
-    let (seen, [set, _]) = (now.seen, workloads(&now.wanted.names));
-    let is_missing = !seen.live.contains_key(&set) && !seen.lost.contains_key(&set);
-    let since = memory.old_pods_since.unwrap_or(seen.at);
-    memory.old_pods_since = (is_missing && !seen.data.is_empty()).then_some(since);
+/// The workloads whose creation has to wait.
+pub(super) fn withheld(now: &Situation<'_>, memory: &Memory) -> Vec<ObjectId> {
+    let is_missing =
+        |id: &ObjectId| !now.seen.live.contains_key(id) && !now.seen.lost.contains_key(id);
+    if !is_awaited(now, memory) {
+        return Vec::new();
+    }
+    let all = workloads(&now.wanted.names).into_iter();
+    all.filter(is_missing).collect()
 }
 
-/// Whether the creation of the StatefulSet has to wait.
-pub(super) fn is_awaited(now: &Situation<'_>, memory: &Memory) -> bool {
-    // A paused group gets its StatefulSet back only while it has pods, so it cannot wait.
-    let Some(since) = memory.old_pods_since.filter(|_| now.may(Change::Workloads)) else {
-        return false;
-    };
-    let waited = now.seen.at.saturating_duration_since(since);
-    let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
-    let is_terminating = pods.any(|pod| pod.terminating && !pod.is_overdue(now.seen.time));
-    (now.seen.has_owned_pods && waited < COLLECTION) || (is_terminating && waited < TERMINATION)
+fn is_awaited(now: &Situation<'_>, memory: &Memory) -> bool {
+    // Once the pods are gone, a paused group gets no StatefulSet, and a shrinking group leaves out
+    // volumes that may have the only copy.
+    let may_wait = now.may(Change::Workloads) && now.holders_end() <= now.wanted.data;
+    let waited = Memory::lasted(memory.old_pods_since, now.seen.at);
+    may_wait
+        && now.seen.old_pods.iter().any(|(_, pod)| {
+            let limit = if pod.terminating {
+                TERMINATION
+            } else {
+                COLLECTION
+            };
+            waited < limit && !pod.is_overdue(now.seen.time)
+        })
 }

@@ -101,16 +101,17 @@ impl Writes {
             && memory.refusals.is_empty()
             && !changes.wanted.iter().any(|id| has_open_drift(id, memory));
         let troubles = troubles(&changes, memory);
-        for id in unsafe_to_write(now, sizing, memory) {
+        let held = unsafe_to_write(now, sizing, memory).into_iter();
+        for id in held.chain(departure::withheld(now, memory)) {
             changes.hold_back(&id);
         }
-        let withholds_pods = departure::is_awaited(now, memory) || hostnames.withholds_pods();
         let mut deferred = Vec::new();
         for id in workloads(&now.wanted.names) {
             if !may_write_workload(now, &id) && changes.differs(&id.to_string()) {
                 changes.hold_back(&id);
                 deferred.push(id.kind);
-            } else if holds.is_pending(id.kind) || (id.kind == Kind::StatefulSet && withholds_pods)
+            } else if holds.is_pending(id.kind)
+                || (id.kind == Kind::StatefulSet && hostnames.withholds_pods())
             {
                 changes.hold_back(&id);
             }

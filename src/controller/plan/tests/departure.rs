@@ -8,9 +8,9 @@ use super::{
     replan::plan,
     scene::{Scene, Traced},
 };
-use crate::{controller::plan::step::Action, kubernetes::kind::Kind};
+use crate::controller::plan::step::Action;
 
-/// A group whose StatefulSet was just deleted.
+/// A group whose StatefulSet and Deployment were just deleted.
 struct Deleted {
     scene: Scene,
     renderer: Traced,
@@ -20,8 +20,9 @@ impl Deleted {
     fn new() -> Self {
         let mut scene = Scene::settled(3, 3);
         let renderer = Traced(scene.seen.live.values().cloned().collect());
-        scene.seen.live.retain(|id, _| id.kind != Kind::StatefulSet);
-        scene.seen.has_owned_pods = true;
+        scene.seen.live.clear();
+        let pods = scene.seen.data.iter();
+        scene.seen.old_pods = pods.map(|it| (it.ordinal, it.facts.clone())).collect();
         Self { scene, renderer }
     }
 
@@ -31,31 +32,39 @@ impl Deleted {
         group.scene.seen.data.truncate(1);
         let pod = &mut group.scene.pod(0).facts;
         (pod.terminating, pod.gone_by) = (true, Some(gone_by));
+        group.scene.seen.old_pods = vec![(0, pod.clone())];
         group
     }
 
-    /// Whether the operator creates the StatefulSet after this many more seconds.
+    /// Whether the operator creates the objects after this many more seconds.
     fn creates_after(&mut self, seconds: u64) -> bool {
         let (scene, time) = (&mut self.scene, Duration::from_secs(seconds));
         scene.wait(time);
         scene.seen.time += time;
+        scene.memory.note_old_pods(&scene.seen);
         let plan = plan(
             &scene.wanted,
             &mut scene.seen,
             &self.renderer,
             &mut scene.memory,
         );
-        let mut actions = plan.steps.iter().map(|step| &step.action);
-        actions.any(|it| matches!(it, Action::Create(set) if set.kind() == Kind::StatefulSet))
+        let actions = plan.steps.iter().map(|step| &step.action);
+        let created = actions.filter(|it| matches!(it, Action::Create(_))).count();
+        assert!(
+            created == 0 || created == self.renderer.0.len(),
+            "{created}"
+        );
+        created > 0
     }
 }
 
 #[test]
-fn the_stateful_set_is_created_when_the_old_pods_are_gone() {
+fn the_objects_are_created_when_the_old_pods_are_gone() {
     let mut group = Deleted::with_terminating_pod(30);
     assert!(!group.creates_after(0));
     assert!(!group.creates_after(20));
     group.scene.seen.data.clear();
+    group.scene.seen.old_pods.clear();
     assert!(group.creates_after(0));
 }
 
@@ -77,12 +86,25 @@ fn a_pod_on_a_lost_node_is_not_awaited_for_long() {
 }
 
 #[test]
-fn orphaned_pods_and_paused_groups_get_their_stateful_set_at_once() {
-    let mut group = Deleted::new();
-    group.scene.seen.has_owned_pods = false;
+fn orphaned_pods_get_their_stateful_set_even_if_one_is_terminating() {
+    let mut group = Deleted::with_terminating_pod(30);
+    group.scene.seen.old_pods.clear();
     assert!(group.creates_after(0));
+}
 
+#[test]
+fn a_paused_group_does_not_wait() {
     let mut group = Deleted::with_terminating_pod(30);
     group.scene.wanted.lifecycle.paused = true;
     assert!(group.creates_after(0));
+}
+
+#[test]
+fn a_group_with_more_pods_than_its_spec_does_not_wait() {
+    for is_reapplied in [false, true] {
+        let mut group = Deleted::new();
+        group.scene.wanted.data = 2;
+        group.scene.seen.data.retain(|_| !is_reapplied);
+        assert!(group.creates_after(0));
+    }
 }

@@ -204,7 +204,7 @@ impl Scene {
             switchover: None,
             selected: [node(0).ip()].into(),
             master_slices: Vec::new(),
-            has_owned_pods: false,
+            old_pods: Vec::new(),
             rotation: None,
         };
         let mut scene = Self {
