@@ -24,9 +24,9 @@ use crate::{
 };
 
 mod admission;
-mod departure;
 pub(super) mod external;
 mod legacy;
+mod old_pods;
 mod refresh;
 pub mod renewal;
 pub(super) mod retention;

@@ -6,8 +6,8 @@ use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use kube::ResourceExt as _;
 
 use super::{
-    Changes, Troubles, admission::Holds, changes, departure, external, foreign_mount,
-    has_open_drift, retention, surplus, template, troubles,
+    Changes, Troubles, admission::Holds, changes, external, foreign_mount, has_open_drift,
+    old_pods, retention, surplus, template, troubles,
 };
 use crate::{
     api::label,
@@ -102,7 +102,7 @@ impl Writes {
             && !changes.wanted.iter().any(|id| has_open_drift(id, memory));
         let troubles = troubles(&changes, memory);
         let held = unsafe_to_write(now, sizing, memory).into_iter();
-        for id in held.chain(departure::withheld(now, memory)) {
+        for id in held.chain(old_pods::withheld(now, memory)) {
             changes.hold_back(&id);
         }
         let mut deferred = Vec::new();
