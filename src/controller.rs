@@ -49,6 +49,7 @@ use crate::{
 
 pub mod apply;
 pub mod client_access;
+pub(crate) mod defaults;
 pub mod desired_state;
 pub(crate) mod driver;
 pub(crate) mod fleet;

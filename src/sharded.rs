@@ -53,6 +53,7 @@ use crate::{
 mod apply;
 pub(crate) mod backup;
 mod compatibility;
+mod defaults;
 mod eviction;
 mod external;
 mod functions;

@@ -16,7 +16,7 @@ use kube::{
     core::GroupVersionKind,
     discovery,
 };
-use pipeline_model::api::Pipeline;
+use pipeline_model::api::{Pipeline, label};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
@@ -123,6 +123,12 @@ impl PodView {
     }
 }
 
+/// The metadata of a group of either kind with an empty record of defaults, like one that an earlier build has created.
+#[must_use]
+pub fn without_defaults(name: &str) -> Value {
+    json!({ "name": name, "annotations": { (label::DEFAULTS): "{}" } })
+}
+
 /// The `storage` of a group whose data is on volumes of this size, as `64Mi`.
 #[must_use]
 pub fn volumes(size: &str) -> Value {
@@ -200,14 +206,28 @@ impl Scene {
         Api::namespaced_with(self.client.clone(), &self.namespace, &kind)
     }
 
-    /// Makes or changes a Pipeline.
+    /// Creates or changes a Pipeline that has exactly what its spec says: no password, volume or limit by default.
     ///
     /// # Errors
     /// What the API server says of it.
     pub async fn pipeline(&self, name: &str, spec: Value) -> Result<()> {
+        self.apply_pipeline(name, without_defaults(name), spec)
+            .await
+    }
+
+    /// Creates or changes a Pipeline as a user would, so that a new group gets the defaults.
+    ///
+    /// # Errors
+    /// What the API server says of it.
+    pub async fn default_pipeline(&self, name: &str, spec: Value) -> Result<()> {
+        self.apply_pipeline(name, json!({ "name": name }), spec)
+            .await
+    }
+
+    async fn apply_pipeline(&self, name: &str, metadata: Value, spec: Value) -> Result<()> {
         let object = json!({
             "apiVersion": "kubernetes.lol/v1", "kind": "Pipeline",
-            "metadata": { "name": name }, "spec": spec,
+            "metadata": metadata, "spec": spec,
         });
         let mut parameters = PatchParams::apply("integration").force();
         parameters.field_validation = Some(kube::api::ValidationDirective::Strict);

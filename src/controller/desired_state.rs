@@ -15,6 +15,7 @@ use kube::ResourceExt as _;
 use self::{encryption::Wish, objects::Routing, passwords::KnownPasswords};
 use super::{
     client_access::{Login, binding::Bindings, overwritten::PasswordHistory},
+    defaults::Holders,
     observe::{self, PodFacts, Questions},
     plan::{
         Requirements, backup, config_file::ConfigFile, credentials::PasswordStatus, maintenance,
@@ -128,8 +129,11 @@ impl DesiredState {
         kept: &mut Option<KnownPasswords>,
         certificates: &mut encryption::Known,
     ) -> Result<Self, Box<InvalidSpec>> {
-        let pipeline = &*restart::with_latest_request(pipeline, caches, now);
         let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
+        let holders = Holders::of(caches, namespace, &pipeline.name_any());
+        let mut effective = restart::with_latest_request(pipeline, caches, now).into_owned();
+        let applied = super::defaults::complete(&mut effective, &holders);
+        let pipeline = &effective;
         let names = external::names(pipeline, caches);
         let owner = Owner::of(pipeline);
         let is_ours = |secret: &Arc<Secret>| !is_foreign(owner, secret);
@@ -153,9 +157,11 @@ impl DesiredState {
         let pipeline = &encryption.in_pods(pipeline, has_served);
         let service = caches.services.get(namespace, &names.data());
         let routing = Routing::of(service.as_deref(), pipeline);
-        let resolved = match external::resolve(as_written, pipeline, defaults, caches) {
+        let resolved = external::resolve(as_written, pipeline, defaults, caches);
+        let resolved = resolved.map_err(|invalid| invalid.to_string());
+        let resolved = match holders.objection(pipeline).map_or(resolved, Err) {
             Ok(resolved) => with_pinned_template(resolved, pipeline, caches),
-            Err(error) => {
+            Err(errors) => {
                 return Err(Box::new(InvalidSpec {
                     lost,
                     plain: plain(pipeline, caches, defaults, &names),
@@ -165,7 +171,7 @@ impl DesiredState {
                         ..without_spec(pipeline, caches, names)
                     },
                     credentials,
-                    errors: error.to_string(),
+                    errors,
                     routing,
                 }));
             }
@@ -185,6 +191,7 @@ impl DesiredState {
                 users: logins.users,
                 history: logins.history,
                 bindings: logins.bindings,
+                defaults: applied,
                 ..wanted(pipeline, &resolved, &before, encryption.wish)
             },
             credentials,
@@ -372,6 +379,7 @@ pub(super) fn wanted(
         names: resolved.names.clone(),
         maintenance: maintenance::Request::of(pipeline, resolved),
         warnings: super::resolve::warning::of(pipeline),
+        defaults: None,
         data: resolved.data.replicas,
         dukes,
         quorum: (quorum != dukes / 2 + 1).then_some(quorum),
@@ -447,6 +455,7 @@ fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requireme
         names,
         maintenance: maintenance::Request::default(),
         warnings: Vec::new(),
+        defaults: None,
         data: data.unwrap_or(1).max(1),
         dukes: dukes.unwrap_or(1).max(1),
         quorum: None,

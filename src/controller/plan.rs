@@ -141,6 +141,8 @@ pub struct Requirements {
     pub(crate) maintenance: maintenance::Request,
     /// The parts of the spec that probably do not do what the user meant.
     pub(crate) warnings: Vec<String>,
+    /// The defaults that apply, for the status. The other fields already include them.
+    pub(crate) defaults: Option<crate::api::defaults::Fragment>,
     /// What the group is doing. The first stage of a plan sets it.
     pub(crate) activity: mode::Activity,
 }
@@ -411,6 +413,7 @@ fn stages<E>(
     // Renewals change the resource versions of pods, on which deletions are conditional.
     steps.extend(renewals.into_iter().chain(backup.steps).chain(update.steps));
     steps.extend(one_pod::release_volume(now));
+    steps.extend(pods::storage::template::unused_claims(now));
     steps.extend(writes.holds.dry_runs);
     steps.extend(update::reschedule_duke(now, memory, steps.is_empty()));
     steps.extend(growth.steps);
@@ -440,6 +443,7 @@ fn added_status(
     AddedStatus {
         maintenance,
         discovery: config.hostnames.record.clone(),
+        defaults: now.wanted.defaults.clone(),
         unknown: now.seen.added.unknown.clone(),
     }
 }

@@ -33,6 +33,7 @@ pub(super) mod api;
 mod auth;
 mod backup;
 mod bindings;
+mod defaults;
 mod external;
 pub(super) mod fields;
 mod gitops;
@@ -93,7 +94,16 @@ fn key() -> NamespacedName {
     ("tea".to_owned(), "oolong".to_owned())
 }
 
+/// A Pipeline that has exactly what its spec says, without the defaults of a new group.
 fn cluster(spec: &Value) -> Api {
+    let api = new_group(spec);
+    api.edit(PIPELINE, |object| {
+        object["metadata"]["annotations"] = json!({ (crate::api::label::DEFAULTS): "{}" });
+    });
+    api
+}
+
+fn new_group(spec: &Value) -> Api {
     let api = Api::default();
     api.put(
         PIPELINE,

@@ -35,7 +35,7 @@ use super::{
 };
 use crate::api::{
     self,
-    label::GROWN_MEMORY,
+    label::{DEFAULTS, GROWN_MEMORY},
     resource::{Pipeline, PipelineSpec},
     sharded::SLOT_MAP,
 };
@@ -474,11 +474,11 @@ async fn has_group(client: &Client, group: &str) -> bool {
     groups.is_ok_and(|known| known.groups.iter().any(|known| known.name == group))
 }
 
-/// What is kept of a volume claim: all but its annotations, if it may be a data pod's. It keeps a slot map and a grown limit.
+/// What is kept of a volume claim: all but its annotations, if it may be a data pod's. It keeps the operator's own.
 fn claim(mut claim: PersistentVolumeClaim) -> Option<PersistentVolumeClaim> {
     claim.metadata.name.as_ref()?.contains(CLAIMS).then(|| {
         claim.metadata.annotations.take_if(|all| {
-            all.retain(|key, _| [SLOT_MAP, GROWN_MEMORY].contains(&key.as_str()));
+            all.retain(|key, _| [SLOT_MAP, GROWN_MEMORY, DEFAULTS].contains(&key.as_str()));
             all.is_empty()
         });
         claim

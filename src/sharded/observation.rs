@@ -26,6 +26,8 @@ pub(super) type Policies = Result<Vec<NetworkPolicy>, String>;
 pub(super) struct Observation {
     pub(super) now: Timestamp,
     pub(super) parent: ShardedPipeline,
+    /// The defaults that apply. The template of `parent` already includes them.
+    pub(super) defaults: Option<crate::api::defaults::Fragment>,
     /// Why the spec cannot be followed.
     pub(super) invalid: Option<String>,
     /// What in the template may keep the cluster from resharding.

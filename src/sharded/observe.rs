@@ -18,7 +18,7 @@ use crate::{
     api::{
         label,
         mover::{TASK, UNDO_TASK},
-        names::{DATA_VOLUME, Names},
+        names::Names,
         resource::{Pipeline, PipelineSpec, ShardedPipeline},
         shard::SHARDS_MAX,
         sharded::{MigrationStep, SLOT_MAP},
@@ -41,9 +41,11 @@ pub(super) fn objects(
     certificates: &mut Known,
 ) -> Observation {
     let (namespace, name) = (parent.namespace().unwrap_or_default(), parent.name_any());
+    let (parent, applied, objection) = super::defaults::effective(parent, caches);
     let mut seen = Observation {
         now: Timestamp::now(),
-        parent: parent.clone(),
+        parent,
+        defaults: applied,
         invalid: None,
         warnings: Vec::new(),
         failure: None,
@@ -70,13 +72,14 @@ pub(super) fn objects(
         } else if let Some(pod) = departing_pod(caches, &namespace, &shard, &pods) {
             seen.old_pods.insert(index, pod);
         }
-        let claims = claims(&parent.spec.template, caches, &namespace, &shard);
+        let claims = claims(&seen.parent.spec.template, caches, &namespace, &shard);
         seen.claims.insert(index, claims);
         if seen.undo_pod.is_none() {
             seen.undo_pod = undo_pod(&pods);
         }
     }
-    match standby::refusal(&seen).map_or_else(|| resolved(&seen, defaults), Err) {
+    let refusal = objection.or_else(|| standby::refusal(&seen));
+    match refusal.map_or_else(|| resolved(&seen, defaults), Err) {
         Ok((shard, mut whole)) => {
             whole.names = whole.names.with_pod_hosts(pod_hosts(&seen, caches));
             let exposure = Exposure::of(&seen, caches);
@@ -145,15 +148,10 @@ fn undo_pod(pods: &[Arc<Pod>]) -> Option<String> {
 
 /// The PVCs that the pods of `shard` would mount.
 fn claims(template: &PipelineSpec, caches: &Caches, namespace: &str, shard: &str) -> Vec<Claim> {
-    let Some(storage) = &template.pipeline.storage else {
+    let Some(volume) = template.pipeline.volume_name() else {
         return Vec::new();
     };
-    let volume = match &storage.persistent_volume_claim {
-        Some(claim) => claim.metadata.as_ref().and_then(|it| it.name.as_deref()),
-        None if storage.size.is_some() => None,
-        None => return Vec::new(),
-    };
-    let prefix = format!("{}-", volume.unwrap_or(DATA_VOLUME));
+    let prefix = format!("{volume}-");
     let names = Names::new(shard);
     let found = caches.full_claims.of_pipeline(namespace, shard);
     let claims = found.iter().map(|claim| Claim {

@@ -139,6 +139,7 @@ fn slot_map(seen: &Observation, plan: &mut Plan) -> Result<(), String> {
 fn objects(seen: &Observation, findings: &mut Findings, plan: &mut Plan) {
     if seen.invalid.is_none() {
         plan.status.image = Some(shards::image(seen));
+        plan.status.defaults.clone_from(&seen.defaults);
     }
     plan.writes_shared = true;
     let changes = shards::changes(seen, &plan.status, &plan.deleted);

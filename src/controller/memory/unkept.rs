@@ -23,6 +23,11 @@ impl Unkept {
         self.written == *after && self.kept == *before
     }
 
+    /// Whether the CRD predates `status.defaults`, and so `spec.noPassword` as well.
+    pub(in crate::controller) fn lacks_defaults(&self) -> bool {
+        self.written.added.defaults.is_some() && self.kept.added.defaults.is_none()
+    }
+
     /// The same of the added fields alone.
     pub(in crate::controller) fn repeats_added(
         &self,

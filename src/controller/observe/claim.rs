@@ -97,12 +97,7 @@ pub(super) fn of(caches: &Caches, pipeline: &Pipeline, names: &Names) -> BTreeMa
 
 /// What the volume is called in the spec, which pods mount.
 fn template(pipeline: &Pipeline) -> &str {
-    let storage = pipeline.spec.pipeline.storage.as_ref();
-    let claim = storage.and_then(|storage| storage.persistent_volume_claim.as_ref());
-    let metadata = claim.and_then(|claim| claim.metadata.as_ref());
-    metadata
-        .and_then(|metadata| metadata.name.as_deref())
-        .unwrap_or(DATA_VOLUME)
+    pipeline.spec.pipeline.volume_name().unwrap_or(DATA_VOLUME)
 }
 
 /// One claim for each ordinal. Others of such a name are of a Pipeline of before, or of one whose name ends like this one's.

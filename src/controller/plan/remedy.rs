@@ -6,7 +6,7 @@ use super::Requirements;
 use crate::api::{PipelineStatus, maintenance::growth::GrowTo};
 
 /// The fields of a Pipeline's spec that a sharded Pipeline has in its template.
-const TEMPLATE_FIELDS: [&str; 23] = [
+const TEMPLATE_FIELDS: [&str; 24] = [
     "auth",
     "automaticFailover",
     "backup",
@@ -22,6 +22,7 @@ const TEMPLATE_FIELDS: [&str; 23] = [
     "maintenance",
     "monitoring",
     "networking",
+    "noPassword",
     "nodeAffinity",
     "paused",
     "pipeline",

@@ -103,6 +103,9 @@ pub struct Decisions<'a> {
     pub(crate) waiting_for: Vec<String>,
 }
 
+const OLD_CRD: &str = "the CRD is older than the operator and drops spec.noPassword, so this group has a password even if its \
+    manifest declines one; apply the CRDs of this operator version, and then the manifest again";
+
 /// The whole status.
 #[must_use]
 pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> PipelineStatus {
@@ -114,8 +117,12 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     shard::show(&mut status, now);
     let mut findings = resources::findings(now, decisions.sizing, memory);
     findings.extend(shard::findings(now));
-    if !now.wanted.warnings.is_empty() {
-        let (kind, warnings) = (ConditionType::SpecAccepted, now.wanted.warnings.join("; "));
+    let mut warnings = now.wanted.warnings.clone();
+    if now.seen.added.defaults.is_none() && memory.unkept.iter().any(|it| it.lacks_defaults()) {
+        warnings.push(OLD_CRD.to_owned());
+    }
+    if !warnings.is_empty() {
+        let (kind, warnings) = (ConditionType::SpecAccepted, warnings.join("; "));
         findings.push(Verdict::new(kind, true, Reason::SpecWarning, warnings));
     }
     let promise = synchronous::Finding::of(now, decisions.synchronous);

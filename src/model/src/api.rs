@@ -9,6 +9,7 @@
 pub mod access;
 pub mod cert_manager;
 pub mod crd;
+pub mod defaults;
 pub mod directive;
 pub mod discovery;
 #[doc(hidden)]

@@ -378,6 +378,15 @@ fn metadata(resolved: &Resolved, component: Component, name: String) -> ObjectMe
     }
 }
 
+/// The same metadata with the record of the group's defaults, for the objects that last as long as its data.
+fn with_defaults(mut metadata: ObjectMeta, resolved: &Resolved) -> ObjectMeta {
+    if let Some(record) = &resolved.defaults {
+        let annotations = metadata.annotations.get_or_insert_default();
+        annotations.insert(label::DEFAULTS.to_owned(), record.clone());
+    }
+    metadata
+}
+
 /// The same metadata with what the user asked of the pods that are made from the object.
 fn made_for(mut metadata: ObjectMeta, asked: &str) -> ObjectMeta {
     let annotations = metadata.annotations.get_or_insert_default();

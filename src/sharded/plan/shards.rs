@@ -241,8 +241,14 @@ impl Renderer<'_> {
         let record = record.unwrap_or_else(|| self.record.text());
         let mut annotations = BTreeMap::new();
         annotations.extend((!self.is_copying).then(|| (SLOT_MAP.to_owned(), record)));
-        let restart = parent.annotations().get_key_value(label::RESTARTED_AT);
-        annotations.extend(restart.map(|(key, at)| (key.clone(), at.clone())));
+        let passed_on = [label::RESTARTED_AT, label::DEFAULTS];
+        let passed_on = passed_on.map(|key| parent.annotations().get_key_value(key));
+        annotations.extend(
+            passed_on
+                .into_iter()
+                .flatten()
+                .map(|(key, it)| (key.clone(), it.clone())),
+        );
         annotations.extend(maintenance::default_image(parent, &spec, live));
         annotations.extend(maintenance::initial_memory(seen, live));
         let mut pipeline = Pipeline::new(&seen.shard_name(index), spec);

@@ -94,7 +94,7 @@ impl<'a> Group<'a> {
 
     pub(super) async fn scale(&self, shards: usize) -> Result<()> {
         let manifest = json!({
-            "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "metadata": { "name": NAME },
+            "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "metadata": crate::scene::without_defaults(NAME),
             "spec": {
                 "shards": shards,
                 // A switchover that spreads the masters would be counted in another event.

@@ -24,7 +24,7 @@ pub(super) async fn create(
     size: u16,
 ) -> Result<()> {
     let manifest = json!({
-        "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "metadata": { "name": NAME },
+        "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "metadata": crate::scene::without_defaults(NAME),
         // The modelled Dukes cannot switch over.
         "spec": { "shards": size, "spreadMasters": false, "template": { "pipeline": { "image": REDIS_8_8.image } } },
     });

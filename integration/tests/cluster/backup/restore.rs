@@ -148,7 +148,7 @@ async fn lose_namespace(bed: &Bed, s3: &S3, server: Server) -> Result<()> {
 
     let group = begin(bed, &format!("{name}-new"), &S3::secret()).await?;
     let file = tempfile::NamedTempFile::new()?;
-    let manifest = json!({ "kind": "Pipeline", "metadata": { "name": "demo" }, "spec": spec });
+    let manifest = json!({ "kind": "Pipeline", "metadata": integration::scene::without_defaults("demo"), "spec": spec });
     fs::write(&file, manifest.to_string())?;
     plugin(&group, &format!("restore -f {}", file.path().display())).await?;
     let restored = contents(&group, "demo", TYPED).await?;

@@ -21,7 +21,7 @@ const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 const TIME: &str = "2027-01-01T00:00:00Z";
 
 fn manifest(spec: &Value) -> Value {
-    json!({ "apiVersion": "kubernetes.lol/v1", "kind": "Pipeline", "metadata": { "name": "demo" }, "spec": spec })
+    json!({ "apiVersion": "kubernetes.lol/v1", "kind": "Pipeline", "metadata": integration::scene::without_defaults("demo"), "spec": spec })
 }
 
 /// Runs a kubectl command that takes a manifest.

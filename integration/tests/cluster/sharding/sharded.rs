@@ -25,7 +25,7 @@ pub(super) fn small(shards: usize) -> Value {
 }
 
 pub(super) fn manifest(name: &str, spec: &Value) -> Value {
-    json!({ "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "metadata": { "name": name }, "spec": spec })
+    json!({ "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "metadata": integration::scene::without_defaults(name), "spec": spec })
 }
 
 pub(super) struct Sharded<'a> {

@@ -100,7 +100,8 @@ pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> O
     };
     let warnings = now.seen.warnings.first().cloned();
     let overdue = || pods(now).find_map(|facts| overdue(now, facts));
-    warnings
+    no_storage_class(now)
+        .or(warnings)
         .or_else(|| disk::full(now))
         .or_else(overdue)
         .or_else(|| pods(now).find_map(of_pod))
@@ -108,6 +109,28 @@ pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> O
             let failure = replica_failure(deployment?)?;
             Some(format!("Deployment/{}: {failure}", now.wanted.names.duke()))
         })
+}
+
+/// A PVC that Kubernetes does not provision, because neither the spec nor the cluster names a StorageClass.
+fn no_storage_class(now: &Situation<'_>) -> Option<String> {
+    let claim = now.seen.data.iter().find_map(|pod| {
+        let is_late =
+            pod.facts.claim_awaited_since.is_some() && !is_volume_under_way(now, &pod.facts);
+        let claim = now.seen.claims.get(&pod.ordinal);
+        claim.filter(|it| is_late && it.volume.is_blank && it.volume.class.is_none())
+    })?;
+    let is_unused = now.seen.claims.values().all(|it| it.volume.is_blank);
+    let otherwise = if is_unused {
+        ", or set spec.pipeline.storage to {emptyDir: {}} to run without volumes and lose the data with the pods"
+    } else {
+        ""
+    };
+    now.wanted.lifecycle.volume_size.as_ref()?;
+    Some(format!(
+        "the PVC {} gets no volume, because the cluster has no default StorageClass; set spec.pipeline.storage.storageClassName \
+         to a class from kubectl get storageclass{otherwise}",
+        claim.name
+    ))
 }
 
 /// Every new pod with a claim is refused by the scheduler until its volume is made: that is nothing for a person to mend.

@@ -152,6 +152,7 @@ impl Scene {
             names: Names::new("tea"),
             maintenance: crate::controller::plan::maintenance::Request::default(),
             warnings: Vec::new(),
+            defaults: None,
             data,
             dukes,
             quorum: None,

@@ -11,6 +11,7 @@ pub mod value;
 use std::collections::BTreeMap;
 
 pub use line::{Directive, LineError, parse};
+pub(crate) use value::size;
 pub use value::{default_value, foreign_size, is_same};
 
 /// Directives of redis.conf that a Pipeline may not set, each with what to do instead.

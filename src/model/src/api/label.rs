@@ -59,6 +59,8 @@ pub const TEMPLATE: &str = "kubernetes.lol/template";
 /// Annotation of the StatefulSet: the server image to run while `spec.pipeline.image` is unset. On a shard, it marks an
 /// image that the parent's template does not name.
 pub const DEFAULT_IMAGE: &str = "kubernetes.lol/default-image";
+/// Annotation of the users Secret, the StatefulSet, its PVCs and a shard's Pipeline: the defaults that the group was created with.
+pub const DEFAULTS: &str = "kubernetes.lol/defaults";
 /// Annotation of a Pipeline, and then of its pods: when the user asked for their restart. The same
 /// that `kubectl rollout restart` writes.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";

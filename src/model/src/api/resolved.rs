@@ -39,6 +39,8 @@ pub struct Resolved {
     pub template_hashes: TemplateHashes,
     /// When the user asked for a restart of all pods, in the user's spelling.
     pub restarted_at: Option<String>,
+    /// The record of the defaults that the group was created with, unless it is empty.
+    pub defaults: Option<String>,
     /// The names of its objects.
     pub names: Names,
     /// Where the passwords of ordinary clients come from.

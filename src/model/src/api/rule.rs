@@ -5,7 +5,7 @@
 
 use kube::core::{Message, Rule};
 
-pub use self::storage::{claim_is_fixed, claim_kind_is_fixed};
+pub use self::storage::claim_is_fixed;
 use super::{
     directive::{DUKE_SETTINGS, REFUSED, REFUSED_PREFIXES, value::SIZES},
     names::{NAME_MAX, RESERVED_ENDINGS},
@@ -92,6 +92,14 @@ pub fn confirming_replicas() -> Rule {
     .message(Message::Message(format!(
         "spec.durability: {NO_CONFIRMATION}"
     )))
+}
+
+pub(crate) const PASSWORD_OR_NONE: &str = "contradicts auth; remove one of them";
+
+pub(crate) fn password_or_none() -> Rule {
+    Rule::new("!has(self.spec.auth) || !has(self.spec.noPassword) || !self.spec.noPassword")
+        .field_path(".spec.noPassword")
+        .message(PASSWORD_OR_NONE)
 }
 
 /// What is wrong with confirmed writes of a single data pod, and what to do.
@@ -286,13 +294,12 @@ pub(crate) fn ip_families() -> Rule {
     .message(IP_FAMILIES)
 }
 
-pub(crate) const STORAGE_SHORTHAND: &str =
-    "set only one of size, emptyDir and persistentVolumeClaim; storageClassName needs size";
+pub(crate) const STORAGE_SHORTHAND: &str = "set only one of size, emptyDir and persistentVolumeClaim; storageClassName goes with size or alone";
 
 pub(crate) fn storage_shorthand() -> Rule {
     Rule::new(
-        "has(self.size) ? !has(self.emptyDir) && !has(self.persistentVolumeClaim) : \
-         !has(self.storageClassName)",
+        "!(has(self.size) || has(self.storageClassName)) || \
+         !(has(self.emptyDir) || has(self.persistentVolumeClaim))",
     )
     .message(STORAGE_SHORTHAND)
 }

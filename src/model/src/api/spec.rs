@@ -33,7 +33,7 @@ pub mod user;
 /// it needs two data pods. `AckedDurable` keeps writes acknowledged on disk (`WAITAOF`) even if all
 /// pods fail; it also needs volumes and Redis 7.2. `Synchronous` holds every reply until those
 /// replicas have the write, so clients need no `WAIT`; it needs three data pods. Defaults to
-/// `Bounded` with three or more data pods, otherwise `Async`.
+/// `Bounded`, or `Async` with one data pod.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub enum Durability {
     /// It takes them. They are lost when the others have made another one.

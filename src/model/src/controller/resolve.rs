@@ -16,7 +16,9 @@ pub use crate::api::resolved::{
     Auth, Claim, Container, Data, Duke, Exporter, Placement, Resolved, Storage,
 };
 use crate::api::{
-    self, AuthSpec, Discovery, PasswordSecret, TlsSpec, image, label,
+    self, AuthSpec, Discovery, PasswordSecret, TlsSpec,
+    defaults::REQUESTS,
+    image, label,
     names::{NAME_MAX, Names, RESERVED_ENDINGS},
     resource::{DataSpec, Pipeline, PipelineSpec},
     rights,
@@ -67,6 +69,7 @@ pub fn resolve_spec(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved
     let PipelineSpec {
         durability,
         auth,
+        no_password,
         tls,
         binding,
         monitoring,
@@ -95,6 +98,9 @@ pub fn resolve_spec(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved
     let (name, names) = (pipeline.name_any(), pipeline.names());
     check_name(&name, &mut problems);
     let restarted_at = pipeline.annotations().get(label::RESTARTED_AT).cloned();
+    if *no_password && auth.is_some() {
+        problems.add("spec.noPassword", rule::PASSWORD_OR_NONE);
+    }
     if let Some(tls) = tls {
         check_tls(tls, &names, &mut problems);
     }
@@ -111,6 +117,7 @@ pub fn resolve_spec(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved
         generation: pipeline.metadata.generation,
         template_hashes: template_hashes::of(&pipeline.spec, restarted_at.as_deref()),
         restarted_at,
+        defaults: pipeline.annotations().get(label::DEFAULTS).cloned(),
         auth: resolve_auth(auth.as_ref(), &mut problems),
         users: user::resolve(auth.as_ref().map_or(&[], |auth| &auth.users), &mut problems),
         binding: binding.enabled,
@@ -339,7 +346,9 @@ fn resolve_data(
             image,
             pull_policy: image_pull_policy.unwrap_or_default(),
             command,
-            resources: resources.clone().unwrap_or_else(|| requests("50m", "64Mi")),
+            resources: resources
+                .clone()
+                .unwrap_or_else(|| requests(REQUESTS[0].1, REQUESTS[1].1)),
         },
         custom: config::resolve(spec, problems),
         exporter: exporter::resolve("spec.pipeline", exporter.as_ref(), defaults, problems),

@@ -20,7 +20,7 @@ use k8s_openapi::{
 use super::{
     agent, made_for, metadata,
     pod::{self, exporter, variable},
-    server_config, service, shard, tls, user,
+    server_config, service, shard, tls, user, with_defaults,
 };
 use crate::api::{
     AGENT_PORT, DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT,
@@ -48,14 +48,17 @@ pub fn stateful_set(resolved: &Resolved) -> StatefulSet {
         Storage::EmptyDir(_) => (None, None),
         Storage::Claim(claim) => (
             Some(retention(claim.keep)),
-            Some(vec![claim_template(claim)]),
+            Some(vec![claim_template(claim, resolved)]),
         ),
     };
     let mut metadata = metadata(resolved, Component::Data, resolved.names.data());
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(label::DEFAULT_IMAGE.to_owned(), data.default_image.clone());
     StatefulSet {
-        metadata: made_for(metadata, &resolved.template_hashes.data),
+        metadata: made_for(
+            with_defaults(metadata, resolved),
+            &resolved.template_hashes.data,
+        ),
         spec: StatefulSetSpec {
             persistent_volume_claim_retention_policy: retention,
             pod_management_policy: Some("Parallel".to_owned()),
@@ -92,9 +95,9 @@ pub fn requested_size(claim: &PersistentVolumeClaimSpec) -> Option<&Quantity> {
     claim.resources.as_ref()?.requests.as_ref()?.get("storage")
 }
 
-/// The template of the volume claims. It cannot be changed in a StatefulSet, so nothing of ours is
-/// in it; Kubernetes itself labels the claims with the selector's labels.
-fn claim_template(claim: &Claim) -> PersistentVolumeClaim {
+/// The template of the volume claims. It cannot be changed in a StatefulSet, so it has nothing of ours
+/// but the record of the defaults, which never changes. Kubernetes itself labels the claims with the selector's labels.
+fn claim_template(claim: &Claim, resolved: &Resolved) -> PersistentVolumeClaim {
     let Claim {
         name,
         labels,
@@ -102,13 +105,14 @@ fn claim_template(claim: &Claim) -> PersistentVolumeClaim {
         spec,
         keep: _,
     } = claim;
+    let metadata = ObjectMeta {
+        annotations: (!annotations.is_empty()).then(|| annotations.clone()),
+        labels: (!labels.is_empty()).then(|| labels.clone()),
+        name: Some(name.clone()),
+        ..ObjectMeta::default()
+    };
     PersistentVolumeClaim {
-        metadata: ObjectMeta {
-            annotations: (!annotations.is_empty()).then(|| annotations.clone()),
-            labels: (!labels.is_empty()).then(|| labels.clone()),
-            name: Some(name.clone()),
-            ..ObjectMeta::default()
-        },
+        metadata: with_defaults(metadata, resolved),
         spec: Some(spec.clone()),
         ..PersistentVolumeClaim::default()
     }

@@ -204,7 +204,10 @@ pub fn secret_again(resolved: &Resolved, lost: &Secret) -> Secret {
 fn with_data(resolved: &Resolved, data: BTreeMap<String, ByteString>) -> Secret {
     Secret {
         data: Some(data),
-        metadata: metadata(resolved, Component::Data, resolved.names.users_secret()),
+        metadata: super::with_defaults(
+            metadata(resolved, Component::Data, resolved.names.users_secret()),
+            resolved,
+        ),
         type_: Some("Opaque".to_owned()),
         ..Secret::default()
     }

@@ -81,6 +81,7 @@ impl World {
         let seen = Observation {
             now: Timestamp::UNIX_EPOCH,
             parent: ShardedPipeline::decode_value(&parent).unwrap(),
+            defaults: None,
             invalid: None,
             warnings: Vec::new(),
             failure: None,

@@ -14,6 +14,7 @@ use serde_json::json;
 use crate::{
     api::{label, names::DATA_VOLUME, resource::Reason},
     controller::plan::{
+        mode::Change,
         pods::disruption::those_who_stay_hold,
         situation::{Situation, current_revision},
         step::{Step, maintenance::Task},
@@ -46,7 +47,12 @@ pub(in crate::controller::plan) fn interim(
     now: &Situation<'_>,
     wanted: &StatefulSet,
 ) -> Option<StatefulSet> {
-    let (live, next) = (now.seen.stateful_set(&now.wanted.names)?, claim(wanted)?);
+    let live = now.seen.stateful_set(&now.wanted.names)?;
+    let Some(next) = claim(wanted) else {
+        let is_unused = now.seen.claims.values().all(|it| it.volume.is_blank);
+        let present = claim(live).filter(|_| is_unused);
+        return present.map(|it| with_claim(wanted, Some(it)));
+    };
     // A difference without a change of the spec comes from admission, which would cause it again.
     let made_for = live.annotations().get(label::MADE_FOR)?;
     let is_changed = wanted.annotations().get(label::MADE_FOR) != Some(made_for)
@@ -56,11 +62,7 @@ pub(in crate::controller::plan) fn interim(
     if !is_changed || !claim(live).is_none_or(is_replaceable) {
         return None;
     }
-    let mut interim = wanted.clone();
-    let annotations = interim.annotations_mut();
-    annotations.insert(label::OUTDATED_CLAIMS.to_owned(), "true".to_owned());
-    interim.spec.volume_claim_templates = claim(live).map(|claim| vec![claim.clone()]);
-    interim.spec.persistent_volume_claim_retention_policy = Some(retention(true));
+    let mut interim = with_claim(wanted, claim(live));
     if claim(live).is_none() {
         // The pods keep their template, unless the spec may contain the fix for a broken one.
         if now
@@ -80,6 +82,31 @@ pub(in crate::controller::plan) fn interim(
         volumes.push(Volume { name, ..directory });
     }
     Some(interim)
+}
+
+fn with_claim(wanted: &StatefulSet, present: Option<&PersistentVolumeClaim>) -> StatefulSet {
+    let mut interim = wanted.clone();
+    let annotations = interim.annotations_mut();
+    annotations.insert(label::OUTDATED_CLAIMS.to_owned(), "true".to_owned());
+    interim.spec.volume_claim_templates = present.map(|claim| vec![claim.clone()]);
+    interim.spec.persistent_volume_claim_retention_policy = Some(retention(true));
+    interim
+}
+
+/// Deletes the PVCs that never got a volume, after a change to `emptyDir`. The deletion fails if one has been bound meanwhile.
+pub(in crate::controller::plan) fn unused_claims(now: &Situation<'_>) -> Vec<Step> {
+    let live = now.seen.stateful_set(&now.wanted.names);
+    let is_changed = now.wanted.lifecycle.volume_size.is_none()
+        && live.is_some_and(|it| claim(it).is_none())
+        && now.may(Change::RollingUpdate);
+    let claims = now.seen.claims.values();
+    claims
+        .filter(|it| is_changed && it.volume.is_blank && !it.inherited && !it.leaving)
+        .map(|it| {
+            let why = format!("{} was never bound, and the spec asks for no PVCs", it.name);
+            Task::DeleteClaim(it.volume.resource_version.clone()).step(&it.name, &it.uid, why)
+        })
+        .collect()
 }
 
 /// The class in the live claim template. The status keeps it while the StatefulSet does not exist.

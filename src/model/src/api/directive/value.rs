@@ -149,6 +149,11 @@ fn words(text: &str) -> Vec<String> {
 
 /// Reads a size like the servers do: `k` is a thousand, `kb` is 1024.
 fn bytes(word: &str) -> Option<String> {
+    Some(size(word)?.to_string())
+}
+
+/// The same as a number.
+pub(crate) fn size(word: &str) -> Option<u64> {
     let end = word
         .find(|c: char| !c.is_ascii_digit())
         .unwrap_or(word.len());
@@ -163,7 +168,7 @@ fn bytes(word: &str) -> Option<String> {
         "gb" => 1 << 30,
         _ => return None,
     };
-    Some(digits.parse::<u64>().ok()?.checked_mul(factor)?.to_string())
+    digits.parse::<u64>().ok()?.checked_mul(factor)
 }
 
 /// A size in Kubernetes' spelling in a directive's value, and how the servers spell it.

@@ -25,7 +25,7 @@ use crate::api::{
     spec::{external, follow, is_default, null_is_empty},
 };
 
-/// The desired state of a Pipeline. `{}` runs three data pods and three Dukes.
+/// The desired state of a Pipeline. `{}` runs three data pods with volumes and a password, and three Dukes.
 #[derive(Clone, CustomResource, Debug, Default, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[kube(
     group = "kubernetes.lol",
@@ -79,12 +79,15 @@ use crate::api::{
     ),
     validation = rule::name_length(),
     validation = rule::name_shape(),
+    validation = rule::storage::volumes_stay(),
     validation = rule::storage::volumes_do_not_shrink(),
     validation = rule::storage::hibernation(),
+    validation = rule::storage::hibernation_of_default_storage(),
     validation = rule::name_ending(),
     validation = follow::bootstrap_at_creation(),
     validation = follow::bootstrap_stays(),
     validation = follow::standby_stays(),
+    validation = rule::password_or_none(),
     validation = external::auth_rule(),
     validation = rule::shard::identity_is_fixed(),
     validation = rule::shard::tls_of_shard_is_fixed(),
@@ -98,14 +101,19 @@ pub struct PipelineSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub durability: Option<Durability>,
 
-    /// Client authentication, applied without restarts. `{}` generates a password for the user
-    /// `default` in the Secret `pipeline-<NAME>-auth`. Defaults to no password.
+    /// Client authentication, applied without restarts. Defaults to `{}`, which generates a password
+    /// for the user `default` in the Secret `pipeline-<NAME>-auth`.
     #[serde(
         default,
         deserialize_with = "null_is_empty",
         skip_serializing_if = "Option::is_none"
     )]
     pub auth: Option<AuthSpec>,
+
+    /// Let every client that reaches the servers read and write without a password. Excludes `auth`. Defaults to `false`.
+    // Not a field of `auth`, because an older CRD would prune that to `auth: {}`, its opposite.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_password: bool,
 
     /// TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
     /// Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
@@ -244,7 +252,7 @@ impl PipelineSpec {
 /// The data pods: Redis or Valkey servers, one master and its replicas.
 #[derive(Clone, Debug, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = rule::claim_kind_is_fixed(), validation = rule::claim_is_fixed())]
+#[x_kube(validation = rule::claim_is_fixed())]
 pub struct DataSpec {
     /// Number of data pods including the master, from 1 to 64.
     #[serde(default = "three")]
@@ -261,8 +269,9 @@ pub struct DataSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image_pull_policy: Option<PullPolicy>,
 
-    /// Resources of the server container, which includes the agent. Defaults to requests of 50m CPU
-    /// and 64Mi.
+    /// Resources of the server container, which includes the agent. Unless they name memory, the request
+    /// and the limit are 512Mi, or twice a larger `maxmemory` directive at creation. A memory request alone sets no
+    /// limit. Defaults to that and a request of 50m CPU.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
 
@@ -321,8 +330,9 @@ pub struct DataSpec {
     #[x_kube(validation = rule::grace_period())]
     pub termination_grace_period_seconds: Option<i64>,
 
-    /// Storage for the data directory. Defaults to an `emptyDir` volume, which is deleted with the
-    /// pod.
+    /// Storage for the data directory. Defaults to one PVC per data pod, of three times the memory limit at creation, rounded up
+    /// to whole GiB. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created with an
+    /// `allkeys-*` policy, gets neither by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub storage: Option<StorageSpec>,
 

@@ -6,7 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::api::{PipelineStatus, discovery::DiscoveryStatus, maintenance::MaintenanceStatus};
+use crate::api::{
+    PipelineStatus, defaults::Fragment, discovery::DiscoveryStatus, maintenance::MaintenanceStatus,
+};
 
 /// The observed state of a Pipeline.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
@@ -28,6 +30,11 @@ pub struct AddedStatus {
     /// The hostnames of `spec.discovery`, once they resolve and the certificate covers them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub discovery: Option<DiscoveryStatus>,
+
+    /// The defaults that apply because the spec does not set these fields. Absent in a group that was created without defaults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-kubernetes-preserve-unknown-fields" = true))]
+    pub defaults: Option<Fragment>,
 
     /// The fields of a newer CRD.
     #[serde(flatten)]

@@ -13,13 +13,24 @@ fn has_claims(data: &str) -> String {
     )
 }
 
-/// A Pipeline with PVCs keeps them.
-#[must_use]
-pub fn claim_kind_is_fixed() -> Rule {
-    let [new, old] = ["self", "oldSelf"].map(has_claims);
-    Rule::new(format!("{new} || !{old}")).message(
-        "spec.pipeline.storage: cannot change from PVCs to emptyDir; create a new Pipeline and \
-         copy the data",
+/// A Pipeline keeps its PVCs once one of them is bound. `status.volumeSize` is zero until then, and also covers default PVCs.
+pub(crate) fn volumes_stay() -> Rule {
+    let [(has_new, is_new_empty), (has_old, is_old_empty)] = ["self", "oldSelf"].map(|object| {
+        let data = format!("{object}.spec.pipeline");
+        (
+            format!("(has({data}) && {})", has_claims(&data)),
+            format!("(has({data}) && has({data}.storage) && has({data}.storage.emptyDir))"),
+        )
+    });
+    let is_bound = format!(
+        "(has(oldSelf.status) && has(oldSelf.status.volumeSize) ? oldSelf.status.volumeSize != '0' : {has_old})"
+    );
+    Rule::new(format!(
+        "!{is_bound} || {has_new} || (!{has_old} && ({is_old_empty} || !{is_new_empty}))"
+    ))
+    .field_path(".spec.pipeline.storage")
+    .message(
+        "cannot change from PVCs to emptyDir, or lose its size; revert the change, or create a new Pipeline and copy the data",
     )
 }
 
@@ -60,9 +71,23 @@ pub(crate) fn volumes_do_not_shrink() -> Rule {
     .message("volumes cannot shrink; keep the size, or create a new Pipeline and copy the data")
 }
 
+/// A spec that names no storage may have default PVCs; see [`hibernation_of_default_storage`].
 pub(crate) fn hibernation() -> Rule {
+    Rule::new(
+        "!has(self.spec.hibernated) || !self.spec.hibernated || !has(self.spec.pipeline) || \
+         !has(self.spec.pipeline.storage) || !has(self.spec.pipeline.storage.emptyDir)",
+    )
+    .field_path(".spec.hibernated")
+    .message(HIBERNATION)
+}
+
+/// Only the status shows whether a running group has default PVCs.
+pub(crate) fn hibernation_of_default_storage() -> Rule {
+    let [new, old] = ["self", "oldSelf"]
+        .map(|it| format!("(has({it}.spec.hibernated) && {it}.spec.hibernated)"));
     Rule::new(format!(
-        "!has(self.spec.hibernated) || !self.spec.hibernated || (has(self.spec.pipeline) && {})",
+        "!{new} || {old} || !has(oldSelf.status) || !has(oldSelf.status.phase) || has(oldSelf.status.volumeSize) || \
+         (has(self.spec.pipeline) && {})",
         has_claims("self.spec.pipeline")
     ))
     .field_path(".spec.hibernated")

@@ -31,8 +31,11 @@ pub(in crate::api) fn all() -> Vec<Rule> {
         restore_stays(),
     ];
     let inherited = [
+        rule::password_or_none(),
+        rule::storage::volumes_stay(),
         rule::storage::volumes_do_not_shrink(),
         rule::storage::hibernation(),
+        rule::storage::hibernation_of_default_storage(),
         follow::standby_stays().message(
             "cannot be removed before promotion; set spec.template.standby.promote to WhenFenced \
              or Force first",

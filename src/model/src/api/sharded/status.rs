@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 use super::standby::ShardedStandby;
 use crate::api::{
     BindingReference, ExternalEndpoint, Slots,
+    defaults::Fragment,
     shard_backup::{ShardedBackup, ShardedRestore},
 };
 
@@ -102,6 +103,11 @@ pub struct ShardedPipelineStatus {
     /// What can be restored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<ShardedBackup>,
+
+    /// The defaults that apply because the template does not set these fields. Absent in a group that was created without defaults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-kubernetes-preserve-unknown-fields" = true))]
+    pub defaults: Option<Fragment>,
 
     /// Standard Kubernetes conditions.
     #[serde(default)]

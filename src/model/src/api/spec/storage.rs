@@ -19,7 +19,7 @@ pub struct StorageSpec {
     #[serde(default = "yes")]
     pub keep_after_deletion: bool,
 
-    /// Settings of the `emptyDir` volume, which is deleted with the pod.
+    /// Keep the data in an `emptyDir` volume, which is deleted with the pod, instead of on a PVC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub empty_dir: Option<EmptyDirVolumeSource>,
 
@@ -34,7 +34,7 @@ pub struct StorageSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
 
-    /// Storage class of the PVCs that `size` creates. A change replaces them one at a time. Defaults to the
+    /// Storage class of the PVCs, without `persistentVolumeClaim`. A change replaces them one at a time. Defaults to the
     /// cluster's default class.
     #[schemars(length(max = 253))]
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,6 +1,6 @@
 //! Pausing, hibernation, automatic failover, and how changes reach pods and volumes.
 
-use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::EmptyDirVolumeSource};
 use kube::ResourceExt as _;
 
 use super::{Problems, template_hashes};
@@ -53,6 +53,20 @@ pub fn keep_pinned_template(
     if let Some(pinned) = live.and_then(|live| with_live_size(resolved, spec, live)) {
         *resolved = pinned;
     }
+    // Naming the `emptyDir` volume that the pods already have changes nothing about them.
+    let made_for = live.and_then(|live| live.annotations().get(label::MADE_FOR));
+    if let Some(made_for) = made_for.filter(|_| has_plain_empty_dir(spec)) {
+        let mut unnamed = spec.clone();
+        unnamed.pipeline.storage = None;
+        if template_hashes::of(&unnamed, resolved.restarted_at.as_deref()).data == *made_for {
+            resolved.template_hashes.data.clone_from(made_for);
+        }
+    }
+}
+
+fn has_plain_empty_dir(spec: &PipelineSpec) -> bool {
+    let mut storage = spec.pipeline.storage.iter();
+    storage.any(|it| it.empty_dir == Some(EmptyDirVolumeSource::default()))
 }
 
 fn with_live_size(

@@ -31,12 +31,14 @@ pub(super) fn resolve(spec: StorageSpec, problems: &mut Problems) -> Storage {
             "emptyDir and persistentVolumeClaim are mutually exclusive; remove one",
         );
     }
-    let is_misused = match size {
-        Some(_) => empty_dir.is_some() || persistent_volume_claim.is_some(),
-        None => storage_class_name.is_some(),
-    };
-    if is_misused {
+    let is_long = empty_dir.is_some() || persistent_volume_claim.is_some();
+    if is_long && (size.is_some() || storage_class_name.is_some()) {
         problems.add(field, rule::STORAGE_SHORTHAND);
+    } else if size.is_none() && storage_class_name.is_some() {
+        problems.add(
+            field,
+            "this group has no default volume, so storageClassName needs size",
+        );
     }
     let shorthand = size.map(|size| claim_of(size, storage_class_name));
     let Some(ClaimTemplate { metadata, mut spec }) = persistent_volume_claim.or(shorthand) else {

@@ -1,8 +1,8 @@
 //! What a user asked of pods, as hashes: whether a pod template was made for the present spec.
 //!
 //! A template is rendered anew only when what the user wrote about its pods changes, never because
-//! another version of the operator renders it otherwise. So only the user's own words count here,
-//! before any default is filled in, and nothing that is applied without a new template: numbers of
+//! another version of the operator renders it otherwise. So only the user's own words and the group's recorded
+//! defaults count here, and nothing that is applied without a new template: numbers of
 //! pods, directives that running servers take, settings of living Dukes.
 //!
 //! A field that is added to the spec later must be left out of JSON when it is not given, or every
@@ -29,6 +29,7 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
     let PipelineSpec {
         durability,
         auth,
+        no_password: _,
         binding: _,
         backup: _,
         shard,

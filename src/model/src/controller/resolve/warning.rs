@@ -1,17 +1,14 @@
 //! Finds parts of a valid spec that probably do not do what the user meant. Pure.
 
 use kube::api::ObjectMeta;
-use serde_json::Value;
 
 use super::{Problems, config, size};
 use crate::api::{
     FollowStage, Promote,
+    defaults::bare_keys,
     follow::SPENT_STANDBY,
     resource::{Pipeline, PipelineSpec},
 };
-
-/// Where `kubectl apply` records the manifest, including the keys without a value that never reach the spec.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The warnings about a Pipeline, each with its remedy.
 #[must_use]
@@ -31,37 +28,13 @@ pub fn of(pipeline: &Pipeline) -> Vec<String> {
 /// The warnings about a `spec` at the path `root` of an object.
 #[must_use]
 pub fn of_spec(metadata: &ObjectMeta, root: &str, spec: &PipelineSpec) -> Vec<String> {
-    let applied = metadata
-        .annotations
-        .as_ref()
-        .and_then(|it| it.get(LAST_APPLIED));
-    let applied = applied.filter(|it| it.contains("null"));
-    let applied: Value = applied.and_then(|it| it.parse().ok()).unwrap_or_default();
-    let (backup, standby) = (spec.backup.as_ref(), spec.standby.as_ref());
     let sizes = size::mistakes(root, spec);
     let mut warnings: Vec<String> = sizes.iter().map(ToString::to_string).collect();
     warnings.extend(compression(root, spec));
-    for (field, is_absent, effect) in [
-        ("auth", spec.auth.is_none(), "clients need no password"),
-        ("tls", spec.tls.is_none(), "traffic is not encrypted"),
-        (
-            "backup.continuous",
-            backup.is_some_and(|it| it.continuous.is_none()),
-            "writes are not archived",
-        ),
-        (
-            "standby.source.tls",
-            standby.is_some_and(|it| it.source.tls.is_none()),
-            "the link is not encrypted",
-        ),
-    ] {
-        let mut path = root.split('.').chain(field.split('.'));
-        if is_absent && path.try_fold(&applied, |value, key| value.get(key)) == Some(&Value::Null) {
-            warnings.push(format!(
-                "{root}.{field} has no value in the applied manifest and was dropped, so {effect}; set it to {{}} or remove the key"
-            ));
-        }
-    }
+    // Only a group that was created without defaults still has these.
+    warnings.extend(bare_keys(metadata, root, spec).into_iter().map(|field| {
+        format!("{root}.{field} has no value in the applied manifest and was dropped, so the feature is off; set it to {{}} or remove the key")
+    }));
     warnings
 }
 
@@ -130,8 +103,7 @@ mod tests {
             (r#"{"spec":null}"#, json!({}), vec![]),
             ("{null", json!({}), vec![]),
         ] {
-            let object =
-                json!({ "metadata": { "annotations": { (LAST_APPLIED): applied } }, "spec": spec });
+            let object = json!({ "metadata": { "annotations": { "kubectl.kubernetes.io/last-applied-configuration": applied } }, "spec": spec });
             let warnings = of(&Pipeline::decode_value(&object).unwrap());
             let fields: Vec<_> = warnings
                 .iter()

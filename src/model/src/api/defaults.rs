@@ -1,0 +1,332 @@
+//! The protections that a group gets where its spec is silent: a password, a volume with an AOF, a memory limit and fencing. Pure.
+//!
+//! The operator decides them once, when it creates the group, and keeps that [`Record`] with the group's data. The part that
+//! applies to the present spec is a [`Fragment`], and the effective spec is the user's spec over that fragment.
+
+use k8s_openapi::{
+    api::core::v1::{EmptyDirVolumeSource, ResourceRequirements},
+    apimachinery::pkg::api::resource::Quantity,
+};
+use kube::api::ObjectMeta;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::{
+    Durability, directive,
+    maintenance::growth,
+    names::DATA_VOLUME,
+    quantity,
+    resource::{DataSpec, Pipeline, PipelineSpec, ShardedPipeline},
+};
+use crate::kubernetes::decode::Decode as _;
+
+const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+/// The memory request and limit of a server, in bytes.
+const MEMORY: u64 = 512 * MIB;
+/// The requests of a server whose spec and record name no resources.
+pub(crate) const REQUESTS: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "64Mi")];
+
+/// Where `kubectl apply` records the manifest, including the keys without a value that never reach the spec.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// The defaults that a group was created with. A group of an earlier build has the empty record.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Record {
+    password: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    memory: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    volume_size: Option<String>,
+    append_only: bool,
+    fencing: bool,
+}
+
+impl Record {
+    /// The defaults of a new group. They also cover what `spec` sets or declines now, since a later edit may remove that.
+    #[must_use]
+    pub fn for_new_group(spec: &PipelineSpec) -> Self {
+        let data = &spec.pipeline;
+        // A server needs as much again as `maxmemory` for forks and buffers.
+        let max_memory = data.directive("maxmemory");
+        let needed = max_memory.and_then(|it| directive::size(&it)?.checked_mul(2));
+        let memory = needed.unwrap_or(0).max(MEMORY);
+        let policy = data.directive("maxmemory-policy");
+        let is_cache = policy.is_some_and(|it| it.starts_with("allkeys-"));
+        let size = data.storage.as_ref().and_then(|it| it.size.clone());
+        let derived = || gibibytes(volume_for(named_memory(data).unwrap_or(memory)));
+        let asks_for_volume = data
+            .storage
+            .as_ref()
+            .is_some_and(|it| it.size.is_some() || it.storage_class_name.is_some());
+        Self {
+            password: true,
+            memory: Some(format!("{}Mi", memory.div_ceil(MIB))),
+            volume_size: (!is_cache || asks_for_volume).then(|| size.unwrap_or_else(derived)),
+            append_only: !is_cache,
+            fencing: true,
+        }
+    }
+
+    /// Reads the annotation [`DEFAULTS`](super::label::DEFAULTS).
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
+    }
+
+    /// The value of that annotation. The empty record needs none.
+    #[must_use]
+    pub fn text(&self) -> Option<String> {
+        (*self != Self::default()).then(|| json!(self).to_string())
+    }
+
+    /// What applies to the `spec` at the path `root` of an object; nothing for the empty record.
+    #[must_use]
+    pub fn fragment(
+        &self,
+        metadata: &ObjectMeta,
+        root: &str,
+        spec: &PipelineSpec,
+    ) -> Option<Fragment> {
+        if *self == Self::default() {
+            return None;
+        }
+        let (data, mut fragment) = (&spec.pipeline, Fragment::default());
+        for field in bare_keys(metadata, root, spec) {
+            fragment.set(field, json!({}));
+        }
+        if self.password && spec.auth.is_none() && !spec.no_password {
+            fragment.set("auth", json!({}));
+        }
+        if self.fencing && spec.durability.is_none() && data.replicas >= 2 {
+            fragment.set("durability", json!(Durability::Bounded));
+        }
+        if let Some(memory) = self.memory.as_ref().filter(|_| !names_memory(data)) {
+            fragment.set("pipeline.resources.limits.memory", json!(memory));
+            fragment.set("pipeline.resources.requests.memory", json!(memory));
+            if data.resources.is_none() {
+                fragment.set("pipeline.resources.requests.cpu", json!(REQUESTS[0].1));
+            }
+        }
+        let has_empty_dir = data.storage.iter().any(|it| it.empty_dir.is_some());
+        let size = self.volume_size.as_ref();
+        let size = size.filter(|_| !has_empty_dir && data.volume_name().is_none());
+        if let Some(size) = size {
+            fragment.set("pipeline.storage.size", json!(size));
+            if let Some(bound) = growth_bound(spec, size) {
+                fragment.set("maintenance.growTo.storage", json!(bound));
+            }
+        }
+        let has_volume = size.is_some() || data.volume_name().is_some();
+        if self.append_only && has_volume && !names_append_only(data) {
+            fragment.set("pipeline.config.appendonly", json!("yes"));
+        }
+        Some(fragment)
+    }
+}
+
+/// A volume holds an AOF, its rewrite and a snapshot.
+fn volume_for(memory: u64) -> u64 {
+    memory.saturating_mul(3)
+}
+
+fn gibibytes(size: u64) -> String {
+    format!("{}Gi", size.div_ceil(GIB))
+}
+
+/// How far a default volume may grow after the memory has been raised. It grows only when it fills up, so a mistyped limit costs
+/// no storage, and a StorageClass that cannot expand does not get in the way of the edit.
+fn growth_bound(spec: &PipelineSpec, size: &String) -> Option<String> {
+    let bounds = spec.maintenance.as_ref().and_then(|it| it.grow_to.as_ref());
+    let grown = bounds.and_then(|it| growth::bytes(it.memory.as_ref()));
+    let needed = volume_for(named_memory(&spec.pipeline).max(grown)?);
+    let is_open = bounds.is_none_or(|it| it.storage.is_none());
+    (is_open && needed > growth::bytes(Some(size))?).then(|| gibibytes(needed))
+}
+
+fn names_memory(data: &DataSpec) -> bool {
+    let lists = data
+        .resources
+        .iter()
+        .flat_map(|it| [&it.limits, &it.requests]);
+    lists.flatten().any(|it| it.contains_key("memory"))
+}
+
+/// The memory limit. Without one, a request says only that the data may be larger than the default.
+fn named_memory(data: &DataSpec) -> Option<u64> {
+    let resources = data.resources.as_ref()?;
+    let requested = || Some(quantity::memory(resources.requests.as_ref())?.max(MEMORY));
+    quantity::memory(resources.limits.as_ref()).or_else(requested)
+}
+
+fn names_append_only(data: &DataSpec) -> bool {
+    data.directive("appendonly").is_some()
+        || data.command.iter().any(|it| it.contains("appendonly"))
+}
+
+/// The sections that the applied manifest has as keys without a value. `kubectl apply` drops those from the spec.
+pub(crate) fn bare_keys(
+    metadata: &ObjectMeta,
+    root: &str,
+    spec: &PipelineSpec,
+) -> Vec<&'static str> {
+    let applied = metadata.annotations.as_ref();
+    let applied = applied.and_then(|it| it.get(LAST_APPLIED));
+    let applied = applied.filter(|it| it.contains("null"));
+    let applied: Value = applied.and_then(|it| it.parse().ok()).unwrap_or_default();
+    let (backup, standby) = (spec.backup.as_ref(), spec.standby.as_ref());
+    let absent = [
+        ("auth", spec.auth.is_none()),
+        ("tls", spec.tls.is_none()),
+        (
+            "backup.continuous",
+            backup.is_some_and(|it| it.continuous.is_none()),
+        ),
+        (
+            "standby.source.tls",
+            standby.is_some_and(|it| it.source.tls.is_none()),
+        ),
+    ];
+    let is_bare = |field: &str| {
+        let mut path = root.split('.').chain(field.split('.'));
+        path.try_fold(&applied, |value, key| value.get(key)) == Some(&Value::Null)
+    };
+    let bare = absent
+        .into_iter()
+        .filter(|(field, is_absent)| *is_absent && is_bare(field));
+    bare.map(|(field, _)| field).collect()
+}
+
+/// Fields of a spec that apply although the user has not written them.
+#[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+pub struct Fragment {
+    #[serde(flatten)]
+    #[schemars(skip)]
+    fields: Map<String, Value>,
+}
+
+impl Fragment {
+    fn set(&mut self, path: &str, value: Value) {
+        let nested = path
+            .rsplit('.')
+            .fold(value, |inner, key| json!({ key: inner }));
+        fill(&mut self.fields, &nested);
+    }
+
+    /// The effective spec.
+    #[must_use]
+    pub fn under(&self, spec: &PipelineSpec) -> PipelineSpec {
+        let mut merged = json!(spec);
+        if let Some(fields) = merged.as_object_mut() {
+            fill(fields, &json!(self));
+        }
+        PipelineSpec::decode_value(&merged).unwrap_or_else(|_| spec.clone())
+    }
+}
+
+/// Adds the fields that `written` lacks, at any depth.
+fn fill(written: &mut Map<String, Value>, defaults: &Value) {
+    for (key, default) in defaults.as_object().into_iter().flatten() {
+        if let Value::Object(inner) = written.entry(key).or_insert_with(|| default.clone()) {
+            fill(inner, default);
+        }
+    }
+}
+
+impl Pipeline {
+    /// The Pipeline with the defaults that its status reports filled in.
+    #[must_use]
+    pub fn effective(&self) -> Self {
+        let mut effective = self.clone();
+        if let Some(fragment) = self
+            .status
+            .as_ref()
+            .and_then(|it| it.added.defaults.as_ref())
+        {
+            effective.spec = fragment.under(&self.spec);
+        }
+        effective
+    }
+}
+
+impl ShardedPipeline {
+    /// The `ShardedPipeline` with the defaults that its status reports filled into the template.
+    #[must_use]
+    pub fn effective(&self) -> Self {
+        let mut effective = self.clone();
+        if let Some(fragment) = self.status.as_ref().and_then(|it| it.defaults.as_ref()) {
+            effective.spec.template = fragment.under(&self.spec.template);
+        }
+        effective
+    }
+}
+
+impl PipelineSpec {
+    /// Declines each protection that this effective spec lacks, so that a new group made from it behaves the same.
+    pub fn state_opt_outs(&mut self) {
+        self.no_password = self.auth.is_none();
+        let data = &mut self.pipeline;
+        if data.volume_name().is_none() {
+            let storage = data.storage.get_or_insert_default();
+            storage
+                .empty_dir
+                .get_or_insert_with(EmptyDirVolumeSource::default);
+        } else if !names_append_only(data) && self.durability != Some(Durability::AckedDurable) {
+            data.config.insert("appendonly".to_owned(), json!("no"));
+        }
+        if !names_memory(data) {
+            let named = if data.resources.is_some() {
+                &REQUESTS[1..]
+            } else {
+                &REQUESTS[..]
+            };
+            let resources = data
+                .resources
+                .get_or_insert_with(ResourceRequirements::default);
+            let named = named
+                .iter()
+                .map(|(name, size)| ((*name).to_owned(), Quantity((*size).to_owned())));
+            resources.requests.get_or_insert_default().extend(named);
+        }
+        if data.replicas == 2 {
+            self.durability.get_or_insert(Durability::Async);
+        }
+    }
+}
+
+impl DataSpec {
+    /// The name of the claim template, if the spec asks for PVCs.
+    #[must_use]
+    pub fn volume_name(&self) -> Option<&str> {
+        let storage = self.storage.as_ref()?;
+        let Some(claim) = &storage.persistent_volume_claim else {
+            return storage.size.as_ref().map(|_| DATA_VOLUME);
+        };
+        let named = claim.metadata.as_ref().and_then(|it| it.name.as_deref());
+        Some(named.unwrap_or(DATA_VOLUME))
+    }
+
+    /// The value of a directive in `config` or `customConfig`, in lower case.
+    fn directive(&self, name: &str) -> Option<String> {
+        let mapped = self
+            .config
+            .iter()
+            .find(|(key, _)| key.eq_ignore_ascii_case(name));
+        let mapped = mapped.map(|(_, value)| {
+            value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_owned)
+        });
+        let mut lines = self
+            .custom_config
+            .iter()
+            .filter_map(|line| directive::parse(line).ok()?);
+        let value = mapped.or_else(|| Some(lines.rfind(|it| it.name == name)?.value))?;
+        Some(value.trim_matches(['"', '\'']).to_ascii_lowercase())
+    }
+}
+
+#[cfg(test)]
+mod tests;

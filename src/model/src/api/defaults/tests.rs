@@ -1,0 +1,219 @@
+use super::*;
+
+fn spec(value: &Value) -> PipelineSpec {
+    PipelineSpec::decode_value(value).unwrap()
+}
+
+/// What applies to the spec `now` in a group that was created with the spec `first`.
+fn applied(first: &Value, now: &Value) -> Value {
+    let record = Record::for_new_group(&spec(first));
+    let stored = Record::parse(&record.text().unwrap()).unwrap();
+    json!(stored.fragment(&ObjectMeta::default(), "spec", &spec(now)))
+}
+
+#[test]
+fn the_empty_spec_gets_every_protection() {
+    let expected = json!({
+        "auth": {},
+        "durability": "Bounded",
+        "pipeline": {
+            "config": { "appendonly": "yes" },
+            "resources": { "limits": { "memory": "512Mi" }, "requests": { "cpu": "50m", "memory": "512Mi" } },
+            "storage": { "size": "2Gi" },
+        },
+    });
+    assert_eq!(applied(&json!({}), &json!({})), expected);
+}
+
+#[test]
+fn a_default_follows_what_the_spec_says() {
+    let (size, aof) = ("/pipeline/storage/size", "/pipeline/config/appendonly");
+    let (limit, cpu) = (
+        "/pipeline/resources/limits/memory",
+        "/pipeline/resources/requests/cpu",
+    );
+    let data = |data: Value| json!({ "pipeline": data });
+    let cache = json!(["MaxMemory-Policy AllKeys-LRU"]);
+    for (written, path, expected) in [
+        (json!({ "noPassword": true }), "/auth", None),
+        (
+            json!({ "auth": { "secret": { "name": "app" } } }),
+            "/auth",
+            None,
+        ),
+        (json!({ "durability": "Async" }), "/durability", None),
+        (
+            data(json!({ "replicas": 2 })),
+            "/durability",
+            Some("Bounded"),
+        ),
+        (data(json!({ "replicas": 1 })), "/durability", None),
+        (data(json!({ "storage": { "emptyDir": {} } })), size, None),
+        (data(json!({ "storage": { "emptyDir": {} } })), aof, None),
+        (data(json!({ "storage": { "size": "5Gi" } })), size, None),
+        (
+            data(json!({ "storage": { "size": "5Gi" } })),
+            aof,
+            Some("yes"),
+        ),
+        (
+            data(json!({ "storage": { "storageClassName": "fast" } })),
+            size,
+            Some("2Gi"),
+        ),
+        (
+            data(json!({ "storage": { "keepAfterDeletion": false } })),
+            size,
+            Some("2Gi"),
+        ),
+        (data(json!({ "config": { "appendonly": "no" } })), aof, None),
+        (
+            data(json!({ "customConfig": ["AppendOnly no"] })),
+            aof,
+            None,
+        ),
+        (data(json!({ "customConfig": cache })), size, None),
+        (
+            data(json!({ "config": { "maxmemory-policy": "volatile-lru" } })),
+            size,
+            Some("2Gi"),
+        ),
+        (
+            data(json!({ "customConfig": cache, "storage": { "size": "1Gi" } })),
+            aof,
+            None,
+        ),
+        (
+            data(json!({ "customConfig": cache, "storage": { "storageClassName": "a" } })),
+            size,
+            Some("2Gi"),
+        ),
+        (
+            data(json!({ "resources": { "limits": { "memory": "4Gi" } } })),
+            size,
+            Some("12Gi"),
+        ),
+        (
+            data(json!({ "resources": { "limits": { "memory": "4Gi" } } })),
+            limit,
+            None,
+        ),
+        (
+            data(json!({ "resources": { "limits": { "memory": "128Mi" } } })),
+            size,
+            Some("1Gi"),
+        ),
+        (
+            data(json!({ "resources": { "requests": { "memory": "64Mi" } } })),
+            limit,
+            None,
+        ),
+        (
+            data(json!({ "resources": { "requests": { "memory": "64Mi" } } })),
+            size,
+            Some("2Gi"),
+        ),
+        (
+            data(json!({ "resources": { "limits": { "cpu": "10m" } } })),
+            limit,
+            Some("512Mi"),
+        ),
+        (
+            data(json!({ "resources": { "limits": { "cpu": "10m" } } })),
+            cpu,
+            None,
+        ),
+        (
+            data(json!({ "config": { "maxmemory": "2gb" } })),
+            limit,
+            Some("4096Mi"),
+        ),
+        (
+            data(json!({ "config": { "maxmemory": 1000 } })),
+            limit,
+            Some("512Mi"),
+        ),
+    ] {
+        let applied = applied(&written, &written);
+        let expected = expected.map(Value::from);
+        assert_eq!(applied.pointer(path), expected.as_ref(), "{written}");
+    }
+}
+
+#[test]
+fn removing_a_field_gives_up_no_protection() {
+    let first = json!({
+        "noPassword": true, "durability": "Async",
+        "pipeline": { "storage": { "emptyDir": {} }, "resources": { "requests": { "memory": "64Mi" } } },
+    });
+    assert_eq!(applied(&first, &json!({})), applied(&json!({}), &json!({})));
+    let cache = json!({ "pipeline": { "config": { "maxmemory-policy": "allkeys-lru" } } });
+    assert_eq!(applied(&json!({}), &cache), applied(&json!({}), &json!({})));
+}
+
+#[test]
+fn a_default_volume_may_grow_with_the_memory() {
+    let limit = |size: &str| json!({ "resources": { "limits": { "memory": size } } });
+    for (now, bound) in [
+        (json!({ "pipeline": limit("600Mi") }), None),
+        (json!({ "pipeline": limit("4Gi") }), Some("12Gi")),
+        (
+            json!({ "maintenance": { "growTo": { "memory": "8Gi" } } }),
+            Some("24Gi"),
+        ),
+        (
+            json!({ "pipeline": limit("4Gi"), "maintenance": { "growTo": { "storage": "3Gi" } } }),
+            None,
+        ),
+    ] {
+        let applied = applied(&json!({}), &now);
+        assert_eq!(applied["pipeline"]["storage"]["size"], "2Gi");
+        assert_eq!(
+            applied["maintenance"]["growTo"]["storage"],
+            json!(bound),
+            "{now}"
+        );
+    }
+}
+
+#[test]
+fn a_bare_key_turns_its_feature_on() {
+    let written = spec(&json!({ "backup": { "store": { "claimName": "store" } } }));
+    let manifest =
+        json!({ "spec": { "template": { "tls": null, "backup": { "continuous": null } } } });
+    let metadata = ObjectMeta {
+        annotations: Some([(LAST_APPLIED.to_owned(), manifest.to_string())].into()),
+        ..ObjectMeta::default()
+    };
+    let fragment = Record::for_new_group(&written).fragment(&metadata, "spec.template", &written);
+    let effective = fragment.unwrap().under(&written);
+    assert!(effective.tls.is_some());
+    assert!(effective.backup.unwrap().continuous.is_some());
+    assert_eq!(
+        Record::default().fragment(&metadata, "spec.template", &written),
+        None
+    );
+}
+
+#[test]
+fn a_spec_with_its_opt_outs_stated_gets_no_default() {
+    for written in [
+        json!({}),
+        json!({ "pipeline": { "replicas": 2, "storage": { "size": "1Gi" } } }),
+        json!({ "auth": {}, "pipeline": { "replicas": 1, "resources": { "limits": { "cpu": "1" } } } }),
+    ] {
+        let mut stated = spec(&written);
+        stated.state_opt_outs();
+        assert_eq!(stated.no_password, written.get("auth").is_none());
+        let stated = json!(stated);
+        let mut applied = applied(&stated, &stated);
+        if written == json!({}) {
+            // Three pods are fenced in every group.
+            assert_eq!(
+                applied.as_object_mut().unwrap().remove("durability"),
+                Some(json!("Bounded"))
+            );
+        }
+        assert_eq!(applied, json!({}), "{stated}");
+    }
+}

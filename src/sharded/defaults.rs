@@ -1,0 +1,54 @@
+//! The defaults of a `ShardedPipeline`. Its shards carry the record, and get the effective template as their spec.
+
+use kube::ResourceExt as _;
+
+use crate::{
+    api::{
+        defaults::Fragment,
+        resource::ShardedPipeline,
+        shard::{self, SHARDS_MAX},
+    },
+    controller::{
+        defaults::{Holders, Subject},
+        plan::remedy::in_template,
+    },
+    kubernetes::store::Caches,
+};
+
+/// The effective `ShardedPipeline`, the defaults for its status, and why it must not start over the PVCs of a predecessor.
+pub(super) fn effective(
+    parent: &ShardedPipeline,
+    caches: &Caches,
+) -> (ShardedPipeline, Option<Fragment>, Option<String>) {
+    let (namespace, name) = (parent.namespace().unwrap_or_default(), parent.name_any());
+    let (mut shards, mut holders) = (Vec::new(), Vec::new());
+    for index in 0..SHARDS_MAX {
+        let shard = shard::name(&name, index);
+        let found = caches.full_pipelines.get(&namespace, &shard);
+        let found = found.as_ref().and_then(|it| it.0.as_ref().ok());
+        if found.is_none_or(|it| it.spec.shard.is_some()) {
+            shards.extend(found.map(|it| it.metadata.clone()));
+            holders.push(Holders::of(caches, &namespace, &shard));
+        }
+    }
+    let (status, mut effective) = (parent.status.as_ref(), parent.clone());
+    let subject = Subject {
+        metadata: &mut effective.metadata,
+        root: "spec.template",
+        spec: &mut effective.spec.template,
+        reported: status.and_then(|it| it.defaults.as_ref()),
+        has_served: status.is_some_and(|it| !it.data_holders.is_empty()),
+    };
+    let applied = subject.complete(
+        shards
+            .iter()
+            .chain(holders.iter().flat_map(Holders::metadata)),
+    );
+    // A new slot map would erase the keys on those PVCs. Later, each shard checks its own.
+    let is_new = shards.is_empty() && status.is_none_or(|it| it.slot_map.is_none());
+    let mut ignored = holders
+        .iter()
+        .filter_map(|it| it.ignored_volume(&effective.spec.template));
+    let objection = ignored.next().filter(|_| is_new).map(|it| in_template(&it));
+    (effective, applied, objection)
+}
