@@ -7,6 +7,7 @@ mod backup;
 mod bed;
 mod cleanup;
 mod clients;
+mod defaults;
 mod failover;
 mod installation;
 mod one_pod;
