@@ -293,7 +293,7 @@ impl Scene {
         .await
     }
 
-    /// Makes a Pipeline; returns how long it took to be Ready.
+    /// Creates a Pipeline with the defaults; returns how long it took to be Ready.
     ///
     /// # Errors
     /// When it is refused, or not Ready within `within`.
@@ -304,7 +304,7 @@ impl Scene {
         within: Duration,
     ) -> Result<Duration> {
         let begun = tokio::time::Instant::now();
-        self.pipeline(name, spec).await?;
+        self.default_pipeline(name, spec).await?;
         let what = format!("Pipeline {name} is Ready");
         eventually(&what, within, async || self.is_ready(name).await).await?;
         Ok(begun.elapsed())

@@ -46,7 +46,9 @@ pub(super) async fn observe(
 
 /// Each library by Sentinel and by the Service.
 pub(super) async fn of_pipeline(cluster: &Cluster, samples: usize) -> Result<Table> {
-    let group = Group::create(cluster, "clients", json!({})).await?;
+    let group = Group::with_defaults(cluster, "clients", json!({})).await?;
+    let password = group.binding("password").await?;
+    let environment = [PACE[0], ("REDIS_PASSWORD", &password)];
     let mut table = Table::new(&["Library", "Kill", "Switchover", "Pod deletion", "Errors"]);
     let mut applications = Vec::new();
     for library in LIBRARIES {
@@ -62,7 +64,7 @@ pub(super) async fn of_pipeline(cluster: &Cluster, samples: usize) -> Result<Tab
             let route = Route {
                 node: CLIENTS,
                 address,
-                environment: &PACE,
+                environment: &environment,
             };
             applications.push(Application::start(cluster, program, route).await?);
             table.add(&format!("{library}, {way}"), []);

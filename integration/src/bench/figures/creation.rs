@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde_json::json;
 
 use super::{
-    group::NAME,
+    group::{NAME, unprotected},
     markdown::{Table, spread},
 };
 use crate::{
@@ -16,12 +16,12 @@ use crate::{
 const NAMESPACE: &str = "creation";
 
 pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> {
-    let with_volumes = json!({ "pipeline": { "storage": scene::volumes("512Mi") } });
+    let volumes = scene::volumes("2Gi");
     let mut table = Table::new(&["Spec", "Pipeline", "Bare pods"]);
-    for (label, spec) in [
-        ("Default", json!({})),
-        ("PVCs", with_volumes),
-        ("TLS and password", json!({ "auth": {}, "tls": {} })),
+    for (label, spec, storage) in [
+        ("Default", json!({}), Some(&volumes)),
+        ("Default with TLS", json!({ "tls": {} }), Some(&volumes)),
+        ("No password, volume or limit", unprotected(), None),
     ] {
         let (mut ours, mut bare) = (Vec::new(), Vec::new());
         for _ in 0..samples {
@@ -31,7 +31,6 @@ pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> 
             scene.removed().await?;
 
             let scene = Scene::open(cluster, NAMESPACE).await?;
-            let storage = spec.pointer("/pipeline/storage");
             let time = Box::pin(floor::time_creation(&scene, storage)).await?;
             bare.push(time.as_millis().try_into()?);
             scene.removed().await?;

@@ -23,6 +23,12 @@ pub(super) const NAME: &str = "demo";
 /// The node on which clients run.
 pub(super) const CLIENTS: &str = "node-1";
 
+/// A spec that declines the password, the volume and the memory limit.
+pub(super) fn unprotected() -> Value {
+    let resources = json!({ "requests": { "cpu": "50m", "memory": "64Mi" } });
+    json!({ "noPassword": true, "pipeline": { "storage": { "emptyDir": {} }, "resources": resources } })
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Event {
     Kill,
@@ -48,6 +54,21 @@ impl<'a> Group<'a> {
     /// The same in a namespace that exists. It may be a standby, which has no master.
     pub(super) async fn create_in(cluster: &'a Cluster, scene: Scene, spec: Value) -> Result<Self> {
         scene.pipeline(NAME, spec).await?;
+        Self::once_ready(cluster, scene).await
+    }
+
+    /// Like [`Self::create`], with the defaults of a new group. Its clients need the [binding's](Self::binding) password.
+    pub(super) async fn with_defaults(
+        cluster: &'a Cluster,
+        namespace: &str,
+        spec: Value,
+    ) -> Result<Self> {
+        let scene = Scene::open(cluster, namespace).await?;
+        scene.default_pipeline(NAME, spec).await?;
+        Self::once_ready(cluster, scene).await
+    }
+
+    async fn once_ready(cluster: &'a Cluster, scene: Scene) -> Result<Self> {
         patiently("the Pipeline is Ready", PATIENCE, async || {
             let view = scene.view(NAME).await?;
             ensure!(view.phase == "Ready", "{view:?}");

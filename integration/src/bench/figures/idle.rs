@@ -23,7 +23,9 @@ const WINDOW_SECONDS: u64 = 4;
 
 pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> {
     let stock = bench::Group::stock(Scene::open(cluster, "idle-sentinel").await?).await?;
-    let scene = Group::create(cluster, "idle", json!({})).await?.scene;
+    let scene = Group::with_defaults(cluster, "idle", json!({}))
+        .await?
+        .scene;
     let (theirs, master) = (
         stock.settled(PATIENCE).await?,
         scene.view(NAME).await?.master,

@@ -19,8 +19,9 @@ pub(super) const fn of(subject: Subject) -> &'static str {
              the writes that raised one in the application, summed for each event."
         }
         Subject::Tls => {
-            "Gaps are redis-py's. Throughput is that of 50 `redis-benchmark` connections in the master's pod. \
-             The group with [hostnames](clients.md#hostnames) uses plaintext."
+            "Gaps are redis-py's. Throughput is that of 50 `redis-benchmark` connections in the master's pod. A default group has a \
+             password, PVCs with an AOF and a memory limit, and *Unprotected* declines all of them. The columns with TLS and with \
+             [hostnames](clients.md#hostnames) are otherwise default."
         }
         Subject::Load => {
             "A Pipeline holds 2 GB, and sets only a memory limit of 5.5 GB. One Sentinel client follows `+switch-master`, and \
@@ -30,7 +31,7 @@ pub(super) const fn of(subject: Subject) -> &'static str {
         }
         Subject::Creation => {
             "From the creation of a Pipeline until it is `Ready`, with its images on the nodes. The bare pods are six Redis \
-             servers without an operator, probes or TLS. In the row with PVCs, three of them have one."
+             servers without an operator, probes or TLS. Three of them have a PVC if the Pipeline has PVCs."
         }
         Subject::OnePod => {
             "Both run the default Redis image with an AOF, on a volume that every node can mount at once. One client writes through \
@@ -84,7 +85,7 @@ pub(super) const fn of(subject: Subject) -> &'static str {
              sample."
         }
         Subject::Fleet => {
-            "One operator manages default Pipelines on a real API server, with [modelled pods](testing.md#fleet-benchmark). \
+            "One operator manages Pipelines without passwords or volumes on a real API server, with [modelled pods](testing.md#fleet-benchmark). \
              Each column is one run. It polls an idle group every 5 s at 200 Pipelines, and every 20 s at 2,000."
         }
         Subject::ShardFleet => {

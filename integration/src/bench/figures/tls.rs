@@ -1,14 +1,14 @@
-//! A Pipeline with TLS and a password beside one without: write gaps and throughput. A third announces hostnames.
+//! What the defaults, TLS and hostnames cost: write gaps and throughput.
 
 use std::fs;
 
 use anyhow::{Context as _, Result};
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
 use super::{
     clients::observe,
-    group::{CLIENTS, Event, Group, NAME},
+    group::{CLIENTS, Event, Group, NAME, unprotected},
     markdown::{Table, median, spread},
 };
 use crate::{
@@ -26,54 +26,55 @@ const ROWS: [&str; 4] = [
 ];
 
 pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> {
-    let plain = Group::create(cluster, "plaintext", json!({})).await?;
-    let secured = Group::create(cluster, "tls", json!({ "auth": {}, "tls": {} })).await?;
-    let (password, ca) = (secured.binding("password").await?, NamedTempFile::new()?);
-    fs::write(&ca, secured.binding("certificates").await?)?;
-    let environment = [
-        ("REDIS_PASSWORD", password.as_str()),
-        ("REDIS_CA", &ca.path().to_string_lossy()),
-    ];
-    let mut columns = [
-        gaps(&plain, &[], samples).await?,
-        gaps(&secured, &environment, samples).await?,
-    ];
-
-    let named = Box::pin(gaps_with_hostnames(cluster, samples)).await?;
-
-    let options = ["--tls", "--insecure", "-p", "6380", "-a", &password];
-    for command in ["get", "set"] {
-        let mut rates = [Vec::new(), Vec::new()];
-        for _ in 0..samples {
-            rates[0].push(throughput(&plain, &[], command).await?);
-            rates[1].push(throughput(&secured, &options, command).await?);
-        }
-        for (column, rates) in columns.iter_mut().zip(rates) {
-            column.push(median(&rates).to_string());
-        }
+    // The client runs on a node, which has no DNS search path.
+    let networking = json!({ "clusterDomain": "cluster.local" });
+    let hostnames = json!({ "discovery": { "announce": "Hostname" }, "networking": networking });
+    let mut columns = Vec::new();
+    for (namespace, spec) in [
+        ("unprotected", unprotected()),
+        ("defaults", json!({})),
+        ("tls", json!({ "tls": {} })),
+        ("hostnames", hostnames),
+    ] {
+        columns.push(Box::pin(column(cluster, namespace, spec, samples)).await?);
     }
-    plain.scene.close().await?;
-    secured.scene.close().await?;
-    let columns = [&columns[..], &[named]].concat();
-    let mut table = Table::new(&["Measure", "Plaintext", "TLS and password", "Hostnames"]);
+    let mut table = Table::new(&["Measure", "Unprotected", "Default", "TLS", "Hostnames"]);
     for (index, label) in ROWS.into_iter().enumerate() {
-        table.add(
-            label,
-            columns
-                .iter()
-                .map(|it| it.get(index).cloned().unwrap_or_default()),
-        );
+        table.add(label, columns.iter().map(|it| it[index].clone()));
     }
     Ok(table)
 }
 
-async fn gaps_with_hostnames(cluster: &Cluster, samples: usize) -> Result<Vec<String>> {
-    // The client runs on a node, which has no DNS search path.
-    let networking = json!({ "clusterDomain": "cluster.local" });
-    let spec = json!({ "discovery": { "announce": "Hostname" }, "networking": networking });
-    let group = Group::create(cluster, "hostnames", spec).await?;
-    let cells = gaps(&group, &[], samples).await?;
-    group.scene.close().await?;
+/// The cells of [`ROWS`] for one group.
+async fn column(
+    cluster: &Cluster,
+    namespace: &str,
+    spec: Value,
+    samples: usize,
+) -> Result<Vec<String>> {
+    let has_tls = spec.get("tls").is_some();
+    let group = Group::with_defaults(cluster, namespace, spec).await?;
+    let (password, ca) = (group.binding("password").await?, NamedTempFile::new()?);
+    let path = ca.path().to_string_lossy();
+    let (mut environment, mut options) = (Vec::new(), Vec::new());
+    if !password.is_empty() {
+        environment.push(("REDIS_PASSWORD", password.as_str()));
+        options.extend(["-a", &password]);
+    }
+    if has_tls {
+        fs::write(&ca, group.binding("certificates").await?)?;
+        environment.push(("REDIS_CA", &path));
+        options.extend(["--tls", "--insecure", "-p", "6380"]);
+    }
+    let mut cells = gaps(&group, &environment, samples).await?;
+    for command in ["get", "set"] {
+        let mut rates = Vec::new();
+        for _ in 0..samples {
+            rates.push(throughput(&group, &options, command).await?);
+        }
+        cells.push(median(&rates).to_string());
+    }
+    group.scene.removed().await?;
     Ok(cells)
 }
 

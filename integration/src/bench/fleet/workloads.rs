@@ -89,7 +89,10 @@ pub(super) async fn grow(client: &Client, servers: &Servers, size: u16) -> Resul
 }
 
 async fn create(client: &Client, servers: &Servers, index: u16) -> Result<()> {
-    let pipeline = json!(Pipeline::new(&format!("g{index}"), PipelineSpec::default()));
+    let name = format!("g{index}");
+    let mut pipeline = json!(Pipeline::new(&name, PipelineSpec::default()));
+    // The modelled servers have no volumes, and no password for clients.
+    pipeline["metadata"] = crate::scene::without_defaults(&name);
     let stored = write(client, CREATE, &path::<Pipeline>(), &pipeline).await?;
     let pipeline = serde_json::from_str(&stored)?;
     Box::pin(start_group(client, servers, index, &pipeline, None)).await
