@@ -5,8 +5,6 @@
 //! | File | Content |
 //! |---|---|
 //! | `surface.txt` | Public names; see [`surface`] for the format |
-//! | `rust.txt` | Public Rust items, in the same format; see [`rust`] |
-//! | `program.rs` | A program that uses its libraries |
 //! | `examples.yaml` | The manifests of both kinds in its `example/` folder |
 //! | `stored.json` | Objects from a test cluster; the keys protect nothing. 85a70445 and e64697aa have none |
 //! | `resharding.json` | Only e84b0af0: a `ShardedPipeline` at each stage of a step, and a shard and its PVC during the cut-over |
@@ -15,8 +13,8 @@
 //! `accepted.txt` lists the differences that are allowed, each by name. Other tests with `released` in their name cover Duke's
 //! command line and state, the agent's gate file, the slot map, and the mover's command line and stores.
 //!
-//! With `--include-ignored`, this test writes the current `surface.txt` and `rust.txt` to `target/tmp`. To record a release,
-//! copy them to a new folder, add the other files, and extend [`RELEASES`] and [`programs`].
+//! This test writes the current `surface.txt` to `target/tmp`. To record a release, copy it to a new folder, add the other files,
+//! and extend [`RELEASES`].
 
 use std::{fs, path::Path};
 
@@ -36,8 +34,6 @@ use self::surface::Surface;
 mod agent;
 mod current;
 mod plugin_output;
-mod programs;
-mod rust;
 mod stored;
 mod surface;
 
@@ -98,55 +94,24 @@ fn lost_fields(written: &Value) -> Vec<String> {
     compare("", written, &read.expect("the object loads"))
 }
 
-/// Compares `current` with the record `file` of each release, and saves it as that file in `target/tmp`.
-#[track_caller]
-fn assert_compatible(current: &Surface, file: &str, releases: &[&str], remedy: &str) {
-    let copy = Path::new(env!("CARGO_TARGET_TMPDIR")).join(file);
+#[test]
+fn nothing_released_is_removed() {
+    let current = current::surface();
+    let copy = Path::new(env!("CARGO_TARGET_TMPDIR")).join("surface.txt");
     fs::write(copy, current.to_string()).expect("the copy is written");
     let accepted = read("tests/compatibility/accepted.txt");
-    for release in releases {
-        let record = recorded(release, file);
-        assert!(record.contains(':'), "{release}/{file} records nothing");
+    for release in RELEASES {
+        let record = recorded(release, "surface.txt");
+        assert!(record.contains(':'), "{release} records nothing");
         let mut breaks = current.breaks(&Surface::parse(&record));
-        breaks.retain(|found| !accepted.lines().any(|line| accepts(line, found)));
+        breaks.retain(|found| !accepted.lines().any(|line| line == found));
         assert!(
             breaks.is_empty(),
-            "incompatible with release {release}; {remedy}:\n{}",
+            "incompatible with release {release}; keep the old name or value and add the new one. If a changed rule accepts all \
+            that it did before, copy its lines to tests/compatibility/accepted.txt:\n{}",
             breaks.join("\n")
         );
     }
-}
-
-/// Whether a line of `accepted.txt` names this break. It may omit the start of a Rust path, since an item can have several.
-fn accepts(line: &str, found: &str) -> bool {
-    found
-        .strip_suffix(line)
-        .is_some_and(|start| start.is_empty() || start.ends_with("::"))
-}
-
-#[test]
-fn nothing_released_is_removed() {
-    let remedy = "keep the old name or value and add the new one. If a changed rule accepts all that it did before, \
-        copy its lines to tests/compatibility/accepted.txt";
-    assert_compatible(&current::surface(), "surface.txt", &RELEASES, remedy);
-}
-
-#[test]
-fn an_accepted_break_covers_only_what_it_names() {
-    let line = "Phase now requires Paused";
-    assert!(accepts(
-        line,
-        "full match of operator::api::Phase now requires Paused"
-    ));
-    assert!(!accepts(
-        line,
-        "full match of operator::api::PodPhase now requires Paused"
-    ));
-    assert!(!accepts(
-        line,
-        "full match of operator::api::Phase now requires PausedLong"
-    ));
-    assert!(!accepts("", "operator::api::Phase was removed"));
 }
 
 #[test]

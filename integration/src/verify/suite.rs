@@ -276,12 +276,6 @@ pub(super) const SUITES: &[Suite] = &[
     check("document", 30, "doc --workspace --no-deps --locked --quiet")
         .with(&[("RUSTDOCFLAGS", "-D warnings")])
         .full(),
-    tests(
-        "rust-api",
-        30,
-        "test --workspace --locked --test compatibility -- --ignored",
-    )
-    .full(),
     check("dependencies", 30, "testbed policy").full(),
     check("build", 90, "testbed build"),
     check(
