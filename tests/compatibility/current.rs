@@ -101,13 +101,19 @@ pub(crate) fn surface() -> Surface {
     surface.add_metrics(&metrics());
     surface.add_command("command pipeline-operator", &cli::command());
     surface.add_command("command kubectl pipeline", &plugin::command());
-    let chart = serde_json::from_str(&read("charts/pipelineoperator/values.schema.json"));
-    surface.add_schema("chart values", &chart.expect("the schema is JSON"));
-    let values = serde_saphyr::from_str(&read("charts/pipelineoperator/values.yaml"));
-    for (name, value) in fields(&values.expect("the values are YAML")) {
-        surface.add_values("chart defaults", name, value);
-    }
+    add_chart(&mut surface, "pipelineoperator", "chart");
+    add_chart(&mut surface, "pipeline", "group chart");
     surface
+}
+
+fn add_chart(surface: &mut Surface, chart: &str, subject: &str) {
+    let schema = serde_json::from_str(&read(&format!("charts/{chart}/values.schema.json")));
+    let schema = schema.expect("the schema is JSON");
+    surface.add_schema(&format!("{subject} values"), &schema);
+    let values = serde_saphyr::from_str(&read(&format!("charts/{chart}/values.yaml")));
+    for (name, value) in fields(&values.expect("the values are YAML")) {
+        surface.add_values(&format!("{subject} defaults"), name, value);
+    }
 }
 
 /// Adds the conditions of both kinds, and the reasons of their conditions and events.
@@ -179,7 +185,7 @@ fn add_crd(surface: &mut Surface, crd: CustomResourceDefinition, of_columns: &st
     surface.add_schema(&names.kind, &version["schema"]["openAPIV3Schema"]);
 }
 
-fn objects(pipeline: &Resolved) -> Objects {
+pub(crate) fn objects(pipeline: &Resolved) -> Objects {
     let passwords = Passwords::complete(Known::default(), &[7; RANDOM_BYTES]);
     render::objects(pipeline, &passwords, &ClientAccess::Open, &BTreeMap::new())
 }
@@ -256,8 +262,14 @@ fn metadata(object: &Value) -> impl Iterator<Item = String> {
 fn add_template_hashes(surface: &mut Surface) {
     let examples = RELEASES.iter().flat_map(|it| examples(it, "Pipeline"));
     // These include shards, whose spec only the operator writes.
-    let files = [("e84b0af0", "stored.json"), ("e64697aa", "planned.json")].into_iter();
-    let stored = files.flat_map(|(release, file)| stored_objects(release, file, "Pipeline"));
+    let files = [
+        ("e84b0af0", "stored.json"),
+        ("e64697aa", "planned.json"),
+        ("e3b53e21", "stored.json"),
+    ];
+    let stored = files
+        .into_iter()
+        .flat_map(|(release, file)| stored_objects(release, file, "Pipeline"));
     for example in examples.chain(stored) {
         let pipeline = resolved(&example);
         let all = objects(&pipeline);

@@ -37,7 +37,9 @@ mod plugin_output;
 mod stored;
 mod surface;
 
-const RELEASES: [&str; 5] = ["33a9d1b", "a6b0c5f1", "85a70445", "e84b0af0", "e64697aa"];
+const RELEASES: [&str; 6] = [
+    "33a9d1b", "a6b0c5f1", "85a70445", "e84b0af0", "e64697aa", "e3b53e21",
+];
 
 fn read(file: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use pipeline_operator::{
-    api::access::ClientAccess,
+    api::{access::ClientAccess, resolved::Resolved},
     certificate::{self, Purpose},
     render::{
         Known, Passwords, RANDOM_BYTES, gate,
@@ -16,7 +16,9 @@ use serde_json::Value;
 
 use crate::{lost_fields, recorded, resolved, stored_objects};
 
-/// The releases that have a `stored.json`.
+mod groups;
+
+/// The releases whose `stored.json` has the Pipeline `demo`.
 const RELEASES: [&str; 3] = ["33a9d1b", "a6b0c5f1", "e84b0af0"];
 
 fn stored(release: &str, name: &str) -> Value {
@@ -44,28 +46,37 @@ fn a_stored_status_loads() {
     }
 }
 
+/// Renders the users Secret of `pipeline` over the stored one.
+fn assert_users_are_kept(release: &str, pipeline: &Resolved) {
+    let name = pipeline.names.users_secret();
+    let before = secret(release, &name);
+    let written = Written::of(&before);
+    assert_eq!(written.doubtful_keys(), [""; 0], "{release}/{name}");
+    let known = Known {
+        users: Some(&written),
+        ..Known::default()
+    };
+    let passwords = Passwords::complete(known, &[7; RANDOM_BYTES]);
+    assert_eq!(
+        passwords.keys_that_differ(&written),
+        [""; 0],
+        "{release}/{name}"
+    );
+    let clients = user::access_in_force(&before).unwrap_or(ClientAccess::Open);
+    let after = user::secret(pipeline, &passwords, &clients, &BTreeMap::new());
+    let after = after.data.unwrap();
+    for (key, value) in before.data.as_ref().unwrap() {
+        assert!(after.contains_key(key), "{release}/{name}: {key} is gone");
+        if key == user::CLIENTS || Identity::ALL.iter().any(|it| it.key() == key) {
+            assert_eq!(&after[key], value, "{release}/{name}: {key}");
+        }
+    }
+}
+
 #[test]
 fn a_stored_users_secret_keeps_its_keys_and_passwords() {
     for release in RELEASES {
-        let before = secret(release, "pipeline-demo-users");
-        let written = Written::of(&before);
-        assert_eq!(written.doubtful_keys(), [""; 0], "{release}");
-        let known = Known {
-            users: Some(&written),
-            ..Known::default()
-        };
-        let passwords = Passwords::complete(known, &[7; RANDOM_BYTES]);
-        assert_eq!(passwords.keys_that_differ(&written), [""; 0], "{release}");
-        let pipeline = resolved(&stored(release, "demo"));
-        let clients = user::access_in_force(&before).unwrap_or(ClientAccess::Open);
-        let after = user::secret(&pipeline, &passwords, &clients, &BTreeMap::new());
-        let after = after.data.unwrap();
-        for (key, value) in before.data.as_ref().unwrap() {
-            assert!(after.contains_key(key), "{release}: {key} is gone");
-            if key == user::CLIENTS || Identity::ALL.iter().any(|it| it.key() == key) {
-                assert_eq!(&after[key], value, "{release}: {key}");
-            }
-        }
+        assert_users_are_kept(release, &resolved(&stored(release, "demo")));
     }
 }
 
