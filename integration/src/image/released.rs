@@ -58,6 +58,13 @@ pub const FIFTH: Release = Release {
     programs: THIRD.programs,
 };
 
+/// The sixth release, and the last in which a new group has no password, volume or memory limit by default.
+pub const SIXTH: Release = Release {
+    commit: "e3b53e21321504e54735897ccae731d2efbc3070",
+    version: "0.1.0",
+    programs: THIRD.programs,
+};
+
 /// Runs rustc for the release's own crates. `RUSTFLAGS` would also rebuild every dependency.
 ///
 /// Cargo hashes the wrapper's path into the file names of these crates, so they never replace those of the working tree.
@@ -93,6 +100,15 @@ impl Release {
         Ok(text.replace(&format!("{REPOSITORY}:{}", self.version), &self.tag()))
     }
 
+    /// Writes its files, such as the charts, below `work`.
+    ///
+    /// # Errors
+    /// When this clone lacks the commit.
+    pub async fn source(&self, work: &Path) -> Result<Source> {
+        let source = Source::export(work, self.commit).await;
+        source.with_context(|| self.unreadable())
+    }
+
     /// Its image, which is built unless the cache has it.
     ///
     /// # Errors
@@ -122,8 +138,7 @@ impl Release {
 
     /// Builds the programs below `work` and returns their folder.
     async fn compile(&self, work: &Path) -> Result<PathBuf> {
-        let source = Source::export(work, self.commit).await;
-        let source = source.with_context(|| self.unreadable())?;
+        let source = self.source(work).await?;
         let wrapper = work.join("rustc-wrapper");
         fs::write(&wrapper, RUSTC_WRAPPER)?;
         fs::set_permissions(&wrapper, Permissions::from_mode(0o755))?;

@@ -22,6 +22,7 @@ use crate::{
 };
 
 mod archive;
+mod defaults;
 
 const FILL: &str = "for i = 1, ARGV[1] do redis.call('SET', 'kept:' .. i, i) end return 'OK'";
 const COUNT: &str = "local n = 0 for i = 1, ARGV[1] do if redis.call('GET', 'kept:' .. i) == tostring(i) then n = n + 1 end end return n";
