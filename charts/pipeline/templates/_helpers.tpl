@@ -52,7 +52,7 @@ Wait for the group:
   kubectl wait {{ lower $kind }}/{{ $name }} --namespace {{ .Release.Namespace }} --for=condition=Ready --timeout=10m
 
 Connect {{ eq $kind "Pipeline" | ternary "any" "a cluster" }} client to {{ include "pipeline.address" . }}{{ if hasKey $spec "tls" }}, with TLS{{ end }}.
-{{- if not (hasKey $spec "auth") }}
+{{- if $spec.noPassword }}
 It has no password, so any pod can read and write its data.
 {{- end }}
 {{- if dig "binding" "enabled" true $spec }}

@@ -48,6 +48,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- with .Values.volume.storageClassName }}{{ $_ := set $servers.storage "storageClassName" . }}{{ end -}}
 {{- $hasVolume = true -}}
 {{- end -}}
+{{- /* The operator gives a new group a volume and a password unless its spec opts out. */ -}}
+{{- if and (not $hasVolume) (not (kindIs "map" $storage.emptyDir)) }}{{ $_ := set $servers "storage" (dict "emptyDir" dict) }}{{ end -}}
 
 {{- $isCache := eq .Values.mode "cache" -}}
 {{- $config := dict "maxmemory-policy" ($isCache | ternary "allkeys-lru" "noeviction") -}}
@@ -57,10 +59,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- with $config }}{{ $_ := set $servers "config" . }}{{ end -}}
 
 {{- with .Values.password -}}
-{{- if .enabled -}}
+{{- if and .enabled $own.noPassword -}}
+{{- fail "spec.noPassword is set, but password.enabled is true; set password.enabled to false instead" -}}
+{{- else if .enabled -}}
 {{- $_ := set $spec "auth" (empty .existingSecret | ternary dict (dict "secret" (dict "name" .existingSecret "keys" (list .key)))) -}}
 {{- else if .existingSecret -}}
 {{- fail "password.existingSecret is set, but password.enabled is false; remove one of them" -}}
+{{- else if not (hasKey $own "auth") -}}
+{{- $_ := set $spec "noPassword" true -}}
 {{- end -}}
 {{- end -}}
 

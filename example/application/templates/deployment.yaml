@@ -26,10 +26,10 @@ spec:
                 secretKeyRef:
                   name: {{ include "pipeline.secretName" .Subcharts.redis }}
                   key: password
-          # The pod is ready once it has logged in.
+          # The pod is ready once it has logged in. Naming the user also works with the empty password of a group that has none.
           startupProbe:
             exec:
-              command: [sh, -c, 'redis-cli -e -h "$REDIS_HOST" PING']
+              command: [sh, -c, 'redis-cli -e -h "$REDIS_HOST" --user default PING']
             periodSeconds: 1
             timeoutSeconds: 3
             failureThreshold: 300

@@ -75,7 +75,7 @@ impl<'a> Release<'a> {
 
     /// Runs a command in the application's pod, with the address and password that the pod started with.
     async fn ask(&self, command: &str) -> Result<String> {
-        let script = format!("timeout 3 redis-cli -e -h $REDIS_HOST {command}");
+        let script = format!("timeout 3 redis-cli -e -h $REDIS_HOST --user default {command}");
         let words = ["exec", "deployment/shop", "--", "sh", "-c", &script];
         let reply = patiently(command, SETTLE, async || self.kubectl(&words).await).await?;
         Ok(reply.trim().to_owned())
@@ -122,6 +122,28 @@ async fn an_application_installs_with_one_pod_and_grows_to_three() -> Result<()>
     ensure!(clusters.await?.trim().is_empty(), "a cluster is left");
     ensure!(release.ask("GET order").await? == "paid");
     scene.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_application_runs_without_a_password_and_a_volume() -> Result<()> {
+    let bed = Bed::get().await?;
+    let release = Release::new(&bed, "open-chart", PARENT).await?;
+    let values = format!(
+        "image={},redis.password.enabled=false,redis.volume.enabled=false",
+        image::REDIS
+    );
+    let notes = release.deploy(&values).await?;
+    for words in ["It has no password", "The group has no volume"] {
+        ensure!(notes.contains(words), "{notes}");
+    }
+    ensure!(release.ask("SET order paid").await? == "OK");
+    let anonymous = release
+        .scene
+        .redis("pipeline-shop-redis-0", &["GET", "order"]);
+    ensure!(anonymous.await? == "paid");
+    let claims = release.kubectl(&["get", "pvc", "-o", "name"]).await?;
+    ensure!(claims.trim().is_empty(), "{claims}");
+    release.scene.close().await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,6 +3,7 @@
   fields:
     /metadata/name: shop-redis
     /spec/auth: {}
+    /spec/noPassword: null
     /spec/duke: {replicas: 0}
     /spec/pipeline/replicas: 1
     /spec/pipeline/config: {appendonly: "yes", maxmemory-policy: noeviction}
@@ -10,10 +11,11 @@
 - values: {size: replicated, mode: cache, memory: 4Gi, volume: {enabled: false}, password: {enabled: false}}
   fields:
     /spec/auth: null
+    /spec/noPassword: true
     /spec/duke: {replicas: 3}
     /spec/pipeline/config: {maxmemory-policy: allkeys-lru}
     /spec/pipeline/resources/limits: {memory: 4Gi}
-    /spec/pipeline/storage: null
+    /spec/pipeline/storage: {emptyDir: {}}
 - values: {size: sharded, shards: 5, spreadMasters: false, password: {existingSecret: login, key: redis}, spec: {tls: {}}}
   fields:
     /kind: ShardedPipeline
@@ -33,6 +35,10 @@
     /spec/pipeline/storage: {size: 1Gi, storageClassName: fast, keepAfterDeletion: false}
 - values: {spec: {pipeline: {storage: {emptyDir: {}}}}}
   fields: {/spec/pipeline/storage: {emptyDir: {}}, /spec/pipeline/config/appendonly: null}
+- values: {volume: {enabled: false}, password: {enabled: false}, spec: {auth: {}, pipeline: {storage: {size: 2Gi}}}}
+  fields: {/spec/auth: {}, /spec/noPassword: null, /spec/pipeline/storage: {size: 2Gi}}
+- values: {size: sharded, volume: {enabled: false}, password: {enabled: false}}
+  fields: {/spec/template/noPassword: true, /spec/template/pipeline/storage: {emptyDir: {}}}
 
 # Any release name gives a name that both kinds accept. A changed result would rename existing groups.
 - release: a-very.long-release-name-that-has-fifty-three-chars-x
@@ -47,6 +53,10 @@
 - {values: {memory: 1.5Gi}, refusal: volume.size (1Gi) is smaller than memory}
 - {values: {auth: {enabled: true}}, refusal: "'auth' not allowed"}
 - {values: {password: {enabled: false, existingSecret: login}}, refusal: password.enabled is false}
+- {values: {spec: {noPassword: true}}, refusal: set password.enabled to false}
+- {values: {spec: {auth: null}}, refusal: /spec/auth}
 - {values: {spec: {tls: null}}, refusal: /spec/tls}
+- {values: {spec: {backup: {store: {claimName: c}, continuous: null}}}, refusal: /spec/backup/continuous}
+- {values: {spec: {standby: {source: {address: "old:6379", tls: null}}}}, refusal: /spec/standby/source/tls}
 - {values: {size: sharded, spec: {template: {paused: true}}}, refusal: spec takes the fields of a Pipeline}
 - {values: {spec: {binding: {enabled: false}}}, refusal: needs the binding Secret}
