@@ -57,6 +57,7 @@ mod memory;
 mod order;
 mod progress;
 mod promote;
+mod protection;
 mod remedy;
 mod repair;
 mod report;
@@ -354,7 +355,7 @@ fn import_from(
     };
     let import = import::run(&manifest::read_text(file)?, request)?;
     say(&import.yaml()?)?;
-    if let Some(hint) = import.hint {
+    for hint in import.notes.iter().map(String::as_str).chain(import.hint) {
         writeln!(io::stderr(), "{hint}").context("printing a hint")?;
     }
     if import.omitted.is_empty() {

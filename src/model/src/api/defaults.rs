@@ -309,7 +309,8 @@ impl DataSpec {
     }
 
     /// The value of a directive in `config` or `customConfig`, in lower case.
-    fn directive(&self, name: &str) -> Option<String> {
+    #[must_use]
+    pub fn directive(&self, name: &str) -> Option<String> {
         let mapped = self
             .config
             .iter()

@@ -104,8 +104,13 @@ impl Cluster {
         }
     }
 
-    /// A Pipeline that is there.
+    /// A Pipeline with its effective spec. Writing that back would add the defaults to the user's spec.
     pub(super) async fn get(&self, name: &str) -> anyhow::Result<Pipeline> {
+        Ok(self.stored(name).await?.effective())
+    }
+
+    /// A Pipeline with the spec that the user wrote.
+    pub(super) async fn stored(&self, name: &str) -> anyhow::Result<Pipeline> {
         let found = self.pipelines.get_opt(name).await;
         let found = found.with_context(|| format!("reading pipeline/{name}"))?;
         found.with_context(|| {

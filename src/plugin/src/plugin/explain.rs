@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::{
     cluster::told_at,
+    protection::{Missing, Protections},
     screen::{Candidate, DUKE, Overview, PodLine},
     table::age,
 };
@@ -34,6 +35,7 @@ pub(super) struct Explanation<'a> {
     candidates: &'a [Candidate],
     /// Why the operator does not take its next steps yet.
     waiting_for: &'a [String],
+    missing_protections: &'a [Missing],
     /// The newest first.
     steps_taken: Vec<TakenStep<'a>>,
 }
@@ -65,6 +67,7 @@ impl<'a> Explanation<'a> {
             conditions: overview.conditions.iter().map(complaint).collect(),
             candidates: &overview.candidates,
             waiting_for: &overview.waiting_for,
+            missing_protections: (overview.protections.as_ref()).map_or(&[], |it| &it.missing),
             steps_taken: steps_taken(events).collect(),
         }
     }
@@ -89,6 +92,7 @@ pub(super) fn text(overview: &Overview, events: &[Event], now: Timestamp) -> Str
     if let [headline] = parts.as_mut_slice() {
         headline.push_str(NO_PROBLEMS);
     }
+    parts.extend(overview.protections.as_ref().and_then(Protections::advice));
     let line = |step: TakenStep<'_>| {
         let age = age(step.time.0, now);
         format!("{}, {age} ago: {}", step.reason, step.message)
@@ -255,6 +259,15 @@ mod tests {
             leaves,
         ]);
         insta::assert_snapshot!(shown(&status, &pods));
+    }
+
+    #[test]
+    fn a_missing_protection_is_listed_but_is_no_problem() {
+        let status = json!({ "observedGeneration": 4, "phase": "Ready", "image": "redis:7.2" });
+        let text = shown(&status, &json!([]));
+        for expected in [NO_PROBLEMS, "No password: ", "-> Set spec.auth to {}."] {
+            assert!(text.contains(expected), "{text}");
+        }
     }
 
     #[test]

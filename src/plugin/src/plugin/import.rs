@@ -35,6 +35,7 @@ mod ot_chart;
 mod pipeline;
 mod placement;
 mod pods;
+mod protections;
 mod redis_cluster;
 mod redis_failover;
 mod redis_ha;
@@ -60,6 +61,8 @@ pub(super) struct Import {
     pub(super) omitted: Vec<Omission>,
     /// An option that suits the input. Unlike an omission, it leaves the conversion complete.
     pub(super) hint: Option<&'static str>,
+    /// Which protections each result gets or goes without, where the source left that open.
+    pub(super) notes: Vec<String>,
 }
 
 impl Import {
@@ -104,7 +107,7 @@ fn convert(
         objects.into_iter().partition(wrapper::is_flux_source);
     let (mut pipelines, mut clusters, mut names) = (Vec::new(), Vec::new(), BTreeSet::new());
     let mut allowance = source::SUBCHARTS_MAX;
-    let mut hint = None;
+    let (mut hint, mut notes) = (None, Vec::new());
     for object in objects {
         let conversions =
             source::convert(object, request, &flux_sources, &mut allowance, &mut omitted)?;
@@ -118,6 +121,9 @@ fn convert(
                 one_pod::adapt(&mut conversion);
             } else if one_pod::is_possible(&conversion) {
                 hint = Some(one_pod::HINT);
+            }
+            if !conversion.is_pipeline {
+                notes.extend(protections::adapt(&mut conversion));
             }
             let draft = conversion.finish(&mut omitted);
             let pipeline = validate::pipeline(draft, shards.is_some(), &mut omitted)?;
@@ -147,6 +153,7 @@ fn convert(
         clusters,
         omitted: omitted.0,
         hint,
+        notes,
     })
 }
 

@@ -109,6 +109,7 @@ async fn wait(
     loop {
         if let Ok(Ok(found)) = timeout(READ_TIMEOUT, cluster.pipelines.get_opt(name)).await {
             let pipeline = found.with_context(|| format!("pipeline/{name} was deleted"))?;
+            let pipeline = pipeline.effective();
             let progress = Progress::of(&pipeline)?;
             if until_fence && progress == Progress::Fence {
                 return Ok(None);
@@ -174,5 +175,6 @@ async fn patch(cluster: &Cluster, pipeline: &Pipeline, spec: Value) -> anyhow::R
         .pipelines
         .patch(&name, &PatchParams::apply(MANAGER), &patch)
         .await;
-    patched.with_context(|| format!("patching pipeline/{name}"))
+    let patched = patched.with_context(|| format!("patching pipeline/{name}"))?;
+    Ok(patched.effective())
 }

@@ -62,8 +62,8 @@ impl Report {
     /// # Errors
     /// When the Pipeline or its pods cannot be read; all else may be missing.
     pub(super) async fn collect(cluster: &Cluster, name: &str) -> anyhow::Result<Self> {
-        let (pipeline, pods) = (cluster.get(name).await?, cluster.pods(name).await?);
-        let (overview, now) = (Overview::of(&pipeline, &pods), Timestamp::now());
+        let (pipeline, pods) = (cluster.stored(name).await?, cluster.pods(name).await?);
+        let (overview, now) = (Overview::of(&pipeline.effective(), &pods), Timestamp::now());
         let events = cluster.events(&pipeline).await;
         let explained = explain::text(&overview, events.as_deref().unwrap_or_default(), now);
         let history = History::of(&pipeline, events);

@@ -11,6 +11,7 @@ use kube::ResourceExt as _;
 use serde::Serialize;
 
 use super::{
+    protection::Protections,
     remedy::{remedy, spent_standby},
     table::{age, columns, table},
 };
@@ -50,6 +51,9 @@ pub(super) struct Overview {
     #[serde(skip_serializing_if = "Option::is_none")]
     standby: Option<FollowStatus>,
     dukes: Dukes,
+    /// Absent until the operator has chosen the group's defaults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) protections: Option<Protections>,
     pub(super) pods: Vec<PodLine>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     external: Vec<ExternalEndpoint>,
@@ -150,7 +154,7 @@ pub(super) struct PodLine {
 }
 
 impl Overview {
-    /// Reads a Pipeline and its pods.
+    /// Reads an effective Pipeline and its pods.
     pub(super) fn of(pipeline: &Pipeline, pods: &[Pod]) -> Self {
         let status = pipeline.status.clone().unwrap_or_default().base;
         let node = |pod: &Pod| {
@@ -184,6 +188,7 @@ impl Overview {
                 wanted: spec.replicas,
                 quorum: spec.quorum.unwrap_or(spec.replicas / 2 + 1),
             },
+            protections: Protections::of(pipeline),
             namespace: pipeline.namespace().unwrap_or_default(),
             name: pipeline.name_any(),
             phase: status.phase,
@@ -220,10 +225,13 @@ impl Overview {
                 self.advice(reason, now)
             )
         });
+        let mut role = self
+            .following()
+            .unwrap_or_else(|| self.leader(now) + &self.prospects());
+        role.extend(self.protections.as_ref().map(Protections::summary));
         let parts = [
             self.headline(),
-            self.following()
-                .unwrap_or_else(|| self.leader(now) + &self.prospects()),
+            role,
             self.notes.iter().flat_map(|note| [note, "\n"]).collect(),
             self.table(now),
             Candidate::table(&self.candidates).unwrap_or_default(),
@@ -534,7 +542,8 @@ mod tests {
             serde_json::from_value(pod).unwrap()
         });
         let pods: Vec<Pod> = pods.collect();
-        let overview = Overview::of(&serde_json::from_value(pipeline).unwrap(), &pods);
+        let pipeline: Pipeline = serde_json::from_value(pipeline).unwrap();
+        let overview = Overview::of(&pipeline.effective(), &pods);
         format!(
             "{}\n{}",
             overview.text(NOW.parse().unwrap()),
@@ -581,6 +590,14 @@ mod tests {
             pod("pipeline-oolong-0", "pipeline", Some("replica"), true),
         ];
         insta::assert_snapshot!(shown(&status, &pods));
+    }
+
+    #[test]
+    fn the_effective_spec_is_shown_to_people_and_programs() {
+        let text = shown(&crate::plugin::protection::tests::with_defaults(), &[]);
+        for expected in ["Effective spec: password, 2Gi volume", "memoryLimit: 512Mi"] {
+            assert!(text.contains(expected), "{text}");
+        }
     }
 
     #[test]

@@ -23,14 +23,14 @@ use crate::{
     api::{
         PipelineStatus, label,
         names::Names,
-        resource::{Pipeline, ShardedPipeline},
+        resource::{Pipeline, ShardedPipeline, Status},
     },
     kubernetes::request::Api,
 };
 
 mod screen;
 
-/// A sharded Pipeline and its shards, in order.
+/// A sharded Pipeline and its shards, in order, with their effective specs.
 pub(super) struct Sharded {
     pub(super) parent: ShardedPipeline,
     pub(super) shards: Vec<Pipeline>,
@@ -47,6 +47,12 @@ pub(super) enum Subject {
 
 pub(super) fn api(cluster: &Cluster) -> Api<ShardedPipeline> {
     Api::namespaced(cluster.client.clone(), &cluster.namespace)
+}
+
+/// A sharded Pipeline with the spec that the user wrote.
+async fn stored(cluster: &Cluster, name: &str) -> anyhow::Result<ShardedPipeline> {
+    let found = api(cluster).get(name).await;
+    found.with_context(|| format!("reading shardedpipeline/{name}"))
 }
 
 impl Subject {
@@ -101,15 +107,11 @@ async fn only_parent(cluster: &Cluster) -> Option<String> {
 
 impl Sharded {
     pub(super) async fn read(cluster: &Cluster, name: &str) -> anyhow::Result<Self> {
-        let parent = api(cluster).get(name).await;
-        let parent = parent.with_context(|| format!("reading shardedpipeline/{name}"))?;
+        let parent = stored(cluster, name).await?.effective();
         let own = ListParams::default().labels(&format!("{}={name}", label::SHARDED_PIPELINE));
-        let mut shards = cluster
-            .pipelines
-            .list(&own)
-            .await
-            .context("listing Pipelines")?
-            .items;
+        let shards = cluster.pipelines.list(&own).await;
+        let shards = shards.context("listing Pipelines")?;
+        let mut shards: Vec<_> = shards.items.iter().map(Pipeline::effective).collect();
         shards.sort_by_key(|it| it.spec.shard.as_ref().map(|it| it.index));
         Ok(Self { parent, shards })
     }
@@ -215,13 +217,14 @@ pub(super) fn as_pipeline(parent: &ShardedPipeline) -> Pipeline {
         metadata: parent.metadata.clone(),
         spec: parent.spec.template.clone(),
         status: parent.status.clone().map(|it| {
-            PipelineStatus {
+            let mut status = Status::from(PipelineStatus {
                 observed_generation: it.observed_generation,
                 image: it.image,
                 conditions: it.conditions,
                 ..PipelineStatus::default()
-            }
-            .into()
+            });
+            status.added.defaults = it.defaults;
+            status
         }),
     }
 }
@@ -338,7 +341,8 @@ pub(super) async fn run(cluster: &Cluster, command: &Command) -> anyhow::Result<
         Command::RotatePasswords { .. } => it.rotate_passwords(cluster).await,
         Command::Report { file, .. } => {
             let status = screen::text(&it);
-            let collect = Report::collect_shards(cluster, &it.parent, &status, &it.shards);
+            let parent = Box::pin(stored(cluster, &it.name())).await?;
+            let collect = Report::collect_shards(cluster, &parent, &status, &it.shards);
             let report = super::with_progress("collecting objects and logs", collect).await?;
             super::save_report(&report, &it.name(), file.clone())
         }

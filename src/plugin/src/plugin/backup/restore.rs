@@ -23,7 +23,7 @@ use crate::{
         command_line::RestoreOptions,
         error::describe,
         progress::{POLL, Progress, START_MAX, note},
-        say,
+        protection, say,
         session::Interrupted,
         written,
     },
@@ -230,7 +230,7 @@ struct Derived {
 impl Derived {
     /// The spec that the data pods start with. A restore starts at the memory limit that it may grow to.
     fn data_spec(&self) -> DataSpec {
-        let mut spec = self.new.spec.pipeline.clone();
+        let mut spec = protection::as_new_group(&self.new).spec.pipeline;
         let maintenance = self.new.spec.maintenance.clone();
         let bound = maintenance.and_then(|it| it.grow_to?.memory);
         let limits = spec.resources.as_mut().and_then(|it| it.limits.as_mut());
@@ -279,7 +279,9 @@ fn derive(
         Some(_) => Target::LatestTime,
         None => Target::LatestBackup,
     });
-    let mut spec = source.spec.clone();
+    let exact = protection::spec_of_copy(source);
+    let is_bare_manifest = exact.is_none();
+    let mut spec = exact.unwrap_or_else(|| source.spec.clone());
     spec.bootstrap = Some(BootstrapSpec {
         backup: arguments.backup.clone(),
         time: match &target {
@@ -305,7 +307,11 @@ fn derive(
         let text = "Pause any GitOps tool until this ends: applying the manifest would let restoreWhenEmpty choose the newest data.";
         notes.push(text.to_owned());
     }
-    if spec.auth.as_ref().is_some_and(|auth| auth.secret.is_none()) {
+    if is_bare_manifest && spec.auth.is_none() && !spec.no_password {
+        let text = "It needs a password, like any new group. If the original had none, add spec.noPassword to the manifest.";
+        notes.push(text.to_owned());
+    }
+    if !spec.no_password && spec.auth.iter().all(|auth| auth.secret.is_none()) {
         let secret = Names::new(&name).auth_secret();
         notes.push(format!("It gets a new password, in secret/{secret}."));
     }
@@ -331,7 +337,7 @@ fn derive(
     if name != original {
         notes.extend(bindings::rename(&mut new));
     }
-    resolve_spec(&new, &Defaults::default())?;
+    resolve_spec(&protection::as_new_group(&new), &Defaults::default())?;
     Ok(Derived { new, target, notes })
 }
 
@@ -359,6 +365,7 @@ mod tests {
     use crate::plugin::{
         arguments::{Arguments, Command, backup::BackupCommand},
         manifest,
+        protection::tests::{with_defaults, without_defaults},
     };
 
     const MANIFEST: &str = "
@@ -430,6 +437,50 @@ status: { image: 'redis:7.4.1', later: {} }
         let derived = derive(&source, &RestoreArguments::default(), None).unwrap();
         let spec = json!(derived.data_spec());
         assert_eq!(spec["resources"]["limits"]["memory"], "8Gi");
+    }
+
+    fn copy_of(status: &Value) -> Derived {
+        let spec = json!({ "backup": { "store": { "claimName": "c" } } });
+        let source = json!({ "metadata": { "name": "shop" }, "spec": spec, "status": status });
+        let source = serde_json::from_value(source).unwrap();
+        derive(&source, &RestoreArguments::default(), None).unwrap()
+    }
+
+    #[test]
+    fn a_copy_states_the_defaults_of_its_source() {
+        let copy = copy_of(&with_defaults());
+        let spec = json!(copy.new.spec);
+        assert!(copy.new.spec.auth.is_some() && !copy.new.spec.no_password);
+        assert_eq!(spec["pipeline"]["storage"]["size"], "2Gi");
+        assert_eq!(spec["pipeline"]["resources"]["limits"]["memory"], "512Mi");
+        assert!(copy.notes.concat().contains("pipeline-shop-restored-auth"));
+    }
+
+    #[test]
+    fn a_copy_opts_out_of_what_its_source_lacks() {
+        let copy = copy_of(&without_defaults());
+        let spec = json!(copy.new.spec);
+        assert!(copy.new.spec.auth.is_none() && copy.new.spec.no_password);
+        assert_eq!(spec["pipeline"]["storage"]["emptyDir"], json!({}));
+        assert!(spec["pipeline"]["resources"]["requests"]["memory"].is_string());
+        assert!(spec["pipeline"]["resources"]["limits"].is_null());
+        assert!(!copy.notes.concat().contains("password"));
+    }
+
+    #[test]
+    fn a_manifest_without_a_status_opts_out_of_nothing() {
+        let copy = copy_of(&Value::Null);
+        assert!(!copy.new.spec.no_password && copy.new.spec.pipeline.storage.is_none());
+        assert!(copy.notes.concat().contains("add spec.noPassword"));
+        let checked = json!(copy.data_spec());
+        assert_eq!(checked["resources"]["limits"]["memory"], "512Mi");
+    }
+
+    #[test]
+    fn a_manifest_may_rely_on_the_default_volume() {
+        let text = "{ kind: Pipeline, metadata: { name: shop }, spec: { durability: AckedDurable, backup: { store: { claimName: c } } } }";
+        let source = manifest::parse(text, None, None).unwrap();
+        derive(&source, &RestoreArguments::default(), None).unwrap();
     }
 
     #[test]

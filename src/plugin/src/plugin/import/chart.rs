@@ -99,6 +99,14 @@ impl Chart {
 pub(super) fn convert(mut job: Conversion, chart: Chart) -> Conversion {
     let is_legacy = rename_legacy(&mut job);
     job.endpoints = follow::bitnami(&job, chart == Chart::Valkey);
+    let has_own_master = job.peek("sentinel.enabled").is_none_or(|it| it != true)
+        && job.peek(&join(chart.master(), "resourcesPreset")).is_some();
+    let sized = if has_own_master {
+        chart.master()
+    } else {
+        "replica"
+    };
+    workload::note_default_preset(&mut job, sized);
     for patterns in [INTERNAL, DEFAULTS, pods::RESTRICTED] {
         job.prune(patterns);
     }

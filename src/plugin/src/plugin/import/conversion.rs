@@ -14,7 +14,10 @@ use crate::{
 };
 
 const UNKNOWN: &str = "unknown or unsupported setting; check its spelling";
+const TEMPLATE: &str = "contains a template; replace it with the rendered value";
 const WRONG_TYPE: &str = "cannot be read, because its type or structure is wrong; correct it";
+/// The sections in which sources configure logins.
+const LOGIN_KEYS: [&str; 3] = ["auth", "redisSecret", "users"];
 
 /// The objects through which the old deployment is reached.
 #[derive(Debug, Default)]
@@ -47,6 +50,12 @@ pub(super) struct Conversion {
     pub(super) shards: Option<u16>,
     /// Whether the source runs in Cluster mode.
     pub(super) is_cluster: bool,
+    /// Whether the source is a Pipeline, which has the same defaults as the result.
+    pub(super) is_pipeline: bool,
+    /// Whether the source's memory limit was dropped because the default is higher.
+    pub(super) fits_default_memory: bool,
+    /// Whether the source has a setting for logins that could not be converted.
+    pub(super) may_need_login: bool,
     spec: Value,
     pub(super) endpoints: Endpoints,
     pub(super) omitted: Omissions,
@@ -64,6 +73,9 @@ impl Conversion {
             default_series: None,
             shards: None,
             is_cluster: false,
+            is_pipeline: false,
+            fits_default_memory: false,
+            may_need_login: false,
             spec: json!({}),
             endpoints: Endpoints::default(),
             omitted: Omissions::default(),
@@ -79,10 +91,7 @@ impl Conversion {
     pub(super) fn take<T: DeserializeOwned>(&mut self, path: &str) -> Option<T> {
         let value = tree::remove(&mut self.source, path).filter(|it| !tree::is_empty(it))?;
         if value.to_string().contains("{{") {
-            self.omit(
-                path,
-                "contains a template; replace it with the rendered value",
-            );
+            self.omit(path, TEMPLATE);
             return None;
         }
         // Charts and some CRDs accept quoted numbers.
@@ -158,6 +167,11 @@ impl Conversion {
     }
 
     pub(super) fn omit(&mut self, path: &str, why: impl Into<String>) {
+        let why = why.into();
+        let is_unread = [TEMPLATE, WRONG_TYPE].contains(&why.as_str());
+        let mut keys = path.split('.');
+        self.may_need_login |=
+            keys.any(|key| key == "acl" || (is_unread && LOGIN_KEYS.contains(&key)));
         let mut path = path.to_owned();
         for (from, to) in self.renames.iter().rev() {
             let rest = path.strip_prefix(to.as_str());

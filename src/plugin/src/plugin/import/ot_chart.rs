@@ -115,7 +115,7 @@ fn secret(job: &mut Conversion, path: &str) {
         [None, None] => {}
         _ => job.omit(
             path,
-            "the chart needs both secretName and secretKey, so it set no password; to require one, set spec.auth",
+            "the chart needs both secretName and secretKey, so it set no password; to require one, replace spec.noPassword with spec.auth",
         ),
     }
 }
@@ -123,10 +123,12 @@ fn secret(job: &mut Conversion, path: &str) {
 /// The charts create a PVC unless the values delete the default with `null`.
 fn storage(job: &mut Conversion) {
     let template = "storageSpec.volumeClaimTemplate";
-    if !["storageSpec", template]
+    if ["storageSpec", template]
         .iter()
         .any(|path| job.peek(path).is_some_and(Value::is_null))
     {
+        server::decline_claims(job);
+    } else {
         job.default_to(&join(template, "spec.resources.requests.storage"), "1Gi");
     }
 }

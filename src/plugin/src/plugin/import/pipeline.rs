@@ -8,11 +8,23 @@ use super::{
     tree::{self, join},
 };
 use crate::{
-    api::{GROUP, label, names::Names},
+    api::{GROUP, label, names::Names, resource::Pipeline},
+    kubernetes::decode::Decode as _,
+    plugin::protection,
     render::client,
 };
 
 const STATE: &str = "not copied, because it describes the state of the old Pipeline";
+/// The fields that defaults and opt-outs set.
+const PROTECTIONS: [&str; 7] = [
+    "auth",
+    "durability",
+    "noPassword",
+    "pipeline.config",
+    "pipeline.resources",
+    "pipeline.storage",
+    "tls",
+];
 const UNSUPPORTED: &[(&str, &str)] = &[
     (
         "spec.bootstrap spec.hibernated spec.paused spec.readOnly spec.shard spec.standby",
@@ -38,8 +50,24 @@ pub(super) fn is_supported(object: &Value) -> bool {
     tree::first_text(object, &["apiVersion"]).is_some_and(|it| it.starts_with(GROUP))
 }
 
+/// Writes the defaults that the Pipeline got, and the opt-outs for those that it lacks, into its spec.
+pub(super) fn with_stated_protections(object: &Value) -> Value {
+    let source = Pipeline::decode_value(object).ok();
+    let stated = json!(source.as_ref().and_then(protection::spec_of_copy));
+    let mut object = object.clone();
+    for path in PROTECTIONS {
+        if let Some(value) = tree::get(&stated, path) {
+            let path = join("spec", path);
+            tree::remove(&mut object, &path);
+            tree::insert(&mut object, &path, value.clone());
+        }
+    }
+    object
+}
+
 /// `name` is that of the result.
 pub(super) fn convert(mut job: Conversion, name: &str) -> Conversion {
+    job.is_pipeline = true;
     let old = tree::text(&job.metadata["name"]);
     if old == name {
         let why = "a ShardedPipeline cannot have the name of a Pipeline in its namespace; pass another --name";
@@ -80,7 +108,8 @@ pub(super) fn convert(mut job: Conversion, name: &str) -> Conversion {
             );
         }
     }
-    if job.result("auth").is_some() && job.result("auth.secret").is_none() {
+    if job.result("noPassword").is_none_or(|it| it != true) && job.result("auth.secret").is_none() {
+        job.set("auth", json!({}));
         job.omit("spec.auth", server::PASSWORD);
     }
     job

@@ -54,7 +54,11 @@ pub(super) fn convert(mut job: Conversion) -> Conversion {
         merge_roles(&mut job, key, to);
     }
     let claim = "spec.storage.volumeClaimTemplate";
-    if job.take("spec.persistenceEnabled") != Some(true) && job.discard(claim) {
+    let is_persistent = job.take("spec.persistenceEnabled");
+    if is_persistent == Some(false) {
+        server::decline_claims(&mut job);
+    }
+    if is_persistent != Some(true) && job.discard(claim) {
         let why = "the old cluster has no data volumes without persistenceEnabled; to add them, set spec.pipeline.storage";
         job.omit(claim, why);
     }

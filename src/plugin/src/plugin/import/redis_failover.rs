@@ -31,6 +31,13 @@ const UNSUPPORTED: &[(&str, &str)] = &[
 
 pub(super) fn convert(mut job: Conversion) -> Conversion {
     job.endpoints = follow::redis_failover(&job);
+    let has = |key| {
+        job.peek(&format!("spec.redis.storage.{key}"))
+            .is_some_and(Value::is_object)
+    };
+    if has("emptyDir") && !has("persistentVolumeClaim") {
+        server::decline_claims(&mut job);
+    }
     job.prune(UNNEEDED);
     job.copy_keys("spec", "", "hardAntiAffinity nodeAffinity tolerations");
     job.copy("spec.auth.secretPath", "auth.secret.name");

@@ -105,7 +105,8 @@ fn data(job: &mut Conversion) {
         server::chart_claim(job, &["persistentVolume".to_owned()], "10Gi");
         job.discard("emptyDir");
     } else {
-        job.copy("emptyDir", "pipeline.storage.emptyDir");
+        server::decline_claims(job);
+        job.copy("emptyDir", server::EMPTY_DIR);
     }
 }
 

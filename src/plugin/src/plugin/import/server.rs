@@ -20,6 +20,7 @@ pub(super) const VERSION_UNKNOWN: &str =
 pub(super) const EXISTING_CLAIM: &str =
     "each data pod has its own PVC; restore the data into data-pipeline-<NAME>-0 first";
 pub(super) const CLAIM: &str = "pipeline.storage.persistentVolumeClaim";
+pub(super) const EMPTY_DIR: &str = "pipeline.storage.emptyDir";
 /// The Valkey version for sources that name none.
 const VALKEY_VERSION: &str = "8.1";
 
@@ -130,6 +131,11 @@ pub(super) fn claim_template(job: &mut Conversion, from: &str) {
     }
 }
 
+/// Records that the source has chosen to run without PVCs.
+pub(super) fn decline_claims(job: &mut Conversion) {
+    job.set(EMPTY_DIR, json!({}));
+}
+
 /// Converts the persistence sections of a chart. Later sections take precedence.
 pub(super) fn chart_claim(job: &mut Conversion, sections: &[String], default_size: &str) {
     let size = join(CLAIM, "spec.resources.requests.storage");
@@ -219,7 +225,8 @@ pub(super) fn load_balancer(job: &mut Conversion, from: &str, key: &str) {
     );
     job.omit(
         &path,
-        "a new load balancer exposes the master; give clients its address",
+        "a new load balancer exposes the master; give clients its address. Before you apply it, make sure that \
+         spec.networking.external has sourceRanges, and allowPlaintext unless the group requires TLS",
     );
 }
 

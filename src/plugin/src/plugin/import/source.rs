@@ -68,7 +68,9 @@ pub(super) fn convert(
             return Ok(vec![valkey_cluster::convert(start())]);
         }
         "Pipeline" if request.shards.is_some() && pipeline::is_supported(&object) => {
-            return Ok(vec![pipeline::convert(start(), request.name)]);
+            let object = pipeline::with_stated_protections(&object);
+            let job = manifest::start(origin, object, request.shards);
+            return Ok(vec![pipeline::convert(job, request.name)]);
         }
         "HelmRelease" => vec![wrapper::flux(origin, &object, flux_sources, omitted)],
         "Application" => wrapper::argo(&origin, &object, omitted)?,

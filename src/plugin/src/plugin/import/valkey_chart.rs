@@ -144,7 +144,8 @@ fn standalone(job: &mut Conversion) {
     let has_size = job
         .peek(&path("requestedSize"))
         .is_some_and(|it| !tree::is_empty(it));
-    let mut has_volume = job.take(&path("enabled")) == Some(true) && has_size;
+    let is_enabled = job.take(&path("enabled"));
+    let mut has_volume = is_enabled == Some(true) && has_size;
     // The chart mounts these whether or not the section is enabled.
     for key in ["persistentVolumeClaimName", "hostPath"] {
         if job.discard(&path(key)) {
@@ -162,6 +163,8 @@ fn standalone(job: &mut Conversion) {
     }
     if !sections.is_empty() {
         server::chart_claim(job, &sections, CLAIM_SIZE);
+    } else if is_enabled == Some(false) {
+        server::decline_claims(job);
     }
 }
 

@@ -45,14 +45,14 @@ impl Login {
             data.get(key).map(|ByteString(bytes)| bytes.clone())
         };
         let text = |key: &str| value(key).and_then(|bytes| String::from_utf8(bytes).ok());
-        let password = value("password");
+        let password = value("password").filter(|it| !it.is_empty());
         if password.as_ref().is_some_and(|bytes| bytes.contains(&0)) {
             bail!(
                 "the password contains a zero byte, which redis-cli cannot send; list another password first in spec.auth.secret.keys"
             );
         }
         Ok(Self {
-            user: text("username"),
+            user: text("username").filter(|_| password.is_some()),
             password,
             is_encrypted: text("ssl").as_deref() == Some("true"),
             is_sharded: false,
@@ -235,6 +235,12 @@ mod tests {
             lines(&place.open(&login, None, true, &command)),
         ];
         insta::assert_snapshot!(all.join("\n\n"));
+    }
+
+    #[test]
+    fn an_empty_password_needs_no_login() {
+        let login = Login::read(&secret(&[("username", "default"), ("password", "")]));
+        assert!(login.unwrap() == Login::default());
     }
 
     #[test]

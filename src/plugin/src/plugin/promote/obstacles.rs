@@ -143,7 +143,7 @@ fn login(spec: &PipelineSpec, source: &SourceSpec) -> Vec<String> {
     applying([
         (
             source.secret_name.is_none() && spec.auth.is_some(),
-            "the source needs no password, but this group does; remove spec.auth until applications send one".to_owned(),
+            "the source needs no password, but this group does; set spec.noPassword, without spec.auth, until applications send one".to_owned(),
         ),
         (
             source.tls.is_none() && plaintext == Some(Plaintext::Denied),
@@ -179,7 +179,7 @@ mod tests {
     fn force_turns_every_refusal_into_a_warning() {
         for (spec, remedy) in [
             (json!({ "readOnly": true }), "spec.readOnly"),
-            (json!({ "auth": {} }), "remove spec.auth"),
+            (json!({ "auth": {} }), "set spec.noPassword"),
             (json!({ "duke": { "replicas": 2 } }), "spec.duke.replicas"),
         ] {
             let pipeline = standby(spec, true);
@@ -217,7 +217,7 @@ mod tests {
     fn a_difference_is_refused_if_applications_keep_their_service() {
         for (spec, remedy) in [
             (json!({ "duke": {} }), "spec.duke.masterNames"),
-            (json!({ "auth": {} }), "remove spec.auth"),
+            (json!({ "auth": {} }), "set spec.noPassword"),
             (
                 json!({ "auth": { "discovery": "Password" } }),
                 "spec.auth.discovery",

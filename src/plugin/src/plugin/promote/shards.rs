@@ -112,7 +112,7 @@ pub(in crate::plugin) async fn run(
         ));
     };
     let mut view = view.clone();
-    view.spec = promoted.spec.template;
+    view.spec = promoted.effective().spec.template;
     service::take_over(cluster, &view, &arguments.services, true).await?;
     say(&progress::next_steps(&view))
 }

@@ -23,6 +23,7 @@ use crate::{
         error::describe,
         explain::{self, Explanation},
         history::History,
+        protection::Protections,
         say, screen,
         table::table,
         terminal, written,
@@ -50,6 +51,9 @@ struct Overview {
     /// Present until a standby is promoted.
     #[serde(skip_serializing_if = "Option::is_none")]
     standby: Option<ShardedStandby>,
+    /// Those of each shard.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    protections: Option<Protections>,
     shards: Vec<ShardLine>,
     /// The seed address, followed by those of the data pods.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -125,6 +129,7 @@ impl Overview {
             standby: status
                 .standby
                 .filter(|it| it.stage != FollowStage::Promoted),
+            protections: Protections::at("spec.template", &as_pipeline(parent)),
             shards: shards.iter().map(ShardLine::of).collect(),
             external: status.external,
             conditions: status.conditions,
@@ -146,6 +151,7 @@ impl Overview {
             head.push("The operator has not processed the latest spec yet.\n".to_owned());
         }
         head.push(self.service());
+        head.extend(self.protections.as_ref().map(Protections::summary));
         head.extend(self.resharding.as_ref().map(|it| {
             let Resharding { from, to, moved_slots, total_slots, .. } = it;
             format!("Resharding from {from} to {to} shards: {moved_slots} of {total_slots} slots have moved.\n")
@@ -259,7 +265,9 @@ pub(super) async fn explain(
     let (overview, now) = (Overview::of(sharded), Timestamp::now());
     let (mut parts, mut explanations) = (vec![overview.text()], BTreeMap::new());
     for shard in &sharded.shards {
-        let own = screen::Overview::of(shard, &cluster.pods(&shard.name_any()).await?);
+        let mut own = screen::Overview::of(shard, &cluster.pods(&shard.name_any()).await?);
+        // The template's are listed once, below.
+        own.protections = None;
         if own.phase == Some(Phase::Ready)
             && own.conditions.is_empty()
             && own.waiting_for.is_empty()
@@ -274,6 +282,8 @@ pub(super) async fn explain(
     {
         parts.push(explain::NO_PROBLEMS.to_owned());
     }
+    let protections = overview.protections.as_ref();
+    parts.extend(protections.and_then(Protections::advice));
     let coverage = Coverage::read(cluster).await;
     parts.push(coverage.text());
     let Some(format) = output else {
@@ -281,6 +291,7 @@ pub(super) async fn explain(
     };
     let mut all = json!(overview);
     all["explanations"] = json!(explanations);
+    all["missingProtections"] = json!(protections.map_or(&[][..], |it| &it.missing));
     all["lostNode"] = json!(coverage);
     say(&written(&all, format)?)
 }

@@ -200,7 +200,10 @@ async fn until_ready(cluster: &Cluster, name: &str) -> anyhow::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kubernetes::decode::Decode as _;
+    use crate::{
+        kubernetes::decode::Decode as _,
+        plugin::protection::tests::{with_defaults, without_defaults},
+    };
 
     #[tokio::test]
     async fn a_loss_in_one_shard_requires_a_target() {
@@ -256,6 +259,27 @@ mod tests {
         for (stage, expected) in [("Copying", true), ("Promoting", false), ("Done", false)] {
             new.status = serde_json::from_value(json!({"restore": {"stage": stage}})).unwrap();
             assert_eq!(is_correctable(&new, &new), expected, "{stage}");
+        }
+    }
+
+    #[test]
+    fn a_copy_has_the_protections_of_its_source() {
+        for (status, has_defaults) in [(with_defaults(), true), (without_defaults(), false)] {
+            let template = json!({"backup": {"store": {"claimName": "c"}}});
+            let source = json!({"metadata": {"name": "shop"}, "spec": {"template": template}, "status": status});
+            let source = ShardedPipeline::decode_value(&source).unwrap();
+            let (new, _) = derive_sharded(&source, &RestoreArguments::default(), None).unwrap();
+            let spec = new.spec.template;
+            let storage = spec.pipeline.storage.unwrap();
+            assert_eq!(
+                [
+                    spec.auth.is_some(),
+                    !spec.no_password,
+                    storage.size.is_some(),
+                    storage.empty_dir.is_none()
+                ],
+                [has_defaults; 4]
+            );
         }
     }
 

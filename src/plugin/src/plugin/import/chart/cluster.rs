@@ -24,6 +24,7 @@ pub(in crate::plugin::import) fn convert(mut job: Conversion, chart: Chart) -> C
         Chart::Valkey => "valkey",
     };
     job.endpoints = follow::bitnami_cluster(&job, section);
+    workload::note_default_preset(&mut job, section);
     for patterns in [INTERNAL, DEFAULTS, UNNEEDED, pods::RESTRICTED] {
         job.prune(patterns);
     }

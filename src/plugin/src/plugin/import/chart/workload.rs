@@ -183,6 +183,12 @@ fn affinity_presets(job: &mut Conversion, from: &str) {
     job.set_checked(&node, "pipeline.affinity.nodeAffinity", &affinity);
 }
 
+/// The charts' default preset is pruned. Its limit of 192Mi shows that the data fits the Pipeline's default.
+pub(super) fn note_default_preset(job: &mut Conversion, section: &str) {
+    let preset = job.peek(&join(section, "resourcesPreset"));
+    job.fits_default_memory = preset.is_some_and(|it| it == "nano");
+}
+
 /// Explicit resources take precedence over a preset.
 pub(super) fn resources(job: &mut Conversion, from: &str, to: &str) {
     let (path, to) = (join(from, "resourcesPreset"), join(to, "resources"));
@@ -212,7 +218,8 @@ fn storage(job: &mut Conversion, sections: &[&str]) {
         paths.partition(|it| job.take(&join(it, "enabled")).unwrap_or(true));
     for path in &without {
         if with.is_empty() {
-            job.copy_keys(path, "pipeline.storage.emptyDir", "medium sizeLimit");
+            server::decline_claims(job);
+            job.copy_keys(path, server::EMPTY_DIR, "medium sizeLimit");
         } else {
             job.omit(path, "all data pods are identical, so all get a PVC");
         }

@@ -239,7 +239,7 @@ storageSpec: null";
     ];
     check(
         values,
-        "{auth: null, pipeline: {replicas: 1, storage: null}}",
+        "{auth: null, noPassword: true, pipeline: {replicas: 1, storage: {emptyDir: {}}}}",
         &reported,
     );
 }

@@ -549,11 +549,12 @@ pipeline: {image: 'valkey/valkey:9.1.4', config: {hz: '20', databases: null}, st
     let plain = PIPELINE.replace("old", "shop");
     let reported = [
         "another --name",
+        "copy the Secret",
         "replication: true",
         "version is unknown",
         "need a cluster client",
     ];
-    let expected = "{auth: null, standby: {source: {address: 'pipeline-shop:6379'}}}";
+    let expected = "{auth: {secret: {name: pipeline-shop-auth}}, standby: {source: {address: 'pipeline-shop:6379'}}}";
     check_with(with_shards(3, true), &plain, expected, &reported);
     assert!(refusal(PIPELINE).contains("pass --shards"));
 }

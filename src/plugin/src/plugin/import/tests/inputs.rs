@@ -21,6 +21,7 @@ struct Row {
     spec: Value,
     #[serde(default)]
     notes: Vec<String>,
+    protections: Option<Vec<String>>,
 }
 
 impl Row {
@@ -47,9 +48,13 @@ impl Row {
             && manifests.len() == 1
             && contains(&manifests[0]["spec"], &self.spec)
             && self.has_hint.is_none_or(|it| it == import.hint.is_some())
+            && self.protections.iter().all(|expected| {
+                let mut pairs = import.notes.iter().zip(expected);
+                import.notes.len() == expected.len() && pairs.all(|(it, part)| it.contains(part))
+            })
             && notes.len() == self.notes.len()
             && self.notes.iter().all(|it| report.contains(it));
-        (!is_expected).then(|| format!("{yaml}{report}"))
+        (!is_expected).then(|| format!("{yaml}{report}\n{}", import.notes.join("\n")))
     }
 }
 

@@ -2,6 +2,7 @@
 #
 # A row has either a part of the `refusal`, or fields of the only result's `spec` (null means absent) and a part of each of
 # the `notes`. `follow`, `shards` and `one_pod` are the flags, and --name is shop. `has_hint` is whether --one-pod is offered.
+# `protections` has a part of each note about the defaults, in order.
 
 # The section that holds the chart's values.
 - input:
@@ -138,7 +139,7 @@
 - input: {valkeyLogLevel: notice, image: {tag: 8.1.3}, storage: {requestedSize: 3Gi, className: ssd, keepPvc: false}}
   spec: {pipeline: {storage: {persistentVolumeClaim: {spec: {storageClassName: ssd, resources: {requests: {storage: 3Gi}}}}}}}
 - input: {valkeyLogLevel: notice, image: {tag: 8.1.3}, storage: {volumeName: data, className: null}}
-  spec: {pipeline: {storage: null}}
+  spec: {pipeline: {storage: {emptyDir: {}}}}
 - input: {valkeyLogLevel: notice, image: {tag: 8.1.3}, persistence: {enabled: true, size: 3Gi, storageClass: ssd}}
   spec: {pipeline: {storage: {persistentVolumeClaim: {spec: {storageClassName: ssd, resources: {requests: {storage: 3Gi}}}}}}}
   notes: [only forks]
@@ -149,7 +150,7 @@
   spec: {pipeline: {replicas: 3, storage: {persistentVolumeClaim: {spec: {resources: {requests: {storage: 20Gi}}}}}}}
   notes: [only forks]
 - input: {valkeyLogLevel: notice, image: {tag: 8.1.3}, persistence: {enabled: false, size: 3Gi}}
-  spec: {pipeline: {storage: null}}
+  spec: {pipeline: {storage: {emptyDir: {}}}}
 
 # One pod is offered for one server, and never costs a replica.
 - input: &alone {image: {tag: 9.1.1}, dataStorage: {enabled: true, requestedSize: 2Gi}}
@@ -267,3 +268,44 @@
   refusal: *other
 - input: {kind: HelmRelease, spec: {chart: {spec: {chart: redis, sourceRef: {name: other}}}, values: {master: {count: 1}}}}
   refusal: *other
+
+# The result keeps the source's logins, and gets only the defaults that are known to fit its data.
+- input: {kind: RedisFailover, metadata: {name: shop}, spec: {}}
+  spec: {noPassword: true, auth: null, pipeline: {resources: {requests: {memory: 64Mi}, limits: null}, storage: {emptyDir: {}}}}
+  protections: [shop has no password, has no memory limit, has no PVCs]
+- input: {kind: RedisFailover, metadata: {name: shop}, spec: {auth: {secretPath: login}, redis: {resources: &limited {limits: {memory: 4Gi}}}}}
+  spec: {noPassword: null, auth: {secret: {name: login}}, pipeline: {resources: {requests: null, limits: {memory: 4Gi}}, storage: null}}
+  protections: [gets PVCs and an AOF]
+- input: {kind: RedisFailover, metadata: {name: shop}, spec: {auth: {secretPath: login}, redis: {resources: *limited, storage: {emptyDir: {}}}}}
+  spec: {pipeline: {storage: {emptyDir: {}}}}
+  protections: []
+- input: {kind: RedisFailover, metadata: {name: shop}, spec: {redis: {resources: *limited, customConfig: [requirepass canary]}}}
+  spec: {noPassword: null, auth: {}}
+  notes: [requirepass]
+  protections: [gets a generated password, gets PVCs]
+- input: {kind: RedisFailover, metadata: {name: shop}, spec: {auth: {secretPath: "{{ .Values.login }}"}, redis: {resources: *limited}}}
+  spec: {noPassword: null, auth: {}}
+  notes: [contains a template]
+  protections: [gets a generated password, gets PVCs]
+- input:
+    {chart: bitnami/redis, architecture: standalone, image: {tag: 7.4.1}, auth: {enabled: false},
+     master: {disableCommands: [], resourcesPreset: nano, persistence: {enabled: false}}}
+  spec: {noPassword: true, pipeline: {resources: null, storage: {emptyDir: {}}}}
+  protections: [has no password]
+
+# A Pipeline's status shows whether it got the defaults.
+- input: {apiVersion: kubernetes.lol/v1, kind: Pipeline, metadata: {name: old}, spec: {}, status: {image: "redis:7.2"}}
+  shards: 3
+  spec: {template: {noPassword: true, auth: null, pipeline: {resources: {limits: null}, storage: {emptyDir: {}}}}}
+  notes: [not a cluster, image]
+- input:
+    apiVersion: kubernetes.lol/v1
+    kind: Pipeline
+    metadata: {name: old}
+    spec: {}
+    status: {defaults: {auth: {}, pipeline: {resources: *limited, storage: {size: 12Gi}}}}
+  shards: 3
+  follow: true
+  spec:
+    template: {noPassword: null, auth: {secret: {name: pipeline-old-auth}}, pipeline: {resources: *limited, storage: {size: 12Gi}}}
+  notes: [not a cluster, image, copy the Secret, "replication: true"]

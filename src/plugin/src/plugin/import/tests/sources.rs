@@ -13,6 +13,7 @@ const FAILOVER: &str = "kind: RedisFailover\nmetadata: {name: shop}\n";
 /// Whether `actual` has the fields of `expected`, where `null` means absent.
 pub(super) fn contains(actual: &Value, expected: &Value) -> bool {
     match expected.as_object() {
+        Some(fields) if fields.is_empty() && !actual.is_object() => false,
         Some(fields) => fields.iter().all(|(key, it)| contains(&actual[key], it)),
         None => actual == expected,
     }
@@ -143,7 +144,7 @@ duke: {masterNames: [orders]}
 pipeline:
   replicas: 2
   image: redis:7.2.4
-  storage: null
+  storage: {emptyDir: {}}
   hardAntiAffinity: true
   customConfig: [min-replicas-max-lag 5, maxmemory-policy volatile-lru, appendonly yes, save ""]"#;
     check(values, expected, &["disableCommands"]);
