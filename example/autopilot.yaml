@@ -1,7 +1,7 @@
 # For GKE Autopilot, where it has not been run.
 #
-# Autopilot rejects anti-affinity for pods that request less than 500m CPU. It also limits ephemeral
-# storage, so a large snapshot would get a pod without a PVC evicted.
+# Autopilot rejects anti-affinity for pods that request less than 500m CPU. Keep the default PVCs:
+# it also limits ephemeral storage, so a large snapshot would get a pod without one evicted.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:
@@ -12,8 +12,6 @@ spec:
     resources:
       requests: { cpu: 500m, memory: 1Gi }
       limits: { memory: 1Gi }
-    storage:
-      size: 4Gi
   duke:
     resources:
       requests: { cpu: 500m, memory: 512Mi }

@@ -5,7 +5,6 @@ kind: Pipeline
 metadata:
   name: bound
 spec:
-  auth: {}
   binding:
     template:
       REDIS_URL: $(uri)/2

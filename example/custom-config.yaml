@@ -2,6 +2,8 @@
 #
 # The operator applies redis.conf directives with CONFIG SET. Start-only directives, such as
 # databases, cause a rolling update. Duke settings never need a restart.
+#
+# An allkeys-* policy creates a cache, which has no PVCs and no AOF by default.
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata:

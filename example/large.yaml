@@ -10,7 +10,6 @@ spec:
     resources:
       requests:
         cpu: 20m
-        memory: 32Mi
   duke:
     replicas: 5
     quorum: 2

@@ -7,7 +7,6 @@ kind: Pipeline
 metadata:
   name: small
 spec:
-  auth: {}
   pipeline:
     replicas: 1
     resources:

@@ -1,7 +1,7 @@
 # A client password from your own Secret.
 #
 # Clients authenticate as the user `default`, with `AUTH app-password`. The Dukes require no
-# password. With `auth: {}` the operator generates one, in the Secret pipeline-guarded-auth.
+# password. Without `auth.secret` the operator generates one, in the Secret pipeline-guarded-auth.
 apiVersion: v1
 kind: Secret
 metadata:

@@ -1,7 +1,7 @@
-# A production group: a password, TLS, AOF on a PVC per data pod, separate nodes and monitoring. The
-# Secret pipeline-shop-binding holds the addresses, password and CA for applications.
+# A production group adds TLS, separate nodes and monitoring to the defaults, and sets its own memory limit.
+# The Secret pipeline-shop-binding holds the addresses, password and CA for applications.
 #
-# Needs three nodes and a default StorageClass. To use another class, set storageClassName.
+# Needs three nodes and a default StorageClass. To use another class, set pipeline.storage.storageClassName.
 #
 # Remove `monitoring` if the Prometheus Operator is not installed or the chart monitors all groups.
 apiVersion: kubernetes.lol/v1
@@ -9,7 +9,6 @@ kind: Pipeline
 metadata:
   name: shop
 spec:
-  auth: {}
   tls: {}
   discovery:
     announce: Hostname # so that Sentinel clients can verify the certificate
@@ -20,9 +19,6 @@ spec:
     prometheusRule:
       enabled: true
   pipeline:
-    customConfig:
-      - appendonly yes
-      - maxmemory-policy noeviction
     resources:
       requests:
         cpu: 50m
@@ -31,10 +27,3 @@ spec:
         memory: 192Mi
     exporter:
       enabled: true
-    storage:
-      persistentVolumeClaim:
-        spec:
-          accessModes: [ReadWriteOnce]
-          resources:
-            requests:
-              storage: 1Gi

@@ -1,4 +1,4 @@
-# AOF on a PVC per data pod. You can raise the size and change the class later.
+# A template for the PVCs, in place of the default ones. You can raise the size and change the class later.
 #
 # Unless keepAfterDeletion is false, the PVCs outlive the Pipeline, and a new Pipeline with the same
 # name loads their data.
@@ -8,11 +8,7 @@ metadata:
   name: ledger
 spec:
   pipeline:
-    customConfig:
-      - appendonly yes
-      - appendfsync everysec
     storage:
-      keepAfterDeletion: true
       persistentVolumeClaim:
         metadata:
           labels:
@@ -21,4 +17,4 @@ spec:
           accessModes: [ReadWriteOnce]
           resources:
             requests:
-              storage: 256Mi
+              storage: 4Gi

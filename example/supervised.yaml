@@ -9,5 +9,3 @@ spec:
   automaticFailover: false
   pipeline:
     masterUpdateStrategy: Supervised
-    storage:
-      size: 1Gi

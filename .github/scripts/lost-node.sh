@@ -12,7 +12,7 @@ kubectl apply -f - << END
 apiVersion: kubernetes.lol/v1
 kind: Pipeline
 metadata: { name: lost }
-spec: { hardAntiAffinity: true }
+spec: { hardAntiAffinity: true, noPassword: true }
 END
 kubectl wait pipeline/lost --for=condition=Ready --timeout=5m
 

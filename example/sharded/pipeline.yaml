@@ -7,10 +7,7 @@ metadata:
 spec:
   shards: 3
   template:
-    auth: {}
     pipeline:
       resources:
         requests: { cpu: 100m, memory: 256Mi }
         limits: { memory: 256Mi }
-      storage:
-        size: 1Gi

@@ -13,7 +13,9 @@ const EXAMPLE: &str = include_str!("../../../../example/pod-template.yaml");
 async fn a_group_with_its_own_uid_sidecar_and_names_fails_over() -> Result<()> {
     let bed = Bed::get().await?;
     let scene = bed.scene("pod-template").await?;
-    scene.apply(EXAMPLE).await?;
+    scene
+        .apply(&EXAMPLE.replace("\nspec:\n", "\nspec:\n  noPassword: true\n"))
+        .await?;
     scene.client_pod().await?;
     let old = scene.settled("fitted", 3, SETTLE).await?;
     for container in ["pipeline", "list-files"] {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::certificate::{Authority, split};
 use crate::{
-    api::resource::Pipeline,
+    api::{defaults::Record, resource::Pipeline},
     controller::resolve::{Defaults, resolve_spec},
     kubernetes::decode::Decode as _,
 };
@@ -21,7 +21,7 @@ mod pod_template;
 mod pods;
 mod shard;
 
-/// Every Pipeline in a file of `example/`, by the file's name.
+/// Every Pipeline in a file of `example/`, by the file's name, with the defaults of a new group.
 fn examples() -> Vec<(String, Pipeline, Value)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../example");
     let mut found = Vec::new();
@@ -38,6 +38,9 @@ fn examples() -> Vec<(String, Pipeline, Value)> {
                 let mut pipeline = Pipeline::decode_value(&written).unwrap();
                 pipeline.metadata.namespace = Some("market".to_owned());
                 pipeline.metadata.uid = Some("0b5e55ed".to_owned());
+                let record = Record::for_new_group(&pipeline.spec);
+                let defaults = record.fragment(&pipeline.metadata, "spec", &pipeline.spec);
+                pipeline.spec = defaults.unwrap().under(&pipeline.spec);
                 found.push((name.clone(), pipeline, written));
             }
         }
