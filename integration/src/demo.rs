@@ -3,7 +3,12 @@
 //! Uses a cluster of its own, or with `--context` one that is there. Leaves it standing, and says
 //! how to look around and how to take it away.
 
-use std::{fs, path::Path, time::Duration};
+use std::{
+    fs,
+    io::{Seek as _, Write as _},
+    path::Path,
+    time::Duration,
+};
 
 use anyhow::{Context, Result, ensure};
 use pipeline_model::api::image::{EXPORTER, OPERATOR, REDIS};
@@ -119,6 +124,14 @@ impl Stage {
             .await
     }
 
+    /// The generated password, from the Secret that applications read.
+    async fn password(&self) -> Result<String> {
+        let secret = format!("secret/pipeline-{PIPELINE}-binding");
+        let output = "--output=go-template={{.data.password | base64decode}}";
+        let password = self.kubectl(&["get", &secret, output]).await?;
+        Ok(password.trim().to_owned())
+    }
+
     async fn await_ready(&self) -> Result<()> {
         eventually("the Pipeline is Ready", PATIENCE, async || {
             let phase = self.field(".status.phase").await?;
@@ -143,7 +156,8 @@ impl Stage {
         progress::print(&format!(
             "writing continuously through duke-{PIPELINE}:26379, master name mymaster …"
         ));
-        let writer = Writer::start(self.prober(&master)).await?;
+        let password = self.password().await?;
+        let writer = Writer::start(self.prober(&master, &password)?).await?;
         match self {
             Self::Own(cluster) => {
                 progress::print(&format!("killing the server process of {master} (SIGKILL)"));
@@ -190,8 +204,8 @@ impl Stage {
     }
 
     /// Our own prober on a node, or a loop in a data pod of a foreign cluster.
-    fn prober(&self, master: &str) -> Command {
-        match self {
+    fn prober(&self, master: &str, password: &str) -> Result<Command> {
+        Ok(match self {
             Self::Own(cluster) => {
                 let host = format!("duke-{PIPELINE}.default.svc.cluster.local:26379");
                 let program = place::program().unwrap_or_else(|_| "testbed".into());
@@ -202,6 +216,7 @@ impl Stage {
                     "probe",
                     "--sentinel",
                     &host,
+                    &format!("--password={password}"),
                     "--settled-ms",
                     "500",
                     "--seconds",
@@ -213,10 +228,17 @@ impl Stage {
                 let other = if master.ends_with("-0") { "1" } else { "0" };
                 let pod = format!("pod/pipeline-{PIPELINE}-{other}");
                 let mut command = self.command();
-                command.args(["exec", &pod, "-c", "pipeline", "--", "bash", "-c", LOOP]);
+                command.args([
+                    "exec", "-i", &pod, "-c", "pipeline", "--", "bash", "-c", LOOP,
+                ]);
+                // The API server may log the arguments.
+                let mut input = tempfile::tempfile()?;
+                writeln!(input, "{password}")?;
+                input.rewind()?;
+                command.stdin(input);
                 command
             }
-        }
+        })
     }
 
     fn farewell(&self) {
@@ -235,7 +257,8 @@ impl Stage {
             }
             Self::Foreign(context) => format!(
                 "look around:  kubectl --context {context} get pipeline,pods,services\n\
-                 tear down:    kubectl --context {context} delete -f example/pipeline.yaml -f example/operator.yaml"
+                 tear down:    kubectl --context {context} delete -f example/pipeline.yaml -f example/operator.yaml\n              \
+                 kubectl --context {context} delete pvc -l kubernetes.lol/pipeline={PIPELINE}"
             ),
         };
         progress::print(&format!("\n{lines}"));
@@ -246,19 +269,21 @@ impl Stage {
 /// write is the number of the acknowledged ones before it, so that the first look at another master tells how
 /// many of them it has.
 const LOOP: &str = r#"
+read -r password
 now() { date +%s%3N; }
+ask() { REDISCLI_AUTH=$password timeout 1 redis-cli -h "$master" --user default "$@" 2>/dev/null; }
 find() { redis-cli -h "duke-example" -p 26379 sentinel get-master-addr-by-name mymaster | head -n 1; }
 master=$(find); count=0; last=$(now); first=$master; lost=
 while :; do
   if [ "$master" != "$first" ] && [ -z "$lost" ]; then
-    kept=$(timeout 1 redis-cli -h "$master" get probe 2>/dev/null) || kept=unknown
+    kept=$(ask get probe) || kept=unknown
     case $kept in
       ('') lost=$count ;;
       (*[!0-9]*) master=$(find); continue ;;
       (*) lost=$((count - kept - 1)); [ $lost -lt 0 ] && lost=0 ;;
     esac
   fi
-  if [ "$(timeout 1 redis-cli -h "$master" set probe $count 2>/dev/null)" = OK ]; then
+  if [ "$(ask set probe $count)" = OK ]; then
     count=$((count + 1)); at=$(now)
     [ $count = 1 ] && echo '"started"'
     if [ "$master" != "$first" ]; then

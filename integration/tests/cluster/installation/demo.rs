@@ -16,10 +16,13 @@ async fn shown(bed: &Bed, options: &str) -> Result<String> {
     let said = bed
         .shell(&format!("cargo demo {options} 2>&1 | ({timed})"))
         .await;
-    bed.shell("kubectl delete pipeline example").await?;
-    patiently("its pods are gone", SETTLE, async || {
+    bed.shell(
+        "kubectl delete pipeline example && kubectl delete pvc -l kubernetes.lol/pipeline=example",
+    )
+    .await?;
+    patiently("its pods and Secrets are gone", SETTLE, async || {
         let left = bed
-            .shell("kubectl get pods -l kubernetes.lol/pipeline=example -o name")
+            .shell("kubectl get pods,secrets -l kubernetes.lol/pipeline=example -o name")
             .await?;
         ensure!(left.is_empty(), "{left}");
         Ok(())
