@@ -183,7 +183,7 @@ impl<'a> Sharded<'a> {
     /// The options with which `redis-cli` in a data pod connects to its server as an application.
     pub(super) async fn login(&self) -> Result<Vec<String>> {
         let mut options = String::from("--no-auth-warning");
-        if let Some(password) = self.binding("password").await? {
+        if let Some(password) = self.binding("password").await?.filter(|it| !it.is_empty()) {
             write!(options, "\n-a\n{password}")?;
         }
         if self.is_encrypted().await? {

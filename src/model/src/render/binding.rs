@@ -71,12 +71,14 @@ pub fn expand<'t>(text: &'t str, values: &BTreeMap<&str, Vec<u8>>) -> Result<Vec
     Ok(expanded)
 }
 
-/// The Secret for applications that log in with `password`, or need none.
+/// The Secret for applications that log in with `password`, or need none. The key `password` is then empty, because a pod
+/// that refers to a missing key cannot start.
 ///
 /// It names the encrypted port as soon as every server listens there, so that applications can be moved over before
 /// the other one is closed.
 #[must_use]
 pub fn secret(resolved: &Resolved, password: Option<&[u8]>, tls: Option<&Bundle>) -> Secret {
+    let password = password.filter(|it| !it.is_empty());
     with_login(resolved, &resolved.names, CLIENT_USER, password, tls)
 }
 
@@ -119,9 +121,9 @@ fn with_login(
                 .map(|(key, text)| (key, text.into_bytes())),
         );
     }
-    if let Some(password) = password {
+    data.insert(client::PASSWORD, password.unwrap_or_default().to_vec());
+    if password.is_some() {
         data.insert(client::USERNAME, user.into());
-        data.insert(client::PASSWORD, password.to_vec());
     }
     if let Some(bundle) = tls {
         data.insert("certificates", bundle.authorities.concat().into_bytes());
@@ -228,7 +230,10 @@ mod tests {
         let open = told(None, None);
         assert_eq!(open["uri"], "redis://pipeline-oolong.tea.svc:6379");
         assert_eq!(open["sentinel.nodes"], "duke-oolong.tea.svc:26379");
-        assert!(!open.contains_key("password") && !open.contains_key("certificates"));
+        assert_eq!(open["password"], "");
+        assert!(!open.contains_key("username") && !open.contains_key("certificates"));
+        // A ShardedPipeline takes the password from its first shard's binding.
+        assert_eq!(told(Some(b""), None), open);
 
         let closed = told(Some("p@ss word/ü".as_bytes()), Some(Encryption::Required));
         let uri = "rediss://default:p%40ss%20word%2F%C3%BC@pipeline-oolong.tea.svc:6380";
