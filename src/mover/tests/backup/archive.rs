@@ -232,6 +232,23 @@ fn two_archivers_and_their_deaths_leave_one_unbroken_archive() {
 }
 
 #[test]
+fn the_latest_time_is_the_end_of_the_archive_or_a_newer_backup() {
+    let bed = Bed::new("");
+    let archiver = bed.archive();
+    let state = |target| bed.restore(target).query::<String>("GET state").unwrap();
+    bed.master.run("SET state in-backup");
+    bed.back_up();
+    bed.master.run("SET state in-archive");
+    archiver.catch_up(&bed.master);
+    archiver.stop();
+    assert_eq!(state(Target::LatestTime), "in-archive");
+    assert_eq!(state(Target::LatestBackup), "in-backup");
+    bed.master.run("SET state after-archive");
+    bed.back_up();
+    assert_eq!(state(Target::LatestTime), "after-archive");
+}
+
+#[test]
 fn pruning_under_a_running_archiver_keeps_what_follows_the_backup() {
     let mut bed = Bed::new("");
     let archiver = bed.archive();

@@ -164,10 +164,10 @@ fn backups_that_start_during_a_migration_wait_for_its_end() {
     for mut job in [0, 1].map(|index| cluster.start_backup(index)) {
         job.finish().unwrap();
     }
-    assert_eq!(
-        cluster.restore(&Target::LatestBackup, NEW_MAP),
-        cluster.digests()
-    );
+    // Without an archive, the latest time is that of the backups.
+    for target in [Target::LatestBackup, Target::LatestTime] {
+        assert_eq!(cluster.restore(&target, NEW_MAP), cluster.digests());
+    }
 }
 
 #[test]

@@ -22,11 +22,12 @@ pub struct BootstrapSpec {
     /// The store to read from.
     pub store: StoreSpec,
 
-    /// ID of a backup, or `latest`, which is the default. Excludes `time`, `before` and `rdb`.
+    /// ID of a backup, or `latest`, to restore without the archive. Excludes `time`, `before` and `rdb`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<String>,
 
-    /// Replay the archive up to an RFC 3339 time, or to its end with `latest`.
+    /// Replay the archive up to an RFC 3339 time. `latest`, the default if no target is set, restores
+    /// the end of the archive, or the last backup if that is newer or there is no archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<String>,
 

@@ -179,9 +179,9 @@ fn fence(data: &mut Data) {
 fn target(spec: &BootstrapSpec, problems: &mut Problems) -> Target {
     let fields = [&spec.backup, &spec.time, &spec.before, &spec.rdb];
     let target = match fields.map(|it| it.as_deref().filter(|text| !text.is_empty())) {
-        [None | Some("latest"), None, None, None] => Ok(Target::LatestBackup),
+        [Some("latest"), None, None, None] => Ok(Target::LatestBackup),
         [Some(id), None, None, None] => Ok(Target::Backup(id.to_owned())),
-        [None, Some("latest"), None, None] => Ok(Target::LatestTime),
+        [None, None | Some("latest"), None, None] => Ok(Target::LatestTime),
         [None, Some(time), None, None] => time.parse().map(Target::Time).map_err(|_| {
             "time must be latest, or a time with its zone such as 2027-01-31T12:00:00Z"
         }),
@@ -292,7 +292,9 @@ mod tests {
         let position = format!("{}:7", "a".repeat(40));
         let noon = Target::Time("2027-01-01T12:00:00Z".parse().unwrap());
         for (written, expected) in [
-            (json!({}), Target::LatestBackup),
+            (json!({}), Target::LatestTime),
+            (json!({"backup": ""}), Target::LatestTime),
+            (json!({"backup": "latest"}), Target::LatestBackup),
             (json!({"backup": "b1"}), Target::Backup("b1".to_owned())),
             (json!({"time": "latest"}), Target::LatestTime),
             (json!({"time": "2027-01-01T13:00:00+01:00"}), noon),
