@@ -1,6 +1,8 @@
 //! The `backup` subcommand: upload a snapshot, read it back, write its manifest, and only then prune.
 
+mod loss;
 mod prune;
+mod sample;
 mod shard;
 pub(crate) mod snapshot;
 mod verify;
@@ -8,15 +10,19 @@ mod verify;
 use jiff::Timestamp;
 use object_store::WriteMultipart;
 use pipeline_mover_api::backup::{Completed, Config, Options, Summary};
-use pipeline_mover_api::{Cause, Failure, catalogue::Backup};
+use pipeline_mover_api::{self as api, Cause, Failure, catalogue::Backup};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
+use self::prune::Retained;
+use self::sample::{Sample, Sampler};
 use self::snapshot::Snapshot;
 use crate::destination::{Claimant, Destination};
-use crate::manifest::{self, Manifest, Writer};
-use crate::rdb;
+use crate::holds::{self, Requests};
+use crate::key_slot::SlotSet;
+use crate::manifest::{self, Comparison, Manifest, Manifests, Writer};
 use crate::store::{Store, failure};
+use crate::{rdb, walker};
 
 const PART_BYTES_MIN: usize = 8 << 20;
 /// S3 allows 10,000 parts. The margin covers a file that is larger than the server's memory use.
@@ -38,10 +44,14 @@ pub(crate) async fn run(
     };
     let destination = unless_stopped(stop, claimant.open()).await?;
     let store = &destination.store;
+    // Pruning reads them again, and reports a failure.
+    let known = unless_stopped(stop, Manifests::read(store)).await;
+    let known = known.unwrap_or_default();
+    let earlier = unless_stopped(stop, last_sample(store, &known)).await?;
     let (snapshot, slots) = unless_stopped(stop, shard::snapshot(config)).await?;
     let id = manifest::new_id(snapshot.time);
     info!(id, position = %snapshot.position, "uploading the snapshot");
-    let backup = match take(config, &destination, &id, snapshot, slots, stop).await {
+    let backup = match take(config, &destination, &id, snapshot, slots, earlier, stop).await {
         Ok(backup) => backup,
         Err(failure) => {
             if let Err(failure) = manifest::delete(store, &id).await {
@@ -54,14 +64,52 @@ pub(crate) async fn run(
         }
     };
     info!(id, "the backup is complete");
-    let pruned = unless_stopped(stop, prune::run(store, &backup, config.keep_days)).await;
+    let prune = async {
+        let requests = requests(&destination.config, options).await?;
+        prune::run(store, &known, &backup, config.keep_days, &requests).await
+    };
+    let pruned = unless_stopped(stop, prune).await;
     let mut report = report(backup, pruned.inspect_err(|failure| warn!("{failure}")));
     report.prune_failure = destination.fork.or(report.prune_failure);
     Ok(report)
 }
 
-fn report(backup: Backup, pruned: Result<Vec<Backup>, Failure>) -> Completed {
-    let kept = pruned.as_deref().unwrap_or_default();
+/// The digest and the sample of the newest backup, if it has a sample.
+async fn last_sample(
+    store: &Store,
+    manifests: &Manifests,
+) -> Result<Option<(String, Sample)>, Failure> {
+    let Some(Backup { id, sha256, .. }) = manifests.backups().pop() else {
+        return Ok(None);
+    };
+    match store.read_json(&manifest::sample_key(&id)).await {
+        Ok(sample) => Ok(sample.map(|it| (sha256, it))),
+        // The Job is retried, whereas a comparison cannot be made up for later.
+        Err(failure) if failure.cause == Cause::StoreUnavailable => Err(failure),
+        Err(failure) => {
+            warn!("{}", failure.message);
+            Ok(None)
+        }
+    }
+}
+
+async fn requests<'a>(own: &api::Store, options: &'a Options) -> Result<Requests<'a>, Failure> {
+    let mut requests = Requests {
+        release: &options.release,
+        ..Requests::default()
+    };
+    if let Some(index) = options.shard_index {
+        let root = api::Store {
+            url: api::shard::root(&own.url, index).to_owned(),
+            ..own.clone()
+        };
+        requests.of_others = holds::of_shards(&root, Some(index)).await?;
+    }
+    Ok(requests)
+}
+
+fn report(backup: Backup, pruned: Result<Retained, Failure>) -> Completed {
+    let kept = pruned.as_ref().map_or(&[][..], |it| &it.backups);
     let recent = kept.iter().skip(kept.len().saturating_sub(RECENT_MAX));
     Completed {
         backup,
@@ -73,6 +121,7 @@ fn report(backup: Backup, pruned: Result<Vec<Backup>, Failure>) -> Completed {
             })
             .collect(),
         oldest_kept: kept.first().map(|backup| backup.time),
+        held: pruned.as_ref().ok().map(|it| it.held.clone()),
         prune_failure: pruned.err(),
     }
 }
@@ -96,6 +145,7 @@ async fn take(
     id: &str,
     mut snapshot: Snapshot,
     slots: Option<String>,
+    earlier: Option<(String, Sample)>,
     stop: &CancellationToken,
 ) -> Result<Backup, Failure> {
     let (store, key) = (&destination.store, manifest::dump_key(id));
@@ -112,7 +162,24 @@ async fn take(
         Some(version) => ("valkey", version),
         None => ("redis", info.get("redis_version").unwrap_or_default()),
     };
-    let verified = unless_stopped(stop, verify::run(store, &key, bytes, &crc64, family)).await?;
+    let (chunks, walker) = walker::spawn(Sampler::after(earlier.as_ref().map(|(_, it)| it)));
+    let verify = verify::run(store, &key, bytes, &crc64, family, chunks);
+    let verified = unless_stopped(stop, verify).await?;
+    let mut comparison = None;
+    if let Ok(Ok(sampler)) = walker.await {
+        let slots = slots.as_deref().and_then(|it| SlotSet::parse(it).ok());
+        comparison = earlier.map(|(sha256, sample)| Comparison {
+            sha256,
+            lost_keys: sampler.lost_keys(&sample, time, slots.as_ref()),
+        });
+        let key = manifest::sample_key(id);
+        store.create_json(&key, &sampler.finish()).await?;
+    } else {
+        // The reason may name a key, so it is not logged.
+        warn!(
+            "the snapshot has a value of an unknown type, so only its number of keys can show a loss"
+        );
+    }
     let backup = Backup {
         id: id.to_owned(),
         time,
@@ -135,6 +202,7 @@ async fn take(
             uid: config.owner.uid.clone(),
             keep_days: config.keep_days,
         }),
+        comparison,
     };
     if !destination.is_current().await? {
         let message = "The store's owner changed during the backup";
@@ -182,6 +250,7 @@ async fn upload(
 #[cfg(test)]
 mod tests {
     use pipeline_mover_api::backup::Report;
+    use pipeline_mover_api::catalogue::{Hold, Range};
 
     use super::*;
     use crate::timeline::tests::backup;
@@ -190,7 +259,19 @@ mod tests {
     fn the_largest_reports_fit_a_termination_message() {
         let backup = backup(&"a".repeat(40), 1 << 62, 0);
         let failure = Failure::new(Cause::StoreUnavailable, "\"".repeat(9000));
-        for pruned in [Ok(vec![backup.clone(); 500]), Err(failure)] {
+        let (from, to) = (Timestamp::MAX, Timestamp::MAX);
+        let hold = Hold {
+            id: backup.id.clone(),
+            time: from,
+            until: to,
+            lost_keys: u64::MAX,
+            gap: Some(Range { from, to }),
+        };
+        let retained = Retained {
+            backups: vec![backup.clone(); 500],
+            held: vec![hold; holds::HELD_MAX],
+        };
+        for pruned in [Ok(retained), Err(failure)] {
             let report = Report::Completed(Box::new(report(backup.clone(), pruned)));
             let text = serde_json::to_string(&report).unwrap();
             assert!(text.len() < 4096, "{}", text.len());

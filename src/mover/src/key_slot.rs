@@ -57,8 +57,12 @@ impl SlotSet {
         (0..COUNT).find(|slot| self.0[usize::from(*slot)])
     }
 
+    pub(crate) fn has(&self, slot: u16) -> bool {
+        self.0[usize::from(slot)]
+    }
+
     pub(crate) fn has_key(&self, key: &[u8]) -> bool {
-        self.0[usize::from(slot_of(key))]
+        self.has(slot_of(key))
     }
 
     /// The number of slots that are in both sets.

@@ -13,6 +13,7 @@ mod connection;
 mod destination;
 mod drill;
 mod group;
+mod holds;
 mod kept_data;
 mod key_slot;
 mod link;
@@ -38,6 +39,7 @@ mod timeline;
 mod tls;
 mod translation;
 mod undo;
+mod walker;
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};

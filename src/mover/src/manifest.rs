@@ -26,6 +26,18 @@ pub(crate) struct Manifest {
     /// Absent in the backups of earlier versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) writer: Option<Writer>,
+    /// Absent if the preceding backup has no sample, or this one has a value of an unknown type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) comparison: Option<Comparison>,
+}
+
+/// What a backup lacks of the preceding one.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Comparison {
+    /// Identifies the preceding backup.
+    pub(crate) sha256: String,
+    pub(crate) lost_keys: u64,
 }
 
 /// The Pipeline that took a backup, and its retention.
@@ -44,6 +56,7 @@ impl Manifest {
             crc64: String::new(),
             slots: None,
             writer: None,
+            comparison: None,
         }
     }
 }
@@ -63,6 +76,14 @@ pub(crate) fn time_of(id: &str) -> Option<Timestamp> {
 
 pub(crate) fn dump_key(id: &str) -> String {
     format!("{FOLDER}/{id}/dump.rdb")
+}
+
+pub(crate) fn sample_key(id: &str) -> String {
+    format!("{FOLDER}/{id}/sample.json")
+}
+
+pub(crate) fn release_key(id: &str) -> String {
+    format!("{FOLDER}/{id}/released.json")
 }
 
 fn key(id: &str) -> String {
@@ -134,14 +155,16 @@ impl Manifests {
         Ok(found)
     }
 
+    /// The valid manifests, oldest first.
+    pub(crate) fn in_order(&self) -> Vec<&Manifest> {
+        let mut manifests: Vec<_> = self.valid.values().collect();
+        manifests.sort_by_key(|it| it.backup.time);
+        manifests
+    }
+
     /// The valid backups, oldest first.
     pub(crate) fn backups(&self) -> Vec<Backup> {
-        let mut backups: Vec<_> = self
-            .valid
-            .values()
-            .map(|manifest| manifest.backup.clone())
-            .collect();
-        backups.sort_by_key(|backup| backup.time);
-        backups
+        let manifests = self.in_order().into_iter();
+        manifests.map(|it| it.backup.clone()).collect()
     }
 }

@@ -126,13 +126,25 @@ impl<'a> Sequence<'a> {
         Ok(())
     }
 
-    /// Reads the last segment of each run.
+    fn has_block(&self, block: u64) -> bool {
+        self.blocks.binary_search(&block).is_ok()
+    }
+
+    /// The first number after the last deleted block before this segment.
+    fn unbroken_from(&self, number: u64) -> u64 {
+        let deleted = (0..number / BLOCK).rfind(|block| !self.has_block(*block));
+        deleted.map_or(0, |block| (block + 1) * BLOCK)
+    }
+
+    /// Reads the last segment of each run. Deleted blocks split a run in two.
     pub(crate) async fn timeline(&self) -> Result<Timeline, Failure> {
         let (mut runs, mut last) = (Vec::new(), self.tail.clone());
         while let Some(Header { mut run, .. }) = last {
+            let unbroken = self.unbroken_from(run.last_segment);
+            run.first_segment = run.first_segment.max(unbroken);
             last = self.readable_before(run.first_segment).await?;
-            if last.is_none() {
-                // The start of the oldest run may have been pruned.
+            if last.is_none() || run.first_segment == unbroken {
+                // The start of the run may have been pruned.
                 let first = self.search(&run, |_| true).await?;
                 run.first_segment = first.number();
                 run.from = first.marks[0];
@@ -167,10 +179,16 @@ impl<'a> Sequence<'a> {
         let (mut flushes, mut next) = (Vec::new(), self.tail.as_ref().and_then(Header::last_flush));
         while flushes.len() < count
             && let Some(number) = next
-            && let Some(header) = self.header(number).await?
         {
-            flushes.extend(header.flushes.into_iter().rev());
-            next = header.previous_flush;
+            if !self.has_block(number / BLOCK) {
+                let earlier = self.readable_before(number).await?;
+                next = earlier.as_ref().and_then(Header::last_flush);
+            } else if let Some(header) = self.header(number).await? {
+                flushes.extend(header.flushes.into_iter().rev());
+                next = header.previous_flush;
+            } else {
+                break;
+            }
         }
         flushes.truncate(count);
         flushes.reverse();
@@ -198,7 +216,25 @@ impl<'a> Sequence<'a> {
         Ok(sizes)
     }
 
-    pub(crate) async fn delete_before(&self, limit: u64) -> Result<(), Failure> {
+    /// Deletes what precedes all `needed` segments, and the blocks that have none of them. Only whole blocks go from the middle
+    /// of the archive, because readers see those gaps in the list of folders.
+    pub(crate) async fn keep_only(&self, needed: &[RangeInclusive<u64>]) -> Result<(), Failure> {
+        let Some(first) = needed.iter().map(|it| *it.start()).min() else {
+            return Ok(());
+        };
+        self.delete_before(first).await?;
+        for &block in self.blocks.iter().filter(|block| **block > first / BLOCK) {
+            let mut blocks = needed
+                .iter()
+                .map(|it| it.start() / BLOCK..=it.end() / BLOCK);
+            if !blocks.any(|it| it.contains(&block)) {
+                self.store.delete_folder(&folder(block)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn delete_before(&self, limit: u64) -> Result<(), Failure> {
         let last = limit / BLOCK;
         for &block in self.blocks.iter().take_while(|block| **block < last) {
             self.store.delete_folder(&folder(block)).await?;

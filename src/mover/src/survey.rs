@@ -3,27 +3,25 @@
 mod size;
 
 use std::collections::BTreeMap;
-use std::io::{self, BufReader, Read};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use bytes::{Buf as _, Bytes};
+use bytes::Bytes;
 use jiff::SignedDuration;
 use pipeline_mover_api::Failure;
 use pipeline_mover_api::catalogue::Backup;
 use pipeline_mover_api::patterns::Patterns;
 use pipeline_mover_api::session::Event;
 use pipeline_mover_api::usage::{Choice, Contents, LargeKey, Servers, Survey, Surveyed, Tally};
-use pipeline_mover_translate::walk::{self, Key, Visitor};
-use tokio::sync::mpsc;
+use pipeline_mover_translate::walk::{Key, Visitor};
 
 use self::size::{Server, Value};
 use crate::backup::snapshot::{self, Snapshot, patiently};
 use crate::manifest::{self, Manifests};
 use crate::session::Session;
 use crate::store::{Prefetch, Store};
-use crate::{group, rdb};
+use crate::{group, rdb, walker};
 
 const PATTERNS_MAX: usize = 2000;
 const LARGEST_MAX: usize = 50;
@@ -135,13 +133,9 @@ async fn read(
     mut next: impl AsyncFnMut() -> Result<Option<Bytes>>,
     session: &mut Session,
 ) -> Result<Contents> {
-    let (sender, receiver) = mpsc::channel(2);
     let counter = Counter::default();
     let keys = Arc::clone(&counter.keys);
-    let file = Chunks(receiver, Bytes::new());
-    let parser = tokio::task::spawn_blocking(|| {
-        walk::keys(BufReader::with_capacity(64 << 10, file), counter)
-    });
+    let (sender, parser) = walker::spawn(counter);
     let mut checksum = rdb::Checksum::new();
     while let Some(chunk) = next().await? {
         checksum.update(&chunk);
@@ -166,22 +160,6 @@ async fn read(
         largest: counter.largest,
         ..Contents::default()
     })
-}
-
-/// The chunks of a file, and the rest of the current one.
-struct Chunks(mpsc::Receiver<Bytes>, Bytes);
-
-impl Read for Chunks {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.1.is_empty()
-            && let Some(chunk) = self.0.blocking_recv()
-        {
-            self.1 = chunk;
-        }
-        let length = buffer.len().min(self.1.len());
-        self.1.copy_to_slice(&mut buffer[..length]);
-        Ok(length)
-    }
 }
 
 #[derive(Default)]

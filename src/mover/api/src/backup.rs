@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{Failure, Group, Owner, Service, Store, catalogue::Backup};
+use crate::catalogue::{Backup, Hold};
+use crate::{Failure, Group, Owner, Service, Store};
 
 /// The configuration.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -43,6 +44,9 @@ pub struct Options {
     /// The shard's number, if the store is a shard's folder.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard_index: Option<u16>,
+    /// The IDs of [held](Hold) backups that may expire from now on.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub release: Vec<String>,
 }
 
 /// The termination message, always below 4 KB. The exit code is 0 for `Completed` and 1 for `Failed`.
@@ -65,6 +69,9 @@ pub struct Completed {
     pub recent: Vec<Summary>,
     /// The time of the oldest backup that remains, if pruning succeeded.
     pub oldest_kept: Option<Timestamp>,
+    /// The held backups, oldest first, if pruning succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<Vec<Hold>>,
     /// Why pruning failed, or why the backup is in a [fork](crate::fork). The new backup is valid regardless.
     pub prune_failure: Option<Failure>,
 }

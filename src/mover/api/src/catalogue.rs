@@ -35,6 +35,26 @@ pub struct Catalogue {
     pub ranges: Vec<Range>,
     /// The archived flushes.
     pub flushes: Vec<Flush>,
+    /// The backups that are held because data was lost after them.
+    pub held: Vec<Hold>,
+}
+
+/// The last backup before a loss of data. It stays, with the archive that follows it, until a user releases it.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Hold {
+    /// The backup's name in the store.
+    pub id: String,
+    /// When the server began its snapshot.
+    pub time: Timestamp,
+    /// When the first backup after the loss began. The archive is held up to this time.
+    pub until: Timestamp,
+    /// An estimate of the backup's keys that were lost. 0 if only the archive or another shard shows the loss.
+    pub lost_keys: u64,
+    /// The next period that is not recoverable. Only a backup reports it, because a running archiver does not notice that
+    /// segments were deleted from the middle of the archive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gap: Option<Range>,
 }
 
 /// A verified backup.

@@ -2,11 +2,21 @@
 //!
 //! A former owner may still exist in another cluster. Its backups therefore stay for its own window too, and its last one stays
 //! for good.
+//!
+//! A [held](crate::holds) backup stays too, with the segments up to the first backup after the loss.
 
-use jiff::SignedDuration;
-use pipeline_mover_api::{Cause, Failure, catalogue::Backup};
+#[cfg(test)]
+mod loss_tests;
+
+use std::slice;
+
+use jiff::{SignedDuration, Timestamp};
+use pipeline_mover_api::catalogue::{Backup, Hold, Range};
+use pipeline_mover_api::{Cause, Failure};
 use tracing::info;
 
+use super::loss;
+use crate::holds::{self, Requests};
 use crate::manifest::{self, Manifest, Manifests};
 use crate::{owner, segment::Run, sequence::Sequence, store::Store};
 
@@ -14,14 +24,23 @@ use crate::{owner, segment::Run, sequence::Sequence, store::Store};
 const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(24);
 /// Only so many former owners keep their last backup.
 const SPARED_MAX: usize = 3;
+const FLUSHES_MAX: usize = 50;
 
-/// Returns the backups that remain, oldest first.
+/// What remains, oldest first.
+pub(super) struct Retained {
+    pub(super) backups: Vec<Backup>,
+    pub(super) held: Vec<Hold>,
+}
+
+/// The `known` manifests are not read again.
 pub(super) async fn run(
     store: &Store,
+    known: &Manifests,
     new: &Backup,
     keep_days: u32,
-) -> Result<Vec<Backup>, Failure> {
-    let manifests = Manifests::read(store).await?;
+    requests: &Requests<'_>,
+) -> Result<Retained, Failure> {
+    let manifests = known.refreshed(store).await?;
     if let Some(newer) = manifests
         .unreadable
         .values()
@@ -29,6 +48,34 @@ pub(super) async fn run(
     {
         return Err(newer.clone());
     }
+    let sequence = Sequence::open(store).await?;
+    let (timeline, flushes) = (
+        sequence.timeline().await?,
+        sequence.flushes(FLUSHES_MAX).await?,
+    );
+    let losses = loss::find(&manifests.in_order(), &timeline, &flushes);
+    let mut held = holds::settle(store, &manifests, losses, requests).await?;
+    let (spared, kept) = prune_backups(store, &manifests, new.time, keep_days, &held).await?;
+    prune_segments(&sequence, &timeline.runs, &spared, &kept, &held).await?;
+    let backups = [spared, kept].concat();
+    if !held.is_empty() {
+        let timeline = Sequence::open(store).await?.timeline().await?;
+        let ranges = timeline.ranges(&backups);
+        for hold in &mut held {
+            hold.gap = gap_after(&ranges, hold.time);
+        }
+    }
+    Ok(Retained { backups, held })
+}
+
+/// Returns the backups that remain although they have expired, and those of the window.
+async fn prune_backups(
+    store: &Store,
+    manifests: &Manifests,
+    now: Timestamp,
+    keep_days: u32,
+    held: &[Hold],
+) -> Result<(Vec<Backup>, Vec<Backup>), Failure> {
     let backups = manifests.backups();
     let predecessors = owner::predecessors(store).await?;
     let newest_first = backups.iter().rev();
@@ -40,20 +87,20 @@ pub(super) async fn run(
         .iter()
         .filter_map(|it| {
             let window = days(it.writer.as_ref()?.keep_days);
-            (new.time.duration_since(it.backup.time) < window).then_some(window)
+            (now.duration_since(it.backup.time) < window).then_some(window)
         })
         .fold(days(keep_days), Ord::max);
     inherited.dedup_by_key(|it| it.writer.as_ref().map(|writer| writer.uid.clone()));
     inherited.truncate(SPARED_MAX);
-    let before_window =
-        backups.partition_point(|backup| new.time.duration_since(backup.time) >= window);
+    let before_window = backups.partition_point(|backup| now.duration_since(backup.time) >= window);
     let (expired, kept) = backups.split_at(before_window.saturating_sub(1));
-    let (spared, expired): (Vec<&Backup>, Vec<&Backup>) = expired
-        .iter()
-        .partition(|backup| inherited.iter().any(|it| it.backup.id == backup.id));
-    let is_older = |id: &str, age| {
-        manifest::time_of(id).is_some_and(|time| new.time.duration_since(time) > age)
-    };
+    let is_held = |id: &str| held.iter().any(|it| it.id == id);
+    let (spared, expired): (Vec<Backup>, Vec<Backup>) =
+        expired.iter().cloned().partition(|backup| {
+            is_held(&backup.id) || inherited.iter().any(|it| it.backup.id == backup.id)
+        });
+    let is_older =
+        |id: &str, age| manifest::time_of(id).is_some_and(|time| now.duration_since(time) > age);
     let abandoned = manifests
         .incomplete
         .iter()
@@ -61,7 +108,7 @@ pub(super) async fn run(
     let damaged = manifests
         .unreadable
         .keys()
-        .filter(|id| is_older(id, window));
+        .filter(|id| is_older(id, window) && !is_held(id));
     for id in expired
         .iter()
         .map(|backup| &backup.id)
@@ -71,8 +118,7 @@ pub(super) async fn run(
         manifest::delete(store, id).await?;
         info!(id, "pruned a backup");
     }
-    prune_segments(store, kept).await?;
-    Ok(spared.into_iter().chain(kept).cloned().collect())
+    Ok((spared, kept.to_vec()))
 }
 
 fn days(count: u32) -> SignedDuration {
@@ -80,21 +126,44 @@ fn days(count: u32) -> SignedDuration {
 }
 
 /// The newest segment always remains, because the archiver continues from it.
-async fn prune_segments(store: &Store, kept: &[Backup]) -> Result<(), Failure> {
-    let sequence = Sequence::open(store).await?;
-    let runs = sequence.timeline().await?.runs;
-    let (Some(oldest), Some(last)) = (kept.first(), runs.last()) else {
+async fn prune_segments(
+    sequence: &Sequence<'_>,
+    runs: &[Run],
+    spared: &[Backup],
+    kept: &[Backup],
+    held: &[Hold],
+) -> Result<(), Failure> {
+    let Some(last) = runs.last().filter(|_| !kept.is_empty()) else {
         return Ok(());
     };
     // Positions decide what a backup needs. Times only keep more, because the pods' clocks may differ.
-    let is_needed = |run: &Run| {
-        run.to.time >= oldest.time || kept.iter().any(|backup| run.contains(&backup.position))
+    let first_for = async |backups: &[Backup], time: Timestamp| {
+        let is_needed = |run: &Run| {
+            run.to.time >= time || backups.iter().any(|backup| run.contains(&backup.position))
+        };
+        let run = runs.iter().find(|run| is_needed(run)).unwrap_or(last);
+        let first = sequence.search(run, |header| is_needed(&header.run)).await;
+        first.map(|header| header.number())
     };
-    let run = runs.iter().find(|run| is_needed(run)).unwrap_or(last);
-    let first = sequence
-        .search(run, |header| is_needed(&header.run))
-        .await?;
-    sequence.delete_before(first.number()).await
+    let mut needed = vec![first_for(kept, kept[0].time).await?..=u64::MAX];
+    for backup in spared {
+        if let Some(hold) = held.iter().find(|it| it.id == backup.id)
+            && runs.iter().any(|run| run.contains(&backup.position))
+        {
+            let first = first_for(slice::from_ref(backup), backup.time).await?;
+            needed.push(first..=first_for(&[], hold.until).await?.max(first));
+        }
+    }
+    sequence.keep_only(&needed).await
+}
+
+/// The first period after `time` that lies between two recoverable ranges.
+fn gap_after(ranges: &[Range], time: Timestamp) -> Option<Range> {
+    let mut later = ranges.iter().skip_while(|it| it.to < time);
+    Some(Range {
+        from: later.next()?.to,
+        to: later.next()?.from,
+    })
 }
 
 #[cfg(test)]
@@ -110,6 +179,12 @@ mod tests {
         let manifest = Manifest::of(backup(&"a".repeat(40), offset, day * DAY));
         manifest::create(store, &manifest).await.unwrap();
         manifest.backup
+    }
+
+    async fn run(store: &Store, new: &Backup, keep_days: u32) -> Result<Vec<Backup>, Failure> {
+        let (known, requests) = (Manifests::default(), Requests::default());
+        let retained = super::run(store, &known, new, keep_days, &requests).await;
+        retained.map(|it| it.backups)
     }
 
     #[tokio::test]

@@ -4,10 +4,12 @@ use std::fmt::{Display, Write as _};
 use std::io;
 use std::process::Stdio;
 
+use bytes::Bytes;
 use pipeline_mover_api::{Cause, Failure};
 use ring::digest::{Context, SHA256};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, ChildStdin, Command};
+use tokio::sync::mpsc::Sender;
 use tracing::warn;
 
 use crate::rdb;
@@ -29,12 +31,14 @@ pub(super) fn rejected(why: impl Display) -> Failure {
     )
 }
 
+/// Sends the file to `walker` too.
 pub(super) async fn run(
     store: &Store,
     key: &str,
     bytes: u64,
     crc64: &str,
     family: &str,
+    walker: Sender<Bytes>,
 ) -> Result<Verified, Failure> {
     if store.size(key).await? != Some(bytes) {
         return Err(rejected("the stored file has the wrong size"));
@@ -53,8 +57,10 @@ pub(super) async fn run(
         .spawn();
     let (sha256, checker) = match spawned {
         Ok(mut child) => {
-            let (read, checked) =
-                tokio::join!(read_back(chunks, crc64, child.stdin.take()), verdict(child));
+            let (read, checked) = tokio::join!(
+                read_back(chunks, crc64, child.stdin.take(), walker),
+                verdict(child)
+            );
             // A failed read also fails the checker, and is the better explanation.
             let sha256 = read?;
             checked.map_err(|error| rejected(format!("{program}: {error}")))?;
@@ -62,7 +68,7 @@ pub(super) async fn run(
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             warn!("the image has no {program}, so only the checksum is verified");
-            (read_back(chunks, crc64, None).await?, None)
+            (read_back(chunks, crc64, None, walker).await?, None)
         }
         Err(error) => return Err(rejected(format!("cannot run {program}: {error}"))),
     };
@@ -78,6 +84,7 @@ async fn read_back(
     mut chunks: Prefetch<'_>,
     crc64: &str,
     mut checker: Option<ChildStdin>,
+    walker: Sender<Bytes>,
 ) -> Result<String, Failure> {
     let (mut checksum, mut digest) = (rdb::Checksum::new(), Context::new(&SHA256));
     while let Some((_, chunk)) = chunks.next().await? {
@@ -89,6 +96,8 @@ async fn read_back(
             // The checker has exited, and its status says why.
             checker = None;
         }
+        // The walker stops at a type that it does not know, which is no fault of the file.
+        walker.send(chunk).await.unwrap_or_default();
     }
     if checksum.finish().as_deref() != Ok(crc64) {
         return Err(rejected("the store returned other data than was uploaded"));
@@ -126,10 +135,18 @@ mod tests {
         let file: &[u8] = b"REDIS0011\xff\0\0\0\0\0\0\0\0";
         store.create("dump.rdb", file.into()).await.unwrap();
         for (bytes, text) in [(18, "other data"), (19, "wrong size")] {
-            let failure = run(&store, "dump.rdb", bytes, "0123456789abcdef", "absent")
-                .await
-                .err()
-                .unwrap();
+            let (walker, _) = tokio::sync::mpsc::channel(1);
+            let failure = run(
+                &store,
+                "dump.rdb",
+                bytes,
+                "0123456789abcdef",
+                "absent",
+                walker,
+            )
+            .await
+            .err()
+            .unwrap();
             assert_eq!(failure.cause, Cause::VerificationFailed);
             assert!(failure.message.contains(text), "{failure}");
         }

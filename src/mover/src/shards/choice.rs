@@ -202,6 +202,7 @@ pub(crate) fn catalogue(parts: &[Part]) -> Catalogue {
         backups: backups(parts),
         ranges: ranges(parts),
         flushes: flushes(parts),
+        held: Vec::new(),
     }
 }
 

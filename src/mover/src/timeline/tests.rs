@@ -3,7 +3,7 @@
 use super::*;
 use crate::segment::tests::mark;
 
-fn position(history: &str, offset: u64) -> Position {
+pub(crate) fn position(history: &str, offset: u64) -> Position {
     Position {
         history: history.to_owned(),
         offset,
@@ -29,7 +29,7 @@ pub(crate) fn backup(history: &str, offset: u64, second: u64) -> Backup {
 }
 
 /// Run N lasts from second 10 N to 10 N + 9.
-fn timeline(runs: &[(&str, Option<Position>, u64, u64)]) -> Timeline {
+pub(crate) fn timeline(runs: &[(&str, Option<Position>, u64, u64)]) -> Timeline {
     let runs = (0..)
         .zip(runs)
         .map(|(index, (history, parent, from, to))| Run {

@@ -11,6 +11,7 @@ mod bed;
 mod benchmark;
 mod bucket;
 mod fork;
+mod holds;
 mod layout;
 mod lifecycle;
 mod released;

@@ -171,6 +171,32 @@ fn backups_that_start_during_a_migration_wait_for_its_end() {
 }
 
 #[test]
+fn the_loss_of_one_shard_holds_a_backup_of_each_but_a_migration_holds_none() {
+    let cluster = Cluster::new();
+    write(&cluster, 1);
+    cluster.masters[0].run("MSET {b}x 1 {b}y 1");
+    let expire = |index| cluster.expire_backups(index, &[]);
+    assert!(expire(0).is_empty() && expire(1).is_empty());
+    cluster.migrate();
+    until("the slot has moved", || cluster.has_migrated());
+    assert!(expire(0).is_empty() && expire(1).is_empty());
+
+    let digests = cluster.digests();
+    cluster.masters[1].run("FLUSHALL");
+    let held = [1, 0].map(expire);
+    assert_eq!([1, 0].map(expire), held);
+    assert_eq!(held.each_ref().map(Vec::len), [1, 1]);
+    for id in held.concat() {
+        assert_eq!(cluster.restore(&Target::Backup(id), NEW_MAP), digests);
+    }
+    let Report::Listed(catalogue) = mover::list(&cluster.store) else {
+        panic!("the store is unreadable");
+    };
+    assert_eq!(catalogue.held[0].id, held[0][0]);
+    assert!(cluster.expire_backups(1, &held[0]).is_empty() && expire(0).is_empty());
+}
+
+#[test]
 fn a_recreated_cluster_learns_its_map_and_restores_itself() {
     let cluster = Cluster::new();
     let heir = |index, slots| {

@@ -28,6 +28,8 @@ pub struct Key {
     pub database: u64,
     /// Whether it has a TTL.
     pub expires: bool,
+    /// When it expires, in Unix seconds, if it has a TTL.
+    pub expiry_second: i64,
 }
 
 /// Receives what [`keys`] finds.
@@ -113,10 +115,15 @@ impl<R: BufRead, V: Visitor> Reader<R, V> {
                 self.name()?;
                 self.visitor.property(&name, &self.key.name);
             }
-            (OPCODE_MIN.., Some(fields)) => {
-                self.key.expires |= matches!(code, EXPIRY_MILLIS | EXPIRY_SECONDS);
-                self.fields(fields)?;
+            (EXPIRY_MILLIS, _) => {
+                self.key.expires = true;
+                self.key.expiry_second = i64::from_le_bytes(self.array()?) / 1000;
             }
+            (EXPIRY_SECONDS, _) => {
+                self.key.expires = true;
+                self.key.expiry_second = i32::from_le_bytes(self.array()?).into();
+            }
+            (OPCODE_MIN.., Some(fields)) => self.fields(fields)?,
             (_, Some(fields)) => {
                 self.visitor.begin(code);
                 self.fields(fields)?;

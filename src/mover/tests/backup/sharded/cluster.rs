@@ -158,6 +158,16 @@ impl Cluster {
         Job::start(&self.config(index), "")
     }
 
+    /// Takes a backup after which all others have expired, and returns the IDs of the held ones.
+    pub(super) fn expire_backups(&self, index: u16, release: &[String]) -> Vec<String> {
+        let (mut config, mut options) = (self.config(index), backup::Options::default());
+        (config.keep_days, options.shard_index) = (0, Some(index));
+        options.release = release.to_vec();
+        let completed = Job::start(&Extended::new(config, options), "").finish();
+        let held = completed.unwrap().held.unwrap();
+        held.into_iter().map(|it| it.id).collect()
+    }
+
     pub(super) fn start_archiver(&self, index: u16) -> Archiver {
         let backup::Config {
             store,

@@ -1,0 +1,129 @@
+//! Retention after a loss of data. With `keepDays` at 0, every backup but the newest has expired.
+
+use std::fs;
+
+use pipeline_mover_api::backup::Options;
+use pipeline_mover_api::catalogue::Hold;
+use pipeline_mover_api::{Extended, fork, restore::Target};
+
+use crate::bed::mover::Job;
+use crate::bed::{Bed, process::until, server::Server};
+
+fn without_retention() -> Bed {
+    let mut bed = Bed::new("");
+    bed.config.keep_days = 0;
+    bed
+}
+
+/// Takes a backup, and returns the holds that it reports.
+fn back_up(bed: &Bed, release: &[&str]) -> Vec<Hold> {
+    let mut options = Options::default();
+    options.release = release.iter().map(|it| (*it).to_owned()).collect();
+    bed.replica.catch_up(&bed.master);
+    let completed = Job::start(&Extended::new(&bed.config, options), "").finish();
+    completed.unwrap().held.unwrap()
+}
+
+fn ids(holds: &[Hold]) -> Vec<&str> {
+    holds.iter().map(|it| it.id.as_str()).collect()
+}
+
+#[test]
+fn a_group_that_returns_empty_keeps_its_last_good_backup_until_the_release() {
+    for new_keys in [0, 3, 5000] {
+        let mut bed = without_retention();
+        let (good, contents) = (bed.back_up().id, bed.master.contents());
+        bed.fail_over(Server::start(""));
+        bed.master.run(&format!("DEBUG POPULATE {new_keys} new"));
+        bed.replica = bed.master.add_replica("");
+        bed.replicas.select(Some(bed.replica.port));
+        for _ in 0..3 {
+            bed.back_up();
+        }
+        let catalogue = bed.catalogue();
+        assert_eq!(ids(&catalogue.held), [&good]);
+        assert_eq!(
+            (catalogue.backups.len(), catalogue.held[0].lost_keys),
+            (2, 1000)
+        );
+        let restored = bed.restore(Target::Backup(good.clone()));
+        assert_eq!(restored.contents(), contents);
+        assert_eq!(back_up(&bed, &[&good]), []);
+        assert_eq!(bed.catalogue().backups.len(), 1);
+    }
+}
+
+#[test]
+fn a_flush_can_be_undone_after_the_retention_period() {
+    let bed = without_retention();
+    let archiver = bed.archive();
+    bed.master.write_every_type(1);
+    let contents = bed.master.contents();
+    // The same keys return, so only the archive shows the loss.
+    let keys: Vec<_> = (0..1000).map(|it| format!("key:{it} new")).collect();
+    bed.master
+        .run(&format!("FLUSHALL; MSET {}", keys.join(" ")));
+    archiver.catch_up(&bed.master);
+    for _ in 0..3 {
+        assert_eq!(back_up(&bed, &[]).len(), 1);
+        archiver.catch_up(&bed.master);
+    }
+    assert_eq!(bed.restore(Target::BeforeLastFlush).contents(), contents);
+    bed.assert_restores_latest();
+}
+
+#[test]
+fn keys_that_expire_are_no_loss() {
+    let bed = without_retention();
+    // Without active expiry, these keys are still in the first snapshot.
+    bed.master
+        .run("DEBUG SET-ACTIVE-EXPIRE 0; FLUSHALL; SET a 1 PX 20; SET b 1 PX 20");
+    assert_eq!(bed.back_up().keys, 2);
+    until("the keys have expired", || {
+        bed.master.query::<u8>("EXISTS a b").unwrap() == 0
+    });
+    bed.master.run("SET c 1 EX 100000");
+    assert_eq!(back_up(&bed, &[]), []);
+    bed.master.run("DEL c");
+    assert_eq!(back_up(&bed, &[]).len(), 1);
+}
+
+#[test]
+fn a_backup_without_a_usable_sample_is_compared_by_its_count() {
+    let bed = without_retention();
+    let good = bed.back_up().id;
+    fs::write(bed.object(&format!("base/{good}/sample.json")), "junk").unwrap();
+    bed.master.run("FLUSHALL; SET new 1");
+    assert_eq!(ids(&back_up(&bed, &[])), [&good]);
+}
+
+#[test]
+fn a_damaged_hold_stops_pruning_but_not_backups() {
+    let bed = without_retention();
+    let good = bed.back_up().id;
+    bed.master.run("FLUSHALL");
+    bed.back_up();
+    fs::write(bed.object(&format!("holds/{good}.json")), "junk").unwrap();
+    let completed = bed.start_backup().finish().unwrap();
+    assert!(completed.prune_failure.unwrap().message.contains("holds/"));
+    assert_eq!(completed.held, None);
+    assert_eq!(bed.catalogue().backups.len(), 3);
+}
+
+#[test]
+fn a_fork_holds_and_releases_its_own_backups() {
+    let mut bed = without_retention();
+    bed.back_up();
+    let record = r#"{"version": 1, "namespace": "default", "name": "shop", "uid": "2", "predecessors": ["1"]}"#;
+    fs::write(bed.object("owner.json"), record).unwrap();
+    let prefix = bed.catalogue();
+    let good = bed.start_backup().finish().unwrap().backup.id;
+    bed.master.run("FLUSHALL");
+    for _ in 0..2 {
+        assert_eq!(ids(&back_up(&bed, &[])), [&good]);
+    }
+    assert_eq!(back_up(&bed, &[&good]), []);
+    assert_eq!(bed.catalogue(), prefix);
+    bed.config.store.url = format!("{}/{}", bed.config.store.url, fork::folder("1"));
+    assert_eq!(bed.catalogue().backups.len(), 1);
+}
