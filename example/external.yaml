@@ -7,9 +7,10 @@ metadata:
 spec:
   auth:
     discovery: Password
+  # External access requires this, or `allowPlaintext: true` under `external`.
   tls: {}
   networking:
     external:
       expose: [Master, Sentinel]
-      # Replace this with your clients' addresses.
+      # Replace this with your clients' addresses. [0.0.0.0/0] admits all.
       sourceRanges: [192.0.2.0/24]

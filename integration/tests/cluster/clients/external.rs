@@ -223,21 +223,73 @@ async fn assign(group: &Group<'_>, service: &str, number: u8) -> Result<String> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn admission_requires_each_protection_or_its_opt_out() -> Result<()> {
+    let bed = Bed::get().await?;
+    let scene = bed.scene("external-admission").await?;
+    let ranges = json!({ "sourceRanges": ["192.0.2.0/24"] });
+    let open = json!({ "sourceRanges": ["0.0.0.0/0"], "allowPlaintext": true });
+    let (tls, mixed) = (
+        json!({ "tls": {} }),
+        json!({ "tls": { "plaintext": "Allowed" } }),
+    );
+    for (rest, external, expected) in [
+        (&tls, &ranges, None),
+        (&json!({}), &open, None),
+        (&mixed, &open, None),
+        (&json!({}), &ranges, Some("allowPlaintext")),
+        (&mixed, &ranges, Some("allowPlaintext")),
+        (&tls, &json!({}), Some("every address")),
+        (&tls, &json!({ "sourceRanges": [] }), Some("every address")),
+        (
+            &json!({ "noPassword": true }),
+            &open,
+            Some("requires authentication"),
+        ),
+    ] {
+        let mut spec = rest.clone();
+        spec["networking"] = json!({ "external": external });
+        for (kind, spec) in [
+            ("ShardedPipeline", json!({ "template": spec })),
+            ("Pipeline", spec),
+        ] {
+            let manifest = json!({
+                "apiVersion": "kubernetes.lol/v1", "kind": kind, "metadata": { "name": "demo" }, "spec": spec,
+            });
+            let outcome = scene.validate(&manifest.to_string()).await;
+            let is_expected = match expected {
+                Some(words) => format!("{outcome:?}").contains(words),
+                None => outcome.is_ok(),
+            };
+            ensure!(is_expected, "{manifest}: {outcome:?}");
+        }
+    }
+    scene.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn node_ports_follow_a_switchover() -> Result<()> {
     let bed = Bed::get().await?;
     let host = Outside::node_address();
-    let external =
-        json!({ "type": "NodePort", "host": host, "expose": ["Master", "Replicas", "Sentinel"] });
+    let external = json!({
+        "type": "NodePort", "host": host, "expose": ["Master", "Replicas", "Sentinel"],
+        "sourceRanges": ["0.0.0.0/0"],
+    });
     let spec = json!({ "auth": {}, "tls": {}, "networking": { "external": external } });
     let group = Group::begin(&bed, "node-ports", &spec).await?;
     let application = Application::new(&group, 1).await?;
-    let refusal = group
-        .change(&json!({ "networking": spec["networking"] }))
-        .await;
-    ensure!(
-        format!("{refusal:?}").contains("requires authentication"),
-        "{refusal:?}"
-    );
+    for (change, expected) in [
+        (
+            json!({ "tls": { "plaintext": "Allowed" } }),
+            "allowPlaintext",
+        ),
+        (
+            json!({ "networking": { "external": { "sourceRanges": null } } }),
+            "every address",
+        ),
+    ] {
+        let refusal = format!("{:?}", group.patch(&change).await);
+        ensure!(refusal.contains(expected), "{change}: {refusal}");
+    }
 
     let replicas = application.uri(&exposed(&group, |it| it.target == "Replicas").await?)?;
     let master = binding(&group, "external.uri").await?;

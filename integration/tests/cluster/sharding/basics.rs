@@ -137,7 +137,7 @@ async fn admission_refuses_what_a_cluster_cannot_do() -> Result<()> {
             "needs a replica",
         ),
         (
-            template(json!({ "networking": { "external": {} } })),
+            template(json!({ "noPassword": true, "networking": { "external": {} } })),
             "requires authentication",
         ),
         (

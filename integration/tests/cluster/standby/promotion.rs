@@ -48,7 +48,10 @@ fn exposed_spec(node: &str) -> Value {
     let mut spec = spec(2, 3);
     // The test's writers cannot use TLS; the links do.
     spec["tls"] = json!({ "plaintext": "Allowed" });
-    spec["networking"]["external"] = json!({ "type": "NodePort", "host": Outside::node_address(), "expose": ["Master", "Replicas"] });
+    spec["networking"]["external"] = json!({
+        "type": "NodePort", "host": Outside::node_address(), "expose": ["Master", "Replicas"],
+        "sourceRanges": ["0.0.0.0/0"], "allowPlaintext": true,
+    });
     for part in ["pipeline", "duke"] {
         spec[part]["podTemplate"]["spec"]["nodeSelector"] =
             json!({ "kubernetes.io/hostname": node });

@@ -38,6 +38,7 @@ fn spec(standby: &Group<'_>) -> Value {
         "external": {
             "type": "NodePort", "host": Outside::node_address(),
             "expose": ["Master", "Sentinel"], "sourceRanges": [Outside::SUBNET],
+            "allowPlaintext": true,
         },
     });
     spec

@@ -8,7 +8,6 @@ pub(crate) const NO_NODE_PORT: &str = "shards need type LoadBalancer, because an
     Redis replicates to it, and Valkey reports it to the Dukes";
 pub(crate) const ONLY_MASTER: &str =
     "cluster clients find every master and replica through one seed address; remove it";
-const EXTERNAL_NEEDS_AUTH: &str = "requires authentication; set auth, for example to {}";
 pub(crate) const TWO_PODS: &str = "each shard needs a replica; set it to 2 or more";
 pub(crate) const NEEDS_DUKES: &str = "each shard needs Dukes to elect its master; set it to 3";
 #[doc(hidden)]
@@ -24,11 +23,6 @@ const OLD_IMAGE: &str = r"^(.*/)?(redis:v?([0-7]|8\.[0-3])|valkey(-bundle)?:v?[0
 pub fn of_template(path: &str) -> Vec<Rule> {
     let field = path.trim_start_matches("self");
     let rules = [
-        (
-            "networking.external",
-            format!("!{path}.?networking.?external.hasValue() || has({path}.auth)"),
-            EXTERNAL_NEEDS_AUTH,
-        ),
         (
             "networking.external.type",
             format!(

@@ -3,7 +3,10 @@
 use kube::core::{Message, Rule};
 
 use super::NAME_MAX;
-use crate::api::{rule, spec::follow};
+use crate::api::{
+    rule,
+    spec::{external, follow},
+};
 
 const TEMPLATE: &str = "self.spec.template";
 
@@ -29,6 +32,9 @@ pub(in crate::api) fn all() -> Vec<Rule> {
         .field_path(".spec.template.bootstrap")
         .message("can only be set at creation; restore into a new ShardedPipeline"),
         restore_stays(),
+        external::auth_rule("spec.template"),
+        external::tls_rule("spec.template"),
+        external::ranges_rule("spec.template"),
     ];
     let inherited = [
         rule::password_or_none(),

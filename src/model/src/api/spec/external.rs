@@ -8,20 +8,71 @@ use serde::{Deserialize, Serialize};
 
 use super::is_default;
 
-pub(crate) const NEEDS_AUTH: &str = "requires authentication; set spec.auth, for example to {}";
+pub(crate) const NEEDS_AUTH: &str =
+    "requires authentication; remove noPassword, and set auth, for example to {}";
+const NEEDS_TLS: &str = "would send passwords and data in plaintext; set tls, for example to {}, without plaintext: Allowed, \
+    or set allowPlaintext: true here";
+const NEEDS_RANGES: &str = "would admit every address; set sourceRanges to the CIDRs of the clients, or to [0.0.0.0/0] to \
+    admit all";
 pub(crate) const NEEDS_HOST: &str =
     "type NodePort requires host; set it to a DNS name or IP address that leads to the nodes";
 
 /// The placeholder for a Service's name in `host` and in annotation values.
 pub(crate) const SERVICE_PLACEHOLDER: &str = "{service}";
 
-/// A rule of the whole Pipeline.
-pub(in crate::api) fn auth_rule() -> Rule {
-    Rule::new(
-        "!has(self.spec.networking) || !has(self.spec.networking.external) || has(self.spec.auth)",
-    )
-    .field_path(".spec.networking.external")
-    .message(NEEDS_AUTH)
+/// Refuses `noPassword` in the Pipeline spec at `path`, such as `spec.template`. The operator checks the effective spec.
+///
+/// This rule and the next two belong at the root of the schema.
+pub(in crate::api) fn auth_rule(path: &str) -> Rule {
+    let spec = optional("self", path);
+    let rule =
+        format!("!{spec}.?networking.?external.hasValue() || !{spec}.?noPassword.orValue(false)");
+    at_external(rule, path, NEEDS_AUTH)
+}
+
+/// Requires TLS on every exposed port, or `allowPlaintext`.
+pub(in crate::api) fn tls_rule(path: &str) -> Rule {
+    protection(path, NEEDS_TLS, |spec| {
+        format!(
+            "!{spec}.?networking.?external.?allowPlaintext.orValue(false) && \
+             (!{spec}.?tls.hasValue() || {spec}.?tls.?plaintext.orValue('Denied') == 'Allowed')"
+        )
+    })
+}
+
+/// Requires `sourceRanges`.
+pub(in crate::api) fn ranges_rule(path: &str) -> Rule {
+    protection(path, NEEDS_RANGES, |spec| {
+        format!("{spec}.?networking.?external.?sourceRanges.orValue([]).size() == 0")
+    })
+}
+
+/// Refuses external access that `lacks` a protection, unless the stored object was already exposed without it.
+///
+/// Only the API server checks this, so that such an object stays valid. A shard copies a template that may be one of them.
+fn protection(path: &str, message: &str, lacks: impl Fn(&str) -> String) -> Rule {
+    let [new, old] = ["self", "oldSelf"].map(|object| {
+        let spec = optional(object, path);
+        format!(
+            "({spec}.?networking.?external.hasValue() && {})",
+            lacks(&spec)
+        )
+    });
+    let is_shard = format!("{}.?shard.hasValue()", optional("self", path));
+    Rule {
+        optional_old_self: Some(true),
+        ..at_external(format!("!{new} || {old} || {is_shard}"), path, message)
+    }
+}
+
+fn optional(object: &str, path: &str) -> String {
+    format!("{object}.?{}", path.replace('.', ".?"))
+}
+
+fn at_external(rule: String, path: &str, message: &str) -> Rule {
+    Rule::new(rule)
+        .field_path(format!(".{path}.networking.external"))
+        .message(message)
 }
 
 fn host_rule() -> Rule {
@@ -54,10 +105,16 @@ pub struct ExternalSpec {
     pub annotations: BTreeMap<String, String>,
 
     /// CIDRs that the load balancers and network policies admit. With network policies, include
-    /// the nodes unless `externalTrafficPolicy` is `Local`. Defaults to all addresses.
+    /// the nodes unless `externalTrafficPolicy` is `Local`. Required when you add external access;
+    /// `[0.0.0.0/0]` admits all IPv4 addresses, and `::/0` all IPv6 addresses.
     #[schemars(length(max = 64), inner(length(max = 49)))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub source_ranges: Vec<String>,
+
+    /// Accepts that passwords and data leave the cluster unencrypted. Required when you add
+    /// external access without `tls`, or with `tls.plaintext: Allowed`. Defaults to false.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub allow_plaintext: bool,
 
     /// The load balancer implementation. Kubernetes cannot change it on an existing Service.
     #[serde(skip_serializing_if = "Option::is_none")]

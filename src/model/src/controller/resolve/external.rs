@@ -119,12 +119,14 @@ fn check_ranges(spec: &ExternalSpec, has_policies: bool, problems: &mut Problems
         problems.add(&field, why);
     }
     let has_ranges = !spec.source_ranges.is_empty();
+    let admits_all = spec.source_ranges.iter().all(|it| it.ends_with("/0"));
     if has_policies && !has_ranges {
         let why = "is required with network policies; list the CIDRs of the clients, and of the \
             nodes unless externalTrafficPolicy is Local";
         problems.add(field, why);
-    } else if has_ranges && !has_policies && spec.type_ == ExternalType::NodePort {
-        let why = "NodePort Services do not filter addresses; remove it and use a firewall";
+    } else if !admits_all && !has_policies && spec.type_ == ExternalType::NodePort {
+        let why = "NodePort Services do not filter addresses; enable spec.networking.networkPolicy, or \
+            set it to [0.0.0.0/0] and use a firewall";
         problems.add(field, why);
     }
 }
@@ -160,7 +162,11 @@ mod tests {
             (json!({ "sourceRanges": ["10.0.0.1"] }), "must be a CIDR"),
             (json!({ "sourceRanges": ["10.0.0.1/8"] }), "use 10.0.0.0/8"),
             (json!({ "annotations": { "a b": "" } }), "the key must"),
-            (node_port("sourceRanges", json!(["::/0"])), "firewall"),
+            (node_port("sourceRanges", json!(["0.0.0.0/0", "::/0"])), ""),
+            (
+                node_port("sourceRanges", json!(["::/0", "10.0.0.0/8"])),
+                "firewall",
+            ),
             (node_port("loadBalancerClass", json!("a")), "remove it"),
         ] {
             let found = problems(&json!({ "auth": {}, "networking": { "external": external } }));
