@@ -322,9 +322,11 @@ impl Executor<'_> {
                 quorum,
                 members,
             } => duke::seed(*duke, user, *seed, (*quorum, members), limit).await,
-            Action::SetClientAccess { node, access } => {
-                node::set_client_access(*node, user, access, limit).await
-            }
+            Action::SetClientAccess {
+                node,
+                access,
+                reads_config,
+            } => node::set_client_access(*node, user, access, *reads_config, limit).await,
             Action::SetDuke {
                 duke,
                 option,

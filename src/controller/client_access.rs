@@ -46,6 +46,21 @@ pub struct Decision {
     pub access: ClientAccess,
     /// What is missing: for programs, and as a sentence with the remedy.
     pub missing: Option<(Reason, String)>,
+    /// Whether they may run `CONFIG GET`.
+    pub reads_config: bool,
+    /// The Secret with their password, if the operator generated it.
+    pub generated_in: Option<String>,
+}
+
+impl From<ClientAccess> for Decision {
+    fn from(access: ClientAccess) -> Self {
+        Self {
+            access,
+            missing: None,
+            reads_config: false,
+            generated_in: None,
+        }
+    }
 }
 
 /// How applications log in that take it from a Secret of ours.
@@ -100,10 +115,7 @@ pub fn decide(auth: &Auth, facts: &Facts<'_>) -> Decision {
         }
     };
     match asked {
-        Ok(access) => Decision {
-            access,
-            missing: None,
-        },
+        Ok(access) => access.into(),
         Err((reason, why)) => postpone(reason, &why, facts),
     }
 }
@@ -113,8 +125,8 @@ pub(super) fn postpone(reason: Reason, why: &str, facts: &Facts<'_>) -> Decision
     let access = fallback(facts);
     let message = format!("{why}; {}", consequence(&access));
     Decision {
-        access,
         missing: Some((reason, message)),
+        ..access.into()
     }
 }
 

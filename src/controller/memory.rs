@@ -26,6 +26,7 @@ use crate::{
 
 mod admissions;
 mod fill;
+mod refused_logins;
 mod replication;
 mod unkept;
 mod zones;
@@ -291,6 +292,8 @@ pub struct Memory {
     pub(crate) incidents: Incidents,
     /// The master's write rate and failing full syncs.
     pub(crate) replication: replication::Replication,
+    /// The logins that the master has refused.
+    pub(crate) refused_logins: refused_logins::RefusedLogins,
     /// How fast the master's memory fills, in a group that may grow.
     pub(crate) fill: fill::Fill,
     /// The zones of the nodes that the pods run on.

@@ -97,10 +97,14 @@ impl Server {
         self.try_order(words).await.expect("it does as it is told");
     }
 
+    /// A connection that may run every command.
+    pub(crate) async fn connect(&self) -> Connection {
+        let opened = Connection::open(self.address, &anybody(), ANSWER).await;
+        opened.expect("it lets us in")
+    }
+
     pub(crate) async fn try_order(&self, words: &[&str]) -> Result<(), Error> {
-        let connection = Connection::open(self.address, &anybody(), ANSWER)
-            .await
-            .expect("it lets us in");
+        let connection = self.connect().await;
         let mut command = cmd(words[0]);
         command.arg(&words[1..]);
         connection.ask::<()>(&command).await

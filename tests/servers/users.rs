@@ -13,7 +13,7 @@ use pipeline_operator::{
     render::{self, ApplicationUser, client},
 };
 use redis::cmd;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     login::{operator, passwords},
@@ -49,17 +49,22 @@ async fn clients_passwords_change_under_a_running_server_and_cut_nobody_off() {
         "anybody reads the replicas' password"
     );
     let odd = format!("two words\n'\"#%{}", "ü".repeat(490));
-    for (access, right, wrong) in [
-        (client::access(["old", &odd]), vec!["old", &odd], "any"),
-        (client::access([&odd]), vec![&odd], "old"),
-        (ClientAccess::closed(), vec![], &odd),
-        (ClientAccess::Open, vec!["any", "old"], ""),
+    for (access, reads_config, right, wrong) in [
+        (
+            client::access(["old", &odd]),
+            true,
+            vec!["old", &odd],
+            "any",
+        ),
+        (client::access([&odd]), false, vec![&odd], "old"),
+        (ClientAccess::closed(), true, vec![], &odd),
+        (ClientAccess::Open, false, vec!["any", "old"], ""),
     ] {
-        node::set_client_access(server.address, &operator(), &access, ANSWER)
+        node::set_client_access(server.address, &operator(), &access, reads_config, ANSWER)
             .await
             .unwrap();
-        let told = server.look().await.unwrap().logins;
-        assert_eq!(told.map(|told| told.clients).as_ref(), Some(&access));
+        let told = server.look().await.unwrap().logins.unwrap();
+        assert_eq!((&told.clients, told.reads_config), (&access, reads_config));
         for password in right {
             assert_eq!(greeting(&server, password).await, "PONG", "{access:?}");
         }
@@ -69,7 +74,7 @@ async fn clients_passwords_change_under_a_running_server_and_cut_nobody_off() {
         }
         let answer: String = before.ask(&cmd("PING")).await.unwrap();
         assert_eq!(answer, "PONG", "who was logged in stays so");
-        assert_eq!(may_read(&mut before).await, access != ClientAccess::Open);
+        assert_eq!(may_read(&mut before).await, reads_config);
     }
 }
 
@@ -81,7 +86,12 @@ fn applications() -> BTreeMap<String, ApplicationUser> {
           "keys": { "readWrite": ["app:*"], "readOnly": ["*"] }, "channels": { "patterns": ["*", "a"] } },
         { "name": "raw", "passwordSecret": secret, "permissions": "+@all ~* &*" },
     ]);
-    let spec = serde_json::from_value(json!({ "auth": { "users": users } }));
+    resolved(&json!({ "users": users }))
+}
+
+/// The users of this `spec.auth`, all with the password `secret`.
+pub(crate) fn resolved(auth: &Value) -> BTreeMap<String, ApplicationUser> {
+    let spec = serde_json::from_value(json!({ "auth": auth }));
     let pipeline = Pipeline::new("tea", spec.expect("it is a spec"));
     let resolved = resolve(&pipeline, &Defaults::default()).expect("the spec is good");
     let users = resolved.users.into_iter();
@@ -103,7 +113,7 @@ fn held(users: &BTreeMap<String, ApplicationUser>) -> BTreeMap<String, HeldUser>
 }
 
 /// A master that was told these users while it ran.
-async fn server_with(name: &str, users: &BTreeMap<String, ApplicationUser>) -> Server {
+pub(crate) async fn server_with(name: &str, users: &BTreeMap<String, ApplicationUser>) -> Server {
     let settings = ["--save", "", "--enable-debug-command", "yes"];
     let server = Server::start(name, &settings).await;
     server.order(&["REPLICAOF", "NO", "ONE"]).await;
@@ -114,7 +124,7 @@ async fn server_with(name: &str, users: &BTreeMap<String, ApplicationUser>) -> S
     server
 }
 
-async fn log_in(server: &Server, user: &str) -> Connection {
+pub(crate) async fn log_in(server: &Server, user: &str) -> Connection {
     let credentials = Credentials {
         user: user.to_owned(),
         password: "secret".to_owned(),
@@ -125,7 +135,7 @@ async fn log_in(server: &Server, user: &str) -> Connection {
 }
 
 /// What a server answers to a user of an application.
-async fn said(connection: &mut Connection, words: &str) -> String {
+pub(crate) async fn said(connection: &mut Connection, words: &str) -> String {
     let words: Vec<&str> = words.split(' ').collect();
     let mut command = cmd(words[0]);
     command.arg(&words[1..]);
@@ -222,7 +232,7 @@ async fn the_operator_may_ask_for_users_wherever_it_may_change_them() {
         .order(&["ACL", "SETUSER", "operator", "-acl|list", "-acl|setuser"])
         .await;
     assert_eq!(server.look().await.unwrap().logins, None);
-    let refused = node::set_client_access(address, &operator(), &access, ANSWER).await;
+    let refused = node::set_client_access(address, &operator(), &access, false, ANSWER).await;
     let refused = refused.unwrap_err();
     assert!(refused.answer().unwrap().starts_with("NOPERM"), "{refused}");
 }

@@ -10,6 +10,7 @@ use crate::{
     api::{
         access::CLIENT_USER,
         condition::Reason,
+        names::Names,
         resolved::{Auth, Resolved},
     },
     controller::client_access::{
@@ -76,6 +77,8 @@ pub(super) fn of(
         None => client_access::decide(&resolved.auth, &facts),
     };
     history.admit(CLIENT_USER, &mut clients.access);
+    clients.reads_config = resolved.reads_config(&clients.access);
+    clients.generated_in = generated_in(resolved);
     KnownPasswords::decide_clients(kept, &clients.access);
     let generated = present.passwords.of(Identity::Client);
 
@@ -95,6 +98,18 @@ pub(super) fn of(
         users,
         clients,
         history,
+    }
+}
+
+/// The Secret with the generated password of `default`. A shard's spec names that of its parent.
+fn generated_in(resolved: &Resolved) -> Option<String> {
+    match &resolved.auth {
+        Auth::Generated => Some(resolved.names.auth_secret()),
+        Auth::Secret { name, .. } => {
+            let shared = Names::new(&resolved.shard.as_ref()?.parent).auth_secret();
+            (*name == shared).then_some(shared)
+        }
+        Auth::Open => None,
     }
 }
 

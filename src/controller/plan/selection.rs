@@ -2,7 +2,7 @@
 
 use super::{
     Requirements,
-    config::{sizing::Sizing, tls::Wish},
+    config::{credentials::refused, sizing::Sizing, tls::Wish},
     master::follow,
     mode::Activity,
     one_pod,
@@ -28,6 +28,9 @@ impl Selection {
     pub(super) fn of(spec: &Requirements, seen: &Observation, memory: &mut Memory) -> Self {
         let mut wanted = spec.clone();
         wanted.warnings.extend_from_slice(&spec.bindings.warnings);
+        wanted
+            .warnings
+            .extend(refused::warning(&Situation::of(spec, seen), memory));
         if spec.lifecycle.volume_size.is_some() {
             wanted.persists &= seen.data.iter().all(|pod| pod.facts.claim.is_some());
         }

@@ -141,6 +141,8 @@ pub enum Action {
         node: SocketAddr,
         /// Who may.
         access: ClientAccess,
+        /// Whether they may run `CONFIG GET`.
+        reads_config: bool,
     },
     /// Have a running data node take directives about TLS, all of them or none.
     SetTls {

@@ -112,6 +112,17 @@ async fn a_password_is_made_once_whatever_becomes_of_its_secret_and_of_the_spec(
 }
 
 #[tokio::test]
+async fn a_restarted_server_allows_config_get_only_with_the_opt_in() {
+    let api = cluster(&json!({ "auth": {} }));
+    for is_allowed in [false, true, false] {
+        ask_for(&api, &json!({ "allowConfigGet": is_allowed }));
+        settle(&operator(&api), &api).await;
+        let file = crate::api::access::Logins::from_lines(&held(&api, SECRET, "users.acl"));
+        assert_eq!(file.unwrap().reads_config, is_allowed);
+    }
+}
+
+#[tokio::test]
 async fn a_group_whose_secret_is_missing_is_made_closed_and_opened_by_the_password_alone() {
     let api = cluster(&json!({ "auth": { "secret": { "name": "app" } } }));
     settle(&operator_reading(&api, Reading::Missing), &api).await;
@@ -223,7 +234,7 @@ async fn a_user_stays_when_its_secret_cannot_be_had_and_leaves_with_the_spec() {
     // As servers have taken it, and the file after them.
     let reader = ApplicationUser {
         access: client::access(["former"]),
-        rights: format!("~app:* +@read {}", rights::bounds()),
+        rights: format!("~app:* +get {}", rights::bounds()),
     };
     let acl = held(&api, SECRET, "users.acl");
     let acl = format!("{acl}user reader {}\n", reader.rules());
@@ -233,7 +244,7 @@ async fn a_user_stays_when_its_secret_cannot_be_had_and_leaves_with_the_spec() {
     let auth = json!({ "secret": { "name": "app" }, "users": [{
         "name": "reader",
         "passwordSecret": { "name": "app" },
-        "commands": { "allow": ["@read"] },
+        "commands": { "allow": ["get"] },
         "keys": { "readWrite": ["app:*"] },
     }] });
     ask_for(&api, &auth);

@@ -28,6 +28,7 @@ mod commands;
 mod fence;
 mod guard;
 mod relay;
+mod settings;
 mod shard;
 mod source;
 mod state;

@@ -21,7 +21,7 @@ use crate::{
         shard_backup::ShardedRestore,
         sharded::ShardedPipelineStatus,
     },
-    controller::resolve::warning,
+    controller::{plan::credentials::refused, resolve::warning},
     sharded::{
         backup, external,
         observation::{Observation, is_ready},
@@ -155,6 +155,10 @@ fn caveats(seen: &Observation, status: &ShardedPipelineStatus) -> (Option<String
     let join = |all: &[String]| (!all.is_empty()).then(|| all.join("; "));
     let mut all = warning::of_spec(&seen.parent.metadata, "spec.template", template);
     all.extend(seen.warnings.iter().cloned());
+    all.extend(refused::of_shards(
+        &seen.parent.name_any(),
+        seen.shards.values(),
+    ));
     all.extend(ingress::warning(seen));
     all.extend(standby::warning(seen, status));
     let warnings = join(&all);

@@ -233,8 +233,12 @@ async fn resize(demo: &Sharded<'_>) -> Result<()> {
         .await?;
     patiently("maxmemory follows the limit", SETTLE, async || {
         for pod in demo.all_pods().await? {
-            let reply = demo.ask(&pod, &["CONFIG", "GET", "maxmemory"]).await?;
-            ensure!(reply.ends_with("83886080"), "{}: {reply}", pod.name);
+            let reply = demo.ask(&pod, &["INFO", "memory"]).await?;
+            ensure!(
+                reply.contains("\nmaxmemory:83886080"),
+                "{}: {reply}",
+                pod.name
+            );
         }
         Ok(())
     })

@@ -114,6 +114,7 @@ impl<'a> Sharded<'a> {
             .get(&format!("pipeline-{}-binding", self.name))
             .await?;
         let value = secret.data.unwrap_or_default().remove(key);
+        let value = value.filter(|it| !it.0.is_empty());
         Ok(value.map(|it| String::from_utf8(it.0)).transpose()?)
     }
 
@@ -183,7 +184,7 @@ impl<'a> Sharded<'a> {
     /// The options with which `redis-cli` in a data pod connects to its server as an application.
     pub(super) async fn login(&self) -> Result<Vec<String>> {
         let mut options = String::from("--no-auth-warning");
-        if let Some(password) = self.binding("password").await?.filter(|it| !it.is_empty()) {
+        if let Some(password) = self.binding("password").await? {
             write!(options, "\n-a\n{password}")?;
         }
         if self.is_encrypted().await? {

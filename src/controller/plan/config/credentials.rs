@@ -19,6 +19,7 @@ use crate::{
 pub mod application;
 pub(crate) mod binding;
 pub mod client;
+pub(crate) mod refused;
 pub mod secret;
 
 /// What is known of the passwords.

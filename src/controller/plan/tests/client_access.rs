@@ -1,6 +1,6 @@
 //! Clients' passwords at running servers: who is told, when, and what is said meanwhile.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use super::scene::{Scene, follower, node};
 use crate::{
@@ -12,6 +12,7 @@ use crate::{
     },
     controller::{
         client_access::Decision,
+        memory::Memory,
         plan::{credentials::client::is_master_silent, situation::Situation},
         report::event,
     },
@@ -29,10 +30,7 @@ fn guarded(access: &ClientAccess) -> Scene {
 }
 
 fn want(scene: &mut Scene, access: &ClientAccess) {
-    scene.wanted.clients = Some(Decision {
-        access: access.clone(),
-        missing: None,
-    });
+    scene.wanted.clients = Some(Decision::from(access.clone()));
 }
 
 /// A server says who may log in, or that it does not tell.
@@ -41,6 +39,7 @@ fn knows(scene: &mut Scene, ordinal: u16, access: Option<&ClientAccess>) {
     let mut report = answer.unwrap_or_else(|| follower(0, 100));
     report.logins = access.map(|access| Logins {
         clients: access.clone(),
+        reads_config: false,
         users: BTreeMap::new(),
         own: BTreeMap::new(),
     });
@@ -130,6 +129,22 @@ fn a_group_is_opened_and_closed_while_it_runs() {
 }
 
 #[test]
+fn config_get_is_granted_and_revoked_on_running_servers_without_leaving_ready() {
+    let access = client::access(["one"]);
+    let mut scene = guarded(&access);
+    let mut report = scene.pod(1).answer.given().unwrap().clone();
+    report.logins.as_mut().unwrap().reads_config = true;
+    scene.data(1, report);
+    assert_eq!(scene.steps(), told(&[1], 1));
+    let (_, _, phase) = scene.said(ConditionType::CredentialsApplied);
+    assert_eq!(phase, Phase::Ready);
+
+    scene.wanted.clients.as_mut().unwrap().reads_config = true;
+    let granted = told(&[0, 2], 1).into_iter().map(|it| it + " +config|get");
+    assert_eq!(scene.steps(), granted.collect::<Vec<_>>());
+}
+
+#[test]
 fn servers_that_take_no_passwords_are_told_of_once_when_there_are_some() {
     let mut scene = guarded(&ClientAccess::Open);
     knows(&mut scene, 1, None);
@@ -154,8 +169,8 @@ fn what_is_wrong_with_the_users_secret_is_told_and_costs_nothing() {
     let one = client::access(["one"]);
     let mut scene = guarded(&one);
     scene.wanted.clients = Some(Decision {
-        access: one,
         missing: Some((Reason::PasswordUnusable, "Secret/app is missing".to_owned())),
+        ..one.into()
     });
     assert_eq!(scene.steps(), [""; 0]);
     let (reason, message, phase) = scene.said(ConditionType::CredentialsApplied);
@@ -164,6 +179,53 @@ fn what_is_wrong_with_the_users_secret_is_told_and_costs_nothing() {
         ("PasswordUnusable", Phase::Degraded)
     );
     assert_eq!(message, "Secret/app is missing");
+}
+
+/// A group with a generated password, whose master the operator has seen with two refusals.
+fn generated() -> Scene {
+    let mut scene = guarded(&client::access(["one"]));
+    scene.wanted.clients.as_mut().unwrap().generated_in = Some("pipeline-tea-auth".to_owned());
+    assert_eq!(warning_after(&mut scene, 2, false), None);
+    scene
+}
+
+/// The warning in the status once the master reports these counters.
+fn warning_after(scene: &mut Scene, refusals: u64, has_served: bool) -> Option<String> {
+    let mut report = scene.pod(0).answer.given().unwrap().clone();
+    (report.usage.refused_logins, report.usage.has_served) = (refusals, has_served);
+    scene.data(0, report);
+    scene.seen.status = scene.plan().status;
+    let (reason, message, phase) = scene.said(ConditionType::SpecAccepted);
+    assert_eq!(phase, Phase::Ready);
+    (reason == "SpecWarning").then_some(message)
+}
+
+#[test]
+fn refused_logins_name_the_secret_and_the_opt_out_until_a_client_is_served() {
+    let mut scene = generated();
+    assert_eq!(warning_after(&mut scene, 4, false), None);
+    let warning = warning_after(&mut scene, 5, false).unwrap();
+    assert!(warning.contains("Secret/pipeline-tea-auth") && warning.contains("noPassword: true"));
+    let status = scene.seen.status.clone();
+    scene.memory = Memory::default();
+    warning_after(&mut scene, 900, false);
+    assert_eq!(
+        scene.seen.status, status,
+        "a restart or more refusals change nothing"
+    );
+    assert_eq!(warning_after(&mut scene, 901, true), None);
+    assert_eq!(warning_after(&mut scene, 950, false), None);
+}
+
+#[test]
+fn the_warning_ends_with_the_refusals_and_is_only_for_a_generated_password() {
+    let mut scene = generated();
+    assert!(warning_after(&mut scene, 9, false).is_some());
+    scene.seen.at += Duration::from_mins(7);
+    assert_eq!(warning_after(&mut scene, 9, false), None);
+    assert!(warning_after(&mut scene, 10, false).is_some());
+    scene.wanted.clients.as_mut().unwrap().generated_in = None;
+    assert_eq!(warning_after(&mut scene, 20, false), None);
 }
 
 #[test]

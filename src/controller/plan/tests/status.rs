@@ -327,8 +327,8 @@ type Change = fn(&mut Scene);
 fn a_group_is_looked_at_soon_while_anything_may_change_by_itself() {
     let lacks_password: Change = |scene| {
         scene.wanted.clients = Some(Decision {
-            access: ClientAccess::Open,
             missing: Some((Reason::PasswordUnusable, "Secret/app is missing".to_owned())),
+            ..ClientAccess::Open.into()
         });
     };
     let replica_is_silent: Change = |scene| scene.mute_data(2);

@@ -61,6 +61,7 @@ fn knows(scene: &mut Scene, ordinal: u16, users: &[(&str, &ApplicationUser)]) {
         .map(|(name, user)| ((*name).to_owned(), user.held()));
     report.logins = Some(Logins {
         clients: ClientAccess::Open,
+        reads_config: false,
         users: held.collect(),
         own: BTreeMap::new(),
     });

@@ -9,6 +9,8 @@ use std::{
     fmt,
 };
 
+use super::rights;
+
 /// The user that a client is when it names none.
 pub const CLIENT_USER: &str = "default";
 
@@ -53,18 +55,6 @@ impl ClientAccess {
                 let hashes = hashes.iter().map(|hash| format!("#{hash}"));
                 std::iter::once(reset).chain(hashes).collect()
             }
-        }
-    }
-
-    /// The ACL rule that says whether these may read the configuration as [`CLIENT_USER`]: not without a password.
-    ///
-    /// It shows the password of replicas, with which anybody can confirm writes that nobody has, and an ACL cannot hide a
-    /// single setting. Those who log in keep the right, because some libraries do not start without it.
-    #[must_use]
-    pub const fn configuration_rule(&self) -> &'static str {
-        match self {
-            Self::Open => "-config|get",
-            Self::Hashes(_) => "+config|get",
         }
     }
 
@@ -118,6 +108,8 @@ impl HeldUser {
 pub struct Logins {
     /// As [`CLIENT_USER`].
     pub clients: ClientAccess,
+    /// Whether that user may run `CONFIG GET`.
+    pub reads_config: bool,
     /// As one of the users of applications, by name.
     pub users: BTreeMap<String, HeldUser>,
     /// As one of all others, which are the group's own, by name.
@@ -133,15 +125,17 @@ impl Logins {
         let (mut clients, mut users, mut own) = (None, BTreeMap::new(), BTreeMap::new());
         for (name, rules) in lines.lines().filter_map(user) {
             if name == CLIENT_USER {
-                clients = Some(ClientAccess::from_rules(rules));
+                clients = Some(rules);
             } else if let Some(held) = HeldUser::from_rules(rules) {
                 users.insert(name.to_owned(), held);
             } else {
                 own.insert(name.to_owned(), ClientAccess::from_rules(rules));
             }
         }
+        let clients = clients?;
         Some(Self {
-            clients: clients?,
+            clients: ClientAccess::from_rules(clients),
+            reads_config: rights::allows(clients, "config|get", rights::ADMIN),
             users,
             own,
         })

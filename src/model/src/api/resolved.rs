@@ -45,6 +45,8 @@ pub struct Resolved {
     pub names: Names,
     /// Where the passwords of ordinary clients come from.
     pub auth: Auth,
+    /// Whether the user `default` may run `CONFIG GET` once it has a password.
+    pub allows_config_get: bool,
     /// The users of applications beside `default`.
     pub users: Vec<User>,
     /// Whether a Secret tells applications how to reach the group.
@@ -169,6 +171,12 @@ pub struct User {
 }
 
 impl Resolved {
+    /// Whether the user `default` may run `CONFIG GET` while it has this `access`.
+    #[must_use]
+    pub fn reads_config(&self, access: &super::access::ClientAccess) -> bool {
+        self.allows_config_get && *access != super::access::ClientAccess::Open
+    }
+
     /// What makes an object go away with its Pipeline.
     #[must_use]
     pub fn owner(&self) -> OwnerReference {

@@ -3,9 +3,13 @@
 //!
 //! Servers apply rules from left to right, so the bounds stand behind whatever a user is granted.
 
+pub(crate) use self::confinement::confined;
+
+mod confinement;
+
 /// Commands with which an application could take a group over, and what each of them does.
 ///
-/// No user of an application has them, and the user `default` has of `config` at most what reads.
+/// No user of an application has them, except `CONFIG GET` with `spec.auth.allowConfigGet`.
 pub const DENIED: [(&str, &str); 15] = [
     ("acl", "changes users and reveals password hashes"),
     ("client|kill", "closes the group's internal connections"),
@@ -33,8 +37,20 @@ pub const DENIED: [(&str, &str); 15] = [
     ("sync", "reads all data regardless of key permissions"),
 ];
 
-/// What a standby needs of its source: the stream, the topology, and the write fence.
-pub(crate) const REPLICATION: &str = "+psync +replconf +info +ping +role +config|get";
+/// What a standby needs of its source: the stream, the topology, and the settings that are published as user names.
+pub(crate) const REPLICATION: &str = "+psync +replconf +info +ping +role +acl|users";
+
+/// The categories of `CONFIG GET` and `ACL USERS`.
+pub(crate) const ADMIN: &str = "admin slow dangerous";
+
+/// The rule for `CONFIG GET`. The command reveals the replication password, and an ACL cannot hide a single setting.
+pub(crate) const fn config_get(is_allowed: bool) -> &'static str {
+    if is_allowed {
+        "+config|get"
+    } else {
+        "-config|get"
+    }
+}
 
 /// What a cluster client needs in a shard. All of it only reads the topology or marks its own connection.
 pub(crate) const CLUSTER_CLIENT: &str = "+asking +readonly +readwrite +cluster|help +cluster|info \
@@ -89,13 +105,41 @@ pub(crate) fn without_backup(rules: &str, image: &str) -> String {
     rules.collect::<Vec<_>>().join(" ")
 }
 
+/// Whether `rules` leave a user a command that is in these `categories`, separated by blanks. Selectors are ignored.
+pub(crate) fn allows(rules: &str, command: &str, categories: &str) -> bool {
+    let covers = |name: &str| {
+        let is = |other: &str| name.trim_start_matches('@').eq_ignore_ascii_case(other);
+        if name.starts_with('@') {
+            is("all") || categories.split(' ').any(is)
+        } else {
+            is(command) || is(container(command))
+        }
+    };
+    let rules = rules.split(' ').take_while(|it| !it.starts_with('('));
+    let covering = rules.filter_map(command_rule).filter(|(_, it)| covers(it));
+    covering.last().is_some_and(|(grants, _)| grants)
+}
+
+/// Whether a rule grants or denies, and which command or category. `None` for other rules.
+fn command_rule(rule: &str) -> Option<(bool, &str)> {
+    match rule {
+        "allcommands" => Some((true, "@all")),
+        "nocommands" => Some((false, "@all")),
+        _ => Some((rule.starts_with('+'), rule.strip_prefix(['+', '-'])?)),
+    }
+}
+
+/// The command of a subcommand.
+fn container(command: &str) -> &str {
+    command.split_once('|').map_or(command, |(it, _)| it)
+}
+
 /// The entry of [`DENIED`] that a command falls under, if it does.
 #[must_use]
 pub fn denied(command: &str) -> Option<(&'static str, &'static str)> {
     let command = command.to_ascii_lowercase();
-    let (container, _) = command.split_once('|').unwrap_or((&command, ""));
     let mut all = DENIED.into_iter();
-    all.find(|(denied, _)| *denied == command || *denied == container)
+    all.find(|(denied, _)| *denied == command || *denied == container(&command))
 }
 
 /// Whether a text can stand behind `+` or `-`: a command, a subcommand or a category.
@@ -143,6 +187,23 @@ mod tests {
                    skip-sanitize-payload clearselectors";
         for rule in bad.split_whitespace() {
             assert!(!is_rule(rule), "{rule}");
+        }
+    }
+
+    #[test]
+    fn the_last_rule_that_covers_a_command_decides() {
+        for (rules, expected) in [
+            ("on ~* +@all", true),
+            ("allcommands -config|set", true),
+            ("-@all +CONFIG", true),
+            ("+@all -@admin +config|get (~a -@all +get)", true),
+            ("+@all -@admin +config|help", false),
+            ("+config|get -config", false),
+            ("+@slow nocommands +@read", false),
+            ("&* (~a +@all +get)", false),
+        ] {
+            let found = allows(rules, "config|get", "admin slow");
+            assert_eq!(found, expected, "{rules}");
         }
     }
 

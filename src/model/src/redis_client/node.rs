@@ -24,6 +24,7 @@ pub use replicate::replicate;
 pub use usage::Usage;
 
 mod client_access;
+mod published;
 mod replicate;
 #[doc(hidden)]
 pub mod shard;
@@ -509,9 +510,14 @@ async fn complete_report(connection: &Connection, text: String) -> Result<NodeRe
 /// # Errors
 /// When the node cannot be reached or refuses the value; its words are in the error.
 pub async fn set_config(connection: Connection, key: &str, value: &str) -> Result<(), Error> {
+    let is_published = published::withdraw(&connection, key).await?;
     connection
         .ask::<()>(cmd("CONFIG").arg("SET").arg(key).arg(value))
-        .await
+        .await?;
+    if is_published {
+        published::publish(&connection, key, value).await?;
+    }
+    Ok(())
 }
 
 /// Sets several configuration keys on a living node at once: all of them, or none.

@@ -40,8 +40,8 @@ pub const EXPORTER_JSON: &str = "exporter.json";
 pub const CLIENTS: &str = "clients.sha256";
 
 /// The rights of ordinary clients: all data, and nothing that takes the group over ([`rights::DENIED`]).
-fn client_rights(clients: &ClientAccess) -> String {
-    let (bounds, reading) = (rights::bounds(), clients.configuration_rule());
+fn client_rights(reads_config: bool) -> String {
+    let (bounds, reading) = (rights::bounds(), rights::config_get(reads_config));
     format!("~* &* +@all {bounds} {reading} +config|help +config|resetstat")
 }
 
@@ -80,7 +80,7 @@ pub fn users_acl(
     let passwords_of_clients = clients.rules().join(" ");
     let mut lines = vec![format!(
         "user {CLIENT_USER} on {passwords_of_clients} sanitize-payload {}\n",
-        client_rights(clients)
+        client_rights(false)
     )];
     for (identity, rights) in [
         (Identity::Duke, DUKE_RIGHTS),
@@ -162,9 +162,9 @@ pub fn secret(
     data.insert(IN_FORCE_JSON.to_owned(), in_force.to_string());
     let rotation = passwords.rotation().json();
     data.extend(rotation.map(|text| (ROTATION_JSON.to_owned(), text)));
-    let all = client_rights(clients);
-    let narrowed = rights::without_backup(&all, &resolved.data.container.image);
-    let mut acl = users_acl(passwords, clients, users).replacen(&all, &narrowed, 1);
+    let own = client_rights(resolved.reads_config(clients));
+    let own = rights::without_backup(&own, &resolved.data.container.image);
+    let mut acl = users_acl(passwords, clients, users).replacen(&client_rights(false), &own, 1);
     if resolved.duke.replicas == 0 {
         // Without Dukes, the agent promotes its server after a restart.
         acl = acl.replacen(AGENT_RIGHTS, &format!("{AGENT_RIGHTS} +replicaof"), 1);

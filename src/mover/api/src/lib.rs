@@ -17,6 +17,7 @@ pub mod link;
 #[doc(hidden)]
 pub mod patterns;
 mod position;
+pub mod published;
 pub mod restore;
 #[doc(hidden)]
 pub mod session;

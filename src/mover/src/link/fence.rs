@@ -10,7 +10,8 @@ use pipeline_mover_api::cluster::FenceReport;
 use pipeline_mover_api::connection::Access;
 use pipeline_mover_api::link::{Cause, Discovery, FENCE_REPLICAS, Problem, Source};
 
-use super::source::{self, field, server_problem};
+use super::settings::Reader;
+use super::source::{self, server_problem};
 use super::topology::Seed;
 use crate::client::{Client, Error};
 
@@ -56,9 +57,9 @@ impl Server {
     async fn prepare(address: &str, access: &Access, lifts: bool) -> Result<Self, Problem> {
         let prepare = async {
             let mut client = Client::connect(address, access).await?;
-            let reply = client.call(&["CONFIG", "GET", "min-replicas-*"]).await?;
+            let settings = Reader::default().read(&mut client).await?;
             let number = |name: &str| {
-                let number = field(&reply, name).and_then(|it| it.parse::<u64>().ok());
+                let number = settings.get(name).and_then(|it| it.parse::<u64>().ok());
                 number.ok_or_else(|| Error::Protocol(format!("{name} is missing")))
             };
             let (replicas, lag) = (number(REPLICAS)?, number(LAG)?);

@@ -10,9 +10,9 @@ use pipeline_mover_api::cluster::{Report, Shard};
 use pipeline_mover_api::connection::Access;
 use pipeline_mover_api::link::{Cause, Discovery, Problem, Source};
 
-use super::source::{self, Probe, inspect};
+use super::source::{self, Probe, Server};
 use super::topology::{Seed, Topology};
-use crate::client::{Client, Info};
+use crate::client::Info;
 use crate::shard::{ALL_SLOTS, View, is_shard};
 
 /// One look at the source.
@@ -40,7 +40,7 @@ pub(super) struct Monitor {
     seed: Seed,
     master: source::Monitor,
     /// Connections to the replicas of a fenced master.
-    replicas: HashMap<String, Client>,
+    replicas: HashMap<String, Server>,
 }
 
 impl Monitor {
@@ -159,22 +159,22 @@ impl Monitor {
     async fn unfenced(&mut self, replicas: &[String], access: &Access) -> Option<String> {
         let mut kept = std::mem::take(&mut self.replicas);
         let checks = replicas.iter().map(|address| {
-            let client = kept.remove(address);
+            let server = kept.remove(address);
             async move {
-                let mut client = match client {
-                    Some(client) => client,
-                    None => Client::connect(address, access).await?,
+                let mut server = match server {
+                    Some(server) => server,
+                    None => Server::connect(address, access).await?,
                 };
-                let probe = inspect(&mut client, address.clone()).await;
-                probe.map(|probe| (client, probe))
+                let probe = server.inspect(address.clone()).await;
+                probe.map(|probe| (server, probe))
             }
         });
         let results = join_all(checks.collect::<Vec<_>>()).await;
         let mut gap = None;
         for (address, result) in replicas.iter().zip(results) {
             match result {
-                Ok((client, probe)) => {
-                    self.replicas.insert(address.clone(), client);
+                Ok((server, probe)) => {
+                    self.replicas.insert(address.clone(), server);
                     if probe.fenced != Some(true) || probe.info.is_master() {
                         gap = Some(format!("the source's replica {address} is not fenced"));
                     }

@@ -5,11 +5,12 @@ use std::time::{Duration, Instant};
 
 use duke_resp::Frame;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use pipeline_mover_api::connection::Access;
 use pipeline_mover_api::link::{
     COMPARED_SETTINGS, Cause, Discovery, FENCE_REPLICAS, Problem, Sentinels, Source,
 };
 
-use super::commands;
+use super::{commands, settings::Reader};
 use crate::client::{Client, Error, Info};
 
 /// How long one Sentinel is asked. A partitioned one would keep naming a former master.
@@ -19,7 +20,7 @@ const SENTINEL_TURN: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug)]
 pub(super) struct Probe {
     pub(super) address: String,
-    /// Whether it refused writes just before `info`; `None` if it forbids `CONFIG GET`.
+    /// Whether it refused writes just before `info`; `None` if its settings cannot be read.
     pub(super) fenced: Option<bool>,
     pub(super) info: Info,
     pub(super) settings: BTreeMap<String, String>,
@@ -44,7 +45,7 @@ impl Probe {
 pub(super) struct Monitor {
     source: Option<Source>,
     sentinel: Option<(Client, Instant)>,
-    master: Option<(String, Client)>,
+    master: Option<(String, Server)>,
 }
 
 impl Monitor {
@@ -63,7 +64,7 @@ impl Monitor {
 
     /// The connection to the master of the last probe.
     pub(super) fn connection(&mut self) -> Option<&mut Client> {
-        self.master.as_mut().map(|(_, client)| client)
+        self.master.as_mut().map(|(_, server)| &mut server.client)
     }
 
     async fn query(&mut self, source: &Source) -> Result<Probe, Problem> {
@@ -72,15 +73,13 @@ impl Monitor {
             Discovery::Sentinel(sentinels) => self.discover(sentinels).await?,
         };
         let failed = |error| server_problem(&address, &error);
-        let mut client = match self.master.take() {
-            Some((known, client)) if known == address => client,
-            _ => Client::connect(&address, &source.access)
+        let mut server = match self.master.take() {
+            Some((known, server)) if known == address => server,
+            _ => Server::connect(&address, &source.access)
                 .await
                 .map_err(failed)?,
         };
-        let probe = inspect(&mut client, address.clone())
-            .await
-            .map_err(failed)?;
+        let probe = server.inspect(address.clone()).await.map_err(failed)?;
         if !probe.info.is_master() {
             return Err(Problem {
                 cause: Cause::SourceUnreachable,
@@ -89,7 +88,7 @@ impl Monitor {
                 ),
             });
         }
-        self.master = Some((address, client));
+        self.master = Some((address, server));
         Ok(probe)
     }
 
@@ -106,49 +105,52 @@ impl Monitor {
     }
 }
 
-/// Reads the fence before the offset, so that the offset covers every write before the fence.
-pub(super) async fn inspect(master: &mut Client, address: String) -> Result<Probe, Error> {
-    master.send(&["CONFIG", "GET", "min-replicas-*"]).await?;
-    master.send(&["INFO"]).await?;
-    master.send(&["INFO", "commandstats"]).await?;
-    // Before Redis 7, `CONFIG GET` takes one name.
-    for name in COMPARED_SETTINGS {
-        master.send(&["CONFIG", "GET", name]).await?;
+/// A connection for probes.
+pub(super) struct Server {
+    client: Client,
+    settings: Reader,
+}
+
+impl Server {
+    pub(super) async fn connect(address: &str, access: &Access) -> Result<Self, Error> {
+        Ok(Self {
+            client: Client::connect(address, access).await?,
+            settings: Reader::default(),
+        })
     }
-    let fenced = match master.reply("CONFIG").await {
-        Ok(settings) => {
-            let number = |name| field(&settings, name)?.parse::<u64>().ok();
-            // A maximum lag of 0 disables `min-replicas-to-write`.
-            number("min-replicas-to-write")
-                .zip(number("min-replicas-max-lag"))
-                .map(|(replicas, lag)| replicas >= FENCE_REPLICAS && lag > 0)
-        }
-        Err(Error::Refused { .. }) => None,
-        Err(error) => return Err(error),
-    };
-    let info = Info::from_reply(&master.reply("INFO").await?)?;
-    let commands = match master.reply("INFO").await {
-        Ok(reply) => commands::used(text(&reply).unwrap_or_default()),
-        Err(Error::Refused { .. }) => BTreeSet::new(),
-        Err(error) => return Err(error),
-    };
-    let mut settings = BTreeMap::new();
-    for name in COMPARED_SETTINGS {
-        match master.reply("CONFIG").await {
-            Ok(reply) => settings
-                .extend(field(&reply, name).map(|value| (name.to_owned(), value.to_owned()))),
-            Err(Error::Refused { .. }) => {}
+
+    /// Reads the fence before the offset, so that the offset covers every write before the fence.
+    pub(super) async fn inspect(&mut self, address: String) -> Result<Probe, Error> {
+        let client = &mut self.client;
+        let mut settings = match self.settings.read(client).await {
+            Err(Error::Refused { .. }) => BTreeMap::new(),
+            other => other?,
+        };
+        let number = |name: &str| settings.get(name)?.parse::<u64>().ok();
+        // A maximum lag of 0 disables `min-replicas-to-write`.
+        let is_fenced = number("min-replicas-to-write") >= Some(FENCE_REPLICAS)
+            && number("min-replicas-max-lag") > Some(0);
+        // A Pipeline withdraws one of the two while it changes it.
+        let is_known = settings.keys().any(|it| it.starts_with("min-replicas-"));
+        let fenced = is_known.then_some(is_fenced);
+        settings.retain(|name, _| COMPARED_SETTINGS.contains(&name.as_str()));
+        client.send(&["INFO"]).await?;
+        client.send(&["INFO", "commandstats"]).await?;
+        let info = Info::from_reply(&client.reply("INFO").await?)?;
+        let commands = match client.reply("INFO").await {
+            Ok(reply) => commands::used(text(&reply).unwrap_or_default()),
+            Err(Error::Refused { .. }) => BTreeSet::new(),
             Err(error) => return Err(error),
-        }
+        };
+        Ok(Probe {
+            address,
+            fenced,
+            info,
+            settings,
+            commands,
+            replicas: None,
+        })
     }
-    Ok(Probe {
-        address,
-        fenced,
-        info,
-        settings,
-        commands,
-        replicas: None,
-    })
 }
 
 /// The first Sentinel that names a master, and that master's address.

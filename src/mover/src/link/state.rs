@@ -348,8 +348,8 @@ impl State {
         };
         let rights = master.fenced.is_none().then(|| Finding {
             check: Check::Rights,
-            message: "the source forbids CONFIG GET, so a fence cannot be verified; grant +config|get, or stop all \
-                      writers and promote by force"
+            message: "the source forbids CONFIG GET, so a fence cannot be verified; grant +config|get (a Pipeline \
+                      needs only a running operator), or stop all writers and promote by force"
                 .to_owned(),
         });
         let source = &self.config.source;

@@ -9,7 +9,8 @@ use pipeline_mover_api::connection::Access;
 use pipeline_mover_api::link::{Cause, Discovery, Problem, Source};
 use tokio::time::sleep;
 
-use super::source::{field, join, server_problem, text};
+use super::settings::Reader;
+use super::source::{join, server_problem, text};
 use crate::client::{Client, Error};
 use crate::shard::is_partition;
 
@@ -116,8 +117,10 @@ impl Informant {
     async fn connect(address: &str, access: &Access) -> Result<Self, Error> {
         let mut client = Client::connect(address, access).await?;
         let is_cluster = client.info().await?.number("cluster_enabled") == Some(1);
-        let prefers_hostnames = match client.call(&["CONFIG", "GET", ENDPOINT_TYPE]).await {
-            Ok(reply) => field(&reply, ENDPOINT_TYPE) == Some("hostname"),
+        let prefers_hostnames = match Reader::default().read(&mut client).await {
+            Ok(settings) => settings
+                .get(ENDPOINT_TYPE)
+                .is_some_and(|it| it == "hostname"),
             Err(Error::Refused { .. }) => false,
             Err(error) => return Err(error),
         };

@@ -276,7 +276,7 @@ pub(super) struct Copier {
 impl Copier {
     pub(super) async fn new(mut scratch: Connection, mut master: Connection) -> Result<Self> {
         let mut limit = None;
-        // Without a password, clients may not read the master's configuration.
+        // By default, clients may not read the master's configuration.
         for server in [&mut scratch, &mut master] {
             server.queue(&["CONFIG", "GET", "proto-max-bulk-len"]);
             let replies = server.exchange().await?;

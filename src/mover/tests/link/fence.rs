@@ -2,6 +2,8 @@
 
 use std::thread;
 
+use pipeline_mover_api::published;
+
 use crate::fixture::{Group, Link, Server, until};
 
 const FENCE: &str = "CONFIG SET min-replicas-to-write 999 min-replicas-max-lag 10";
@@ -83,4 +85,41 @@ fn a_failover_voids_the_fence() {
     group.servers[0].run(FENCE);
     let fence = link.wait("it sees the new fence", |status| status.fence);
     assert_eq!(fence.history, standby.info("master_replid"));
+}
+
+#[test]
+fn a_pipeline_shows_its_fence_to_a_user_without_config_get() {
+    let master = Server::filled("user dr on >secret +psync +replconf +info +acl|users");
+    let publish =
+        |name, value| master.run(&format!("ACL SETUSER {}", published::user(name, value)));
+    publish("min-replicas-max-lag", "10");
+    let mut link = Link::start(master.as_source());
+    let files = [("username", "dr"), ("password", "secret")];
+    let [username, password] = files.map(|(name, text)| link.process.file(name, text));
+    link.configure(|config| {
+        let access = &mut config.source.access;
+        (access.username_file, access.password_files) = (Some(username), vec![password]);
+    });
+    let standby = link.standby("");
+    standby.follows(&master);
+    let denials = || {
+        let errors = master.query::<String>("INFO errorstats").unwrap();
+        let mut lines = errors.lines();
+        lines
+            .find(|it| it.starts_with("errorstat_NOPERM"))
+            .map(str::to_owned)
+    };
+    let status = link.status();
+    assert_eq!((status.fence, status.findings), (None, Vec::new()));
+
+    // The configuration stays as it is, so only the published value can be the link's evidence.
+    publish("min-replicas-to-write", "999");
+    link.wait("it sees the fence", |status| status.fence);
+    let before = denials();
+    master.run(&format!(
+        "ACL DELUSER {}",
+        published::user("min-replicas-to-write", "999")
+    ));
+    until("the fence is gone", || link.status().fence.is_none());
+    assert_eq!(denials(), before, "it does not repeat what was denied");
 }

@@ -56,3 +56,26 @@ fn a_template_that_cannot_reshard_is_accepted_with_a_warning_at_creation() {
         Some("remove io-threads")
     );
 }
+
+#[test]
+fn a_shard_that_refuses_all_logins_is_reported_with_the_shared_secret() {
+    let mut world = World::ready(2);
+    let condition = json!({
+        "type": "SpecAccepted", "status": "True", "reason": "SpecWarning", "lastTransitionTime": "2026-01-01T00:00:00Z",
+        "message": "clients are being refused for a missing or wrong password",
+    });
+    let shard = world.seen.shards.get_mut(&1).unwrap();
+    let conditions = &mut shard.status.as_mut().unwrap().conditions;
+    conditions.push(serde_json::from_value(condition).unwrap());
+    let status = world.plan().status;
+    assert_eq!(status.phase.as_deref(), Some("Ready"));
+    let secret = format!(
+        "Secret/pipeline-{}-auth",
+        world.seen.parent.metadata.name.unwrap()
+    );
+    let reason = status.phase_reason.unwrap();
+    assert!(
+        reason.contains(&secret) && reason.ends_with("spec.template"),
+        "{reason}"
+    );
+}

@@ -5,7 +5,10 @@
 //! started with what its file had then; it is compared like all others when it is back.
 
 use crate::{
-    api::{access::ClientAccess, condition::Reason},
+    api::{
+        access::{ClientAccess, Logins},
+        condition::Reason,
+    },
     controller::{
         observe::DataPod,
         plan::{
@@ -13,35 +16,34 @@ use crate::{
             step::{Action, Step},
         },
     },
-    redis_client::node::NodeReport,
 };
 
-fn clients(report: &NodeReport) -> Option<&ClientAccess> {
-    Some(&report.logins.as_ref()?.clients)
-}
-
 /// Data pods that answer, with what they say of ordinary clients; nothing if they do not tell.
-fn answering<'a>(
-    now: &Situation<'a>,
-) -> impl Iterator<Item = (&'a DataPod, Option<&'a ClientAccess>)> {
+fn answering<'a>(now: &Situation<'a>) -> impl Iterator<Item = (&'a DataPod, Option<&'a Logins>)> {
     let running = now.seen.data.iter().filter(|pod| pod.facts.is_running());
-    running.filter_map(|pod| Some((pod, clients(pod.answer.given()?))))
+    running.filter_map(|pod| Some((pod, pod.answer.given()?.logins.as_ref())))
 }
 
-/// What to tell servers that let others in than they should.
+/// What to tell servers that let others in than they should, or differ in `CONFIG GET`.
 #[must_use]
 pub fn steps(now: &Situation<'_>) -> Vec<Step> {
     let Some(wanted) = &now.wanted.clients else {
         return Vec::new();
     };
-    let differing = answering(now).filter(|(_, has)| has.is_some_and(|has| *has != wanted.access));
-    differing
+    let differs =
+        |has: &Logins| has.clients != wanted.access || has.reads_config != wanted.reads_config;
+    answering(now)
+        .filter(|(_, has)| has.is_some_and(differs))
         .filter_map(|(pod, _)| {
             let action = Action::SetClientAccess {
                 node: pod.address()?,
                 access: wanted.access.clone(),
+                reads_config: wanted.reads_config,
             };
-            let why = format!("{} has outdated client passwords", pod.facts.name);
+            let why = format!(
+                "{} has outdated passwords or permissions for clients",
+                pod.facts.name
+            );
             Some(Step::new(action, why))
         })
         .collect()
@@ -64,7 +66,8 @@ pub fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
     if let Some(missing) = &wanted.missing {
         return Some(missing.clone());
     }
-    let differing = answering(now).filter(|(_, has)| has.is_some_and(|has| *has != wanted.access));
+    let differing =
+        answering(now).filter(|(_, has)| has.is_some_and(|has| has.clients != wanted.access));
     let pods: Vec<&str> = differing.map(|(pod, _)| pod.facts.name.as_str()).collect();
     if !pods.is_empty() {
         let pods = pods.join(", ");

@@ -48,7 +48,14 @@ fn line(step: &Step) -> String {
             seed.epoch
         ),
         Action::Replicate { node, master, .. } => format!("{name} {} {master}", node.ip()),
-        Action::SetClientAccess { node, access } => format!("{name} {} {access:?}", node.ip()),
+        Action::SetClientAccess {
+            node,
+            access,
+            reads_config,
+        } => {
+            let right = if *reads_config { " +config|get" } else { "" };
+            format!("{name} {} {access:?}{right}", node.ip())
+        }
         Action::DeleteUser { node, name: user }
         | Action::SetUser {
             node, name: user, ..

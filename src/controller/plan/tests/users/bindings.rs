@@ -79,6 +79,7 @@ fn a_password_waits_for_every_shard() {
     let server = |password: &str| {
         Some(Logins {
             clients: ClientAccess::closed(),
+            reads_config: false,
             users: [("reader".to_owned(), user(password, RIGHTS).held())].into(),
             own: BTreeMap::new(),
         })

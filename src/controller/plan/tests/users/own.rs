@@ -38,6 +38,7 @@ fn data_knows(scene: &mut Scene, ordinal: u16, passwords: &Passwords) {
     let own = Identity::AT_SERVERS.map(|who| (who.key().to_owned(), passwords.access(who)));
     report.logins = Some(Logins {
         clients: ClientAccess::Open,
+        reads_config: false,
         users: BTreeMap::new(),
         own: own.into(),
     });

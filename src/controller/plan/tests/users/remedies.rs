@@ -28,10 +28,7 @@ fn corrected_rules_reach_the_servers_and_the_file() {
 #[test]
 fn restarted_servers_take_the_passwords() {
     let (mut scene, access) = (Scene::settled(3, 3), client::access(["one"]));
-    scene.wanted.clients = Some(Decision {
-        access: access.clone(),
-        missing: None,
-    });
+    scene.wanted.clients = Some(Decision::from(access.clone()));
     let (reason, message, _) = scene.said(ConditionType::CredentialsApplied);
     assert!(reason == "RestartNeeded" && message.contains(label::RESTARTED_AT));
 
@@ -49,6 +46,7 @@ fn restarted_servers_take_the_passwords() {
         let mut report = scene.pod(ordinal).answer.given().unwrap().clone();
         report.logins = Some(Logins {
             clients: access.clone(),
+            reads_config: false,
             users: BTreeMap::new(),
             own: BTreeMap::new(),
         });

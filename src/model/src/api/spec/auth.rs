@@ -29,6 +29,11 @@ pub struct AuthSpec {
     // Server-side apply sets a map to null when it removes the last field. With a default in the CRD, one field always remains.
     #[schemars(extend("default" = "Open"))]
     pub discovery: Discovery,
+
+    /// Allows `CONFIG GET` for the user `default` and for users with `replication`, as Spring
+    /// Session needs it. The command reveals the replication password. Defaults to false.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub allow_config_get: bool,
 }
 
 /// Whom Dukes tell where the master is.

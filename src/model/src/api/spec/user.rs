@@ -29,7 +29,8 @@ pub struct UserSpec {
     pub password_secret: PasswordSecret,
 
     /// Commands that the user may run. Those that control replication, configuration or ACLs are
-    /// always denied.
+    /// always denied. Unless the user may read and write all keys, categories omit the commands
+    /// that ignore key patterns, such as `MONITOR` and `FLUSHDB`; grant those by name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub commands: UserCommands,
 
@@ -48,7 +49,7 @@ pub struct UserSpec {
     pub permissions: String,
 
     /// Let a standby replicate as this user, which then needs no other rights. The user can read
-    /// all data and the configuration.
+    /// all data.
     #[serde(default, skip_serializing_if = "is_default")]
     pub replication: bool,
 }

@@ -4,15 +4,18 @@ use std::collections::BTreeSet;
 
 use super::Problems;
 use crate::api::{
-    PasswordSecret, UserChannels, UserCommands, UserKeys, UserSpec,
+    AuthSpec, PasswordSecret, UserChannels, UserCommands, UserKeys, UserSpec,
     resolved::User,
     rights::{self, ONE_KIND, RESERVED_USERS},
 };
 
 /// Resolves all of them.
-pub(super) fn resolve(specs: &[UserSpec], problems: &mut Problems) -> Vec<User> {
+pub(super) fn resolve(auth: Option<&AuthSpec>, problems: &mut Problems) -> Vec<User> {
+    let Some(auth) = auth else {
+        return Vec::new();
+    };
     let mut names = BTreeSet::new();
-    let users = specs.iter().map(|spec| {
+    let users = auth.users.iter().map(|spec| {
         let UserSpec {
             name,
             password_secret: PasswordSecret { name: secret, keys },
@@ -35,9 +38,10 @@ pub(super) fn resolve(specs: &[UserSpec], problems: &mut Problems) -> Vec<User> 
         }
         let granted = granted(spec, &field, problems);
         let added = if *replication {
-            rights::REPLICATION
+            let reading = rights::config_get(auth.allow_config_get);
+            format!("{} {reading}", rights::REPLICATION)
         } else {
-            ""
+            String::new()
         };
         User {
             name: name.clone(),
@@ -100,7 +104,7 @@ fn granted(spec: &UserSpec, field: &str, problems: &mut Problems) -> String {
             );
         }
     }
-    rules.join(" ")
+    rights::confined(&rules)
 }
 
 /// The rules for typed fields. Servers refuse a pattern behind one that matches everything.
@@ -136,7 +140,11 @@ mod tests {
 
     fn resolved(specs: &[UserSpec]) -> Result<Vec<User>, String> {
         let mut problems = Problems::default();
-        let users = resolve(specs, &mut problems);
+        let auth = AuthSpec {
+            users: specs.to_vec(),
+            ..AuthSpec::default()
+        };
+        let users = resolve(Some(&auth), &mut problems);
         match problems.0.first() {
             None => Ok(users),
             Some(problem) => Err(problem.to_string()),
@@ -159,7 +167,8 @@ mod tests {
                     "keys": { "readWrite": ["a"], "readOnly": ["*"], "writeOnly": ["c"] },
                     "channels": { "patterns": ["d"] },
                 }),
-                "~a %R~* %W~c &d +@read +set -keys",
+                "~a %R~* %W~c &d +@read -@dangerous -function|delete -function|flush -function|load \
+                 -function|restore -function|stats +keys +sort_ro +set -keys",
             ),
             // Servers refuse a pattern behind one that matches everything.
             (

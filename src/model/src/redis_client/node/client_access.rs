@@ -4,8 +4,11 @@ use std::{net::SocketAddr, time::Duration};
 
 use redis::{Cmd, cmd};
 
-use super::{Connection, Credentials, Error, MASTER_PASSWORD};
-use crate::api::access::{CLIENT_USER, ClientAccess, Logins};
+use super::{Connection, Credentials, Error, MASTER_PASSWORD, published};
+use crate::api::{
+    access::{CLIENT_USER, ClientAccess, Logins},
+    rights,
+};
 
 /// Rights that the internal users lack on servers that an earlier release started.
 const ADDED_RIGHTS: [(&str, &str); 8] = [
@@ -66,6 +69,7 @@ async fn read(
                     grant(connection, user, &[right]).await?;
                 }
             }
+            published::refresh(connection, &lines).await?;
             Ok(Logins::from_lines(&lines.join("\n")))
         }
         // One that is busy with a script tells later.
@@ -74,7 +78,7 @@ async fn read(
     }
 }
 
-/// Lets exactly these log in as an ordinary client from now on. Whoever is logged in stays so.
+/// Lets exactly these log in as an ordinary client from now on, with or without `CONFIG GET`. Whoever is logged in stays so.
 ///
 /// # Errors
 /// When the node cannot be reached or refuses.
@@ -82,12 +86,13 @@ pub async fn set_client_access(
     address: SocketAddr,
     credentials: &Credentials,
     access: &ClientAccess,
+    reads_config: bool,
     limit: Duration,
 ) -> Result<(), Error> {
     let rules = format!(
         "{} {}",
         access.rules().join(" "),
-        access.configuration_rule()
+        rights::config_get(reads_config)
     );
     set_user(address, credentials, CLIENT_USER, &rules, limit).await
 }

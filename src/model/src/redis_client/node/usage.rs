@@ -2,6 +2,17 @@
 
 use crate::redis_client::info::Info;
 
+/// Counters that the group's own users leave at 0.
+const SIGNS_OF_USE: [&str; 7] = [
+    "expired_keys",
+    "keyspace_hits",
+    "keyspace_misses",
+    "pubsub_channels",
+    "pubsub_patterns",
+    "pubsubshard_channels",
+    "rdb_changes_since_last_save",
+];
+
 /// A server's use of resources. Sizes are in bytes.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 #[doc(hidden)]
@@ -28,6 +39,10 @@ pub struct Usage {
     pub full_syncs: u64,
     /// Replicated commands that failed on this server.
     pub replication_errors: u64,
+    /// Commands and logins that this process has refused for a missing or wrong password, without the replicas' greetings.
+    pub refused_logins: u64,
+    /// Whether a client has used keys or channels on this process, as far as `INFO` shows that.
+    pub has_served: bool,
     /// Progress of the running fork.
     pub fork_percent: Option<i32>,
     /// Progress of loading a file.
@@ -57,6 +72,9 @@ impl Usage {
             modules: info.modules().to_vec(),
             full_syncs: info.number("sync_full"),
             replication_errors: info.number("unexpected_error_replies"),
+            refused_logins: refused_logins(info),
+            has_served: info.keys() != info.number("rdb_last_load_keys_loaded")
+                || SIGNS_OF_USE.iter().any(|it| info.number(it) > 0),
             fork_percent: percent("current_fork_perc")
                 .filter(|_| info.flag("rdb_bgsave_in_progress")),
             loading_percent: percent("loading_loaded_perc")
@@ -75,6 +93,19 @@ impl Usage {
     pub fn uses_connections(&self, percent: u64) -> bool {
         self.max_connections > 0 && self.connections >= self.max_connections * percent / 100
     }
+}
+
+/// A replica sends `PING` before it logs in, and then a `PSYNC` that is either counted as a sync or refused.
+fn refused_logins(info: &Info) -> u64 {
+    let errors = |code: &str| {
+        let count = info
+            .text(&format!("errorstat_{code}"))
+            .strip_prefix("count=");
+        count.and_then(|it| it.parse::<u64>().ok()).unwrap_or(0)
+    };
+    let greetings =
+        info.number("sync_full") + info.number("sync_partial_ok") + errors("NOMASTERLINK");
+    errors("NOAUTH").saturating_sub(greetings) + errors("WRONGPASS")
 }
 
 #[cfg(test)]

@@ -1,0 +1,49 @@
+//! The warning that clients do not know the generated password, as when a manifest without `auth` meets clients without one. Pure.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+
+use crate::{
+    api::{
+        names::Names,
+        resource::{Pipeline, Reason},
+    },
+    controller::{memory::Memory, plan::situation::Situation},
+};
+
+const BEGINNING: &str = "clients are being refused for a missing or wrong password";
+
+/// The warning of a Pipeline or shard. Notes the master's counters in `memory`.
+pub(crate) fn warning(now: &Situation<'_>, memory: &mut Memory) -> Option<String> {
+    let secret = now.wanted.clients.as_ref()?.generated_in.as_ref()?;
+    if let Some(master) = now.master.and_then(|it| it.answer.given()) {
+        let is_reported = is_in(&now.seen.status.conditions);
+        memory
+            .refused_logins
+            .update(master, is_reported, now.seen.at);
+    }
+    let is_due = memory.refused_logins.are_all(now.seen.at);
+    is_due.then(|| message(secret, now.wanted.shard.is_some()))
+}
+
+/// The warning of the `ShardedPipeline` with this name, if one of its shards has it.
+pub(crate) fn of_shards<'a>(
+    parent: &str,
+    shards: impl IntoIterator<Item = &'a Pipeline>,
+) -> Option<String> {
+    let mut statuses = shards.into_iter().filter_map(|it| it.status.as_ref());
+    let is_due = statuses.any(|it| is_in(&it.conditions));
+    is_due.then(|| message(&Names::new(parent).auth_secret(), true))
+}
+
+fn is_in(conditions: &[Condition]) -> bool {
+    let mut all = conditions.iter();
+    all.any(|it| it.reason == Reason::SpecWarning.as_str() && it.message.contains(BEGINNING))
+}
+
+fn message(secret: &str, is_sharded: bool) -> String {
+    let spec = if is_sharded { "spec.template" } else { "spec" };
+    format!(
+        "{BEGINNING}, and none has used the data; give them the password in Secret/{secret}, or set noPassword: true \
+         instead of auth in {spec}"
+    )
+}
