@@ -74,8 +74,9 @@ pub(super) fn settle(now: &Situation<'_>, changes: &Changes, memory: &mut Memory
             ..BackupStatus::default()
         }));
     if now.mode().activity != Activity::Hibernating {
-        let archive = Archive::observe(now, request, stored, memory);
+        // The archive's ranges depend on the held backups.
         let backups = Backups::observe(now, request, stored);
+        let archive = Archive::observe(now, request, stored, memory);
         outcome
             .steps
             .extend(backups.steps(archive.as_ref(), changes));

@@ -75,9 +75,10 @@ pub use spec::{
     user::{PasswordSecret, UserChannels, UserCommands, UserKeys, UserSpec},
 };
 pub use status::{
-    ArchivedFlush, BackupStatus, BackupStoreStatus, BindingReference, DataNode, ExternalEndpoint,
-    Failover, FailoverKind, FollowStage, FollowStatus, LastFailover, LastMaster, MemoryStatus,
-    Node, Phase, PipelineStatus, RecoverableRange, StoredBackup, SyncProgress, Timings,
+    ArchiveGap, ArchivedFlush, BackupStatus, BackupStoreStatus, BindingReference, DataNode,
+    ExternalEndpoint, Failover, FailoverKind, FollowStage, FollowStatus, HeldBackup, LastFailover,
+    LastMaster, MemoryStatus, Node, Phase, PipelineStatus, RecoverableRange, StoredBackup,
+    SyncProgress, Timings,
 };
 
 /// The API group.

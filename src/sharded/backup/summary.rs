@@ -55,6 +55,10 @@ pub(crate) fn status(parent: &ShardedPipeline, shards: &[&Pipeline]) -> Option<S
             .flatten()
             .map(Time),
         recoverable: common.into_iter().flatten().map(range).collect(),
+        held: (shards.iter())
+            .filter_map(|it| it.status.as_ref()?.backup.as_ref())
+            .flat_map(|it| it.held.clone())
+            .collect(),
     }))
 }
 

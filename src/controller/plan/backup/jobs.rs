@@ -45,6 +45,8 @@ pub(super) struct Backups<'a> {
     cron_job: Option<&'a CronJob>,
     newest: Option<StoredBackup>,
     prune_failure: Option<Failure>,
+    /// Whether a backup is held because data was lost after it.
+    has_held: bool,
     /// Why the last backup went to a fork, if it did.
     fork: Option<String>,
     /// When the last successful backup began. Its pod, and with it the report, may be gone.
@@ -70,6 +72,9 @@ impl<'a> Backups<'a> {
         let report = reports.max_by_key(|it| it.backup.completed);
         if let Some(report) = &report {
             stored.backups = listed(report);
+            if let Some(held) = &report.held {
+                stored.set_held(held);
+            }
         }
         let newest = stored.backups.first().cloned();
         let succeeded = jobs().filter(|job| job.state == JobState::Succeeded);
@@ -95,6 +100,7 @@ impl<'a> Backups<'a> {
             id,
             newest,
             prune_failure: report.and_then(|it| it.prune_failure),
+            has_held: !stored.held.is_empty(),
             fork,
             last_success,
             attempts: jobs()
@@ -163,6 +169,14 @@ impl<'a> Backups<'a> {
             return (Reason::StoreOwnedByOther, fork.clone());
         }
         match &self.prune_failure {
+            None if self.has_held => {
+                let name = self.now.wanted.names.pipeline();
+                let held = "backups from before a loss of data are held";
+                (
+                    Reason::AsWanted,
+                    format!("{message}; {held}, see kubectl pipeline backups {name}"),
+                )
+            }
             None => (Reason::AsWanted, message),
             Some(failure) => (
                 Reason::PruneFailed,

@@ -2,13 +2,15 @@
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::CronJob;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use pipeline_mover_api::{Failure, Owner, fork};
 use serde_json::{Value, json};
 
 use super::scene::{Scene, data_pod, node};
 use crate::{
-    api::{Phase, ShardSpec, label, mover::Task, resource::Pipeline, shard::Shard},
+    api::{
+        Phase, RecoverableRange, ShardSpec, label, mover::Task, resource::Pipeline, shard::Shard,
+    },
     controller::{
         observe::{
             Answer, Hindrance, MainContainer,
@@ -155,13 +157,52 @@ fn a_shard_is_backed_up_around_a_resharding_but_not_for_each_gap_within_it() {
     }
 }
 
-/// A successful backup that went to a fork.
-fn succeed_in_fork(scene: &mut Scene, second: i64, why: &Failure) {
+fn succeed_with(scene: &mut Scene, second: i64, field: &str, value: Value) {
     succeed(scene, second);
     let pod = scene.seen.movers.last_mut().unwrap();
     let mut report: Value = serde_json::from_str(pod.answer.given().unwrap()).unwrap();
-    report["completed"]["pruneFailure"] = json!(why);
+    report["completed"][field] = value;
     pod.answer = Answer::Given(report.to_string());
+}
+
+/// A successful backup that went to a fork.
+fn succeed_in_fork(scene: &mut Scene, second: i64, why: &Failure) {
+    succeed_with(scene, second, "pruneFailure", json!(why));
+}
+
+#[test]
+fn a_held_backup_is_reported_with_the_gap_after_it_until_it_is_released() {
+    let scene = &mut scene(true);
+    let gap = json!({ "from": at(600), "to": at(800) });
+    let hold =
+        json!({ "id": "good", "time": at(500), "until": at(590), "lostKeys": 7, "gap": gap });
+    succeed_with(scene, 900, "held", json!([hold]));
+    let flush = |second| json!({ "command": "FLUSHALL", "time": at(second), "position": format!("{:040}:1", 0) });
+    archiver(scene, &json!({ "flushes": [flush(550), flush(700)] }));
+    let observe = |scene: &mut Scene| {
+        record(scene);
+        let status = scene.plan().status;
+        assert_eq!(status.backup, scene.seen.status.backup);
+        let stored = status.backup.clone().unwrap();
+        let seconds = |it: &RecoverableRange| {
+            let to = it.to.as_ref().map(|to| to.0.as_second());
+            (it.from.0.as_second(), to)
+        };
+        let is_named = |it: &Condition| it.status == "True" && it.message.contains("are held");
+        assert_eq!(
+            status.conditions.iter().any(is_named),
+            !stored.held.is_empty()
+        );
+        let ranges: Vec<_> = stored.recoverable.iter().map(seconds).collect();
+        (stored.held.len(), ranges, stored.flushes.len())
+    };
+    let expected = (1, vec![(801, None), (501, Some(600))], 1);
+    assert_eq!(observe(scene), expected);
+    // A backup that could not prune does not know the holds.
+    succeed(scene, 910);
+    assert_eq!(observe(scene), expected);
+    succeed_with(scene, 920, "held", json!([]));
+    assert_eq!(observe(scene), (0, vec![(501, None)], 2));
 }
 
 #[test]

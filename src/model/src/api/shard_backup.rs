@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{RecoverableRange, Slots};
+use super::{HeldBackup, RecoverableRange, Slots};
 
 /// How a shard's backups and restores fit with those of the other shards.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
@@ -89,4 +89,7 @@ pub struct ShardedBackup {
     /// Periods that the archives of all shards cover, newest first. A resharding ends one.
     #[serde(default)]
     pub recoverable: Vec<RecoverableRange>,
+    /// The backups that the shards hold because data was lost after them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held: Vec<HeldBackup>,
 }

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
 pub use self::{
-    backup::{ArchivedFlush, BackupStatus, RecoverableRange, StoredBackup},
+    backup::{ArchiveGap, ArchivedFlush, BackupStatus, HeldBackup, RecoverableRange, StoredBackup},
     deprecated::LastFailover,
     external::ExternalEndpoint,
     follow::{BackupStoreStatus, FollowStage, FollowStatus},

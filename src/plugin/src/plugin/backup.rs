@@ -1,10 +1,12 @@
 //! The commands `backup`, `backups` and `restore`.
 
+use std::slice;
+
 use anyhow::bail;
 
 use super::{
     arguments::backup::BackupCommand,
-    backup_job::{back_up, cron_job, require_backups},
+    backup_job::{back_up_and_release, cron_job, require_backups},
     cluster::Cluster,
     command_line::Options,
     manifest::{self, Manifest},
@@ -12,6 +14,7 @@ use super::{
 };
 
 pub(super) mod catalogue;
+mod held;
 mod in_place;
 mod list;
 mod preflight;
@@ -66,10 +69,16 @@ pub(super) async fn run(
         Subject::Shard(_) | Subject::Other => {}
     }
     match command {
-        BackupCommand::Backup { name, no_wait } => {
+        BackupCommand::Backup {
+            name,
+            no_wait,
+            release,
+            yes,
+        } => {
             let cluster = cluster?;
             let pipeline = cluster.get(&name).await?;
-            Box::pin(back_up(&cluster, &pipeline, no_wait)).await
+            let ids = held::to_release(slice::from_ref(&pipeline), release, yes).await?;
+            Box::pin(back_up_and_release(&cluster, &pipeline, no_wait, &ids)).await
         }
         BackupCommand::Backups { name, all, output } => {
             let image = options.list.image.as_deref();
@@ -94,8 +103,15 @@ async fn run_sharded(
     source: &Sharded,
 ) -> anyhow::Result<()> {
     match command {
-        BackupCommand::Backup { no_wait, .. } => {
-            sharded::back_up_all(&cluster?, source, no_wait).await
+        BackupCommand::Backup {
+            no_wait,
+            release,
+            yes,
+            ..
+        } => {
+            let cluster = cluster?;
+            let ids = held::to_release(&source.shards, release, yes).await?;
+            sharded::back_up_all(&cluster, source, no_wait, &ids).await
         }
         BackupCommand::Backups { all, output, .. } => {
             let (all, image) = (

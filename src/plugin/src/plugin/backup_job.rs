@@ -1,6 +1,6 @@
 //! Runs the Job that takes one backup, for the commands that ask for one and those that need one first.
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use k8s_openapi::api::{
     batch::v1::{CronJob, Job},
     core::v1::Pod,
@@ -9,7 +9,10 @@ use kube::{
     ResourceExt as _,
     api::{ListParams, PostParams},
 };
-use pipeline_mover_api::backup::{Completed, Report};
+use pipeline_mover_api::{
+    CONFIG_ENV,
+    backup::{Completed, Report},
+};
 
 use super::{
     cluster::Cluster,
@@ -18,7 +21,11 @@ use super::{
     table::size,
 };
 use crate::{
-    api::{BackupSpec, mover::Task, resource::Pipeline},
+    api::{
+        BackupSpec,
+        mover::{COMPONENT, Task},
+        resource::Pipeline,
+    },
     controller::observe::{
         MainContainer,
         job::{BackupJob, JobState},
@@ -34,6 +41,16 @@ pub(super) async fn back_up(
     pipeline: &Pipeline,
     no_wait: bool,
 ) -> anyhow::Result<()> {
+    Box::pin(back_up_and_release(cluster, pipeline, no_wait, &[])).await
+}
+
+/// The same, and lets the held backups with the IDs in `release` expire.
+pub(super) async fn back_up_and_release(
+    cluster: &Cluster,
+    pipeline: &Pipeline,
+    no_wait: bool,
+    release: &[String],
+) -> anyhow::Result<()> {
     let name = pipeline.name_any();
     if pipeline.spec.hibernated == Some(true) {
         bail!("pipeline/{name} is hibernated; wake it before taking a backup");
@@ -41,6 +58,9 @@ pub(super) async fn back_up(
     let cron_job = cron_job(cluster, pipeline).await?;
     let mut job = render::backup::job(&cron_job);
     job.metadata.generate_name = Some(format!("{}-", cron_job.name_any()));
+    if !release.is_empty() {
+        add_release(&mut job, release)?;
+    }
     let jobs: Api<Job> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
     let created = jobs.create(&PostParams::default(), &job).await;
     let job = created.context("creating the backup Job")?.name_any();
@@ -59,12 +79,41 @@ pub(super) async fn back_up(
         Some(failure) => note(&format!("Expired backups were not deleted: {failure}")),
         None => {}
     }
+    for hold in report.held.iter().flatten() {
+        note(&format!(
+            "Backup {} is held, because data was lost after it.",
+            hold.id
+        ));
+    }
     let (id, keys, size) = (&backup.id, backup.keys, size(backup.bytes));
     let of_shard = pipeline.spec.shard.as_ref().map(|_| format!(" of {name}"));
     let of_shard = of_shard.unwrap_or_default();
     say(&format!(
         "Backup {id}{of_shard} is verified: {keys} keys, {size}\n"
-    ))
+    ))?;
+    ensure!(
+        release.is_empty() || report.held.is_some(),
+        "the held backups may not have been released, because pruning did not finish"
+    );
+    Ok(())
+}
+
+fn add_release(job: &mut Job, ids: &[String]) -> anyhow::Result<()> {
+    let pods = job.spec.iter_mut().flat_map(|it| &mut it.template.spec);
+    let containers = pods.flat_map(|it| &mut it.containers);
+    let mut variables = containers
+        .filter(|it| it.name == COMPONENT)
+        .flat_map(|it| it.env.iter_mut().flatten());
+    let text = variables
+        .find(|it| it.name == CONFIG_ENV)
+        .and_then(|it| it.value.as_mut());
+    let text = text.context("the backup Job has no configuration")?;
+    // A map keeps the fields that only a newer operator knows.
+    let mut config: serde_json::Map<String, serde_json::Value> = serde_json::from_str(text)?;
+    config.insert("release".to_owned(), ids.into());
+    // The kubelet would expand `$(NAME)`.
+    *text = serde_json::to_string(&config)?.replace('$', "\\u0024");
+    Ok(())
 }
 
 async fn wait(cluster: &Cluster, jobs: &Api<Job>, name: &str) -> anyhow::Result<Box<Completed>> {
@@ -125,4 +174,30 @@ pub(super) async fn cron_job(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::
             "the operator has not created cronjob/{name}; run kubectl pipeline explain {pipeline}"
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use pipeline_mover_api::backup::Options;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_release_is_added_to_the_configuration_of_the_job() {
+        let config = r#"{"shardIndex": 1, "store": {"url": "s3://b/\u0024(A)"}}"#;
+        let mover = json!({ "name": COMPONENT, "env": [{ "name": CONFIG_ENV, "value": config }] });
+        let template = json!({ "spec": { "containers": [{ "name": "sidecar" }, mover] } });
+        let job = json!({ "metadata": {}, "spec": { "template": template } });
+        let mut job: Job = serde_json::from_value(job).unwrap();
+        add_release(&mut job, &["good".to_owned()]).unwrap();
+        let job = json!(job);
+        let text = job["spec"]["template"]["spec"]["containers"][1]["env"][0]["value"].as_str();
+        let text = text.unwrap();
+        let options: Options = serde_json::from_str(text).unwrap();
+        assert_eq!(options.release, ["good"]);
+        assert_eq!(options.shard_index, Some(1));
+        assert!(text.contains(r"s3://b/\u0024(A)"), "{text}");
+        assert!(add_release(&mut Job::default(), &options.release).is_err());
+    }
 }

@@ -25,7 +25,8 @@ pub struct BackupSpec {
     #[serde(default, skip_serializing_if = "is_default")]
     pub suspend: bool,
 
-    /// Retention in days. The newest older backup is kept too. Defaults to 7.
+    /// Retention in days. The newest older backup is kept too, and the last one before a loss of data.
+    /// Defaults to 7.
     #[schemars(range(min = 1, max = 36_500))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_days: Option<i32>,

@@ -16,6 +16,12 @@ pub enum BackupCommand {
         /// Return as soon as the Job exists.
         #[arg(long)]
         no_wait: bool,
+        /// Also let the backups expire that are held because data was lost after them.
+        #[arg(long)]
+        release: bool,
+        /// Skip the confirmation prompt of --release.
+        #[arg(long, requires = "release")]
+        yes: bool,
     },
     /// List backups, recoverable times and archived flushes.
     Backups {

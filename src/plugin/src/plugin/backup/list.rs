@@ -5,7 +5,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use pipeline_mover_api::catalogue::Catalogue;
 use serde::Serialize;
 
-use super::{catalogue, require_backups};
+use super::{catalogue, held, require_backups};
 use crate::{
     api::{
         BackupStatus, StoredBackup,
@@ -76,6 +76,7 @@ pub(super) fn show(
         stored.backups = backups
             .map(|it| StoredBackup::new(&it.id, it.time, it.bytes))
             .collect();
+        stored.set_held(&found.held);
         stored.set_archive(&found.ranges, &found.flushes, false);
     }
     match output {
@@ -135,6 +136,7 @@ impl Listing {
             Some(head.concat()),
             table(["BACKUP", "TIME", "AGE", "SIZE"], backups)
                 .or_else(|| Some("No backups.\n".into())),
+            held::table(&stored.held).map(|it| it + held::EXPLANATION),
             table(["RECOVERABLE FROM", "TO"], ranges),
             table(["FLUSH", "TIME", "POSITION"], flushes),
         ];
@@ -170,6 +172,13 @@ RECOVERABLE FROM       TO
 2027-01-01T03:00:01Z   now
 ";
         assert_eq!(listing.text(now), expected);
+        let hold = "{ id: good, time: '2026-12-01T03:00:00Z', until: '2026-12-02T03:00:00Z', lostKeys: 1000 }";
+        listing.stored.held = vec![serde_saphyr::from_str(hold).unwrap()];
+        let rows = "
+HELD BACKUP   TIME                   LOSS BEFORE            LOST KEYS
+good          2026-12-01T03:00:00Z   2026-12-02T03:00:00Z   ~1000
+Data was lost";
+        assert!(listing.text(now).contains(rows), "{}", listing.text(now));
         listing.conditions[0].status = "False".into();
         let text = listing.text(now);
         assert!(

@@ -4,7 +4,7 @@ use anyhow::{Context as _, ensure};
 use futures::future::join_all;
 use kube::ResourceExt as _;
 
-use super::{back_up, catalogue, list};
+use super::{back_up_and_release, catalogue, list};
 use crate::{
     api::{
         BackupSpec, BackupStatus,
@@ -31,6 +31,7 @@ pub(super) async fn back_up_all(
     cluster: &Cluster,
     sharded: &Sharded,
     no_wait: bool,
+    release: &[String],
 ) -> anyhow::Result<()> {
     require_backups(&sharded.parent)?;
     let name = sharded.name();
@@ -51,7 +52,7 @@ pub(super) async fn back_up_all(
     let backups = sharded
         .shards
         .iter()
-        .map(|it| Box::pin(back_up(cluster, it, no_wait)));
+        .map(|it| Box::pin(back_up_and_release(cluster, it, no_wait, release)));
     let results = join_all(backups).await.into_iter().zip(&sharded.shards);
     let failures: Vec<String> = results
         .filter_map(|(result, shard)| {
@@ -103,6 +104,7 @@ fn with_backups(sharded: &Sharded, store: String) -> Pipeline {
             .filter_map(|it| it.backups.first().cloned())
             .collect(),
         recoverable: common.map(|it| it.recoverable.clone()).unwrap_or_default(),
+        held: own.clone().flat_map(|it| it.held.clone()).collect(),
         flushes: own.flat_map(|it| it.flushes.clone()).collect(),
     };
     stored
