@@ -8,6 +8,7 @@
 //! that nobody stands by any more has its clients' writes wait (`lease`). It also says which passwords its pod goes by
 //! ([`http::passwords`]), and where the server's data comes from ([`lineage`]), and passes changed passwords
 //! on to the server. It reports incidents to the operator (`status`) and repairs a broken replica (`recovery`).
+//! It sets aside the data files that the server no longer updates (`persistence`).
 //! For synchronous replication it holds replies until replicas have the writes (`gate`).
 //! In Cluster mode it also gives the server its identity, and attaches it to the master that the Dukes report (`shard`).
 //! In a group of one pod it stands in for the Dukes, and only there does it promote its server (`one_pod`).
@@ -23,6 +24,7 @@ pub mod metrics;
 pub mod monitor;
 mod one_pod;
 mod peers;
+mod persistence;
 pub mod readiness;
 mod recovery;
 pub mod relay;

@@ -1,9 +1,10 @@
-//! Brings a server back into its group by steps that are safe only while another master has its data: setting damaged files
-//! aside, killing a stuck former master, loading the RDB file in place of the AOF, and skipping useless snapshots.
+//! Brings a server back into its group by steps that are safe only while another master has its data: setting damaged or
+//! diverged files aside, killing a stuck former master, loading the RDB file in place of the AOF, and skipping useless snapshots.
 //!
 //! Every step passes one check, [`Recovery::healthy_master`]. Without proof the agent changes nothing.
 
 mod damage;
+mod diverged;
 mod ephemeral;
 mod resume;
 mod stuck;

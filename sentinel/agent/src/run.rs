@@ -33,6 +33,7 @@ use crate::metrics::Metrics;
 use crate::monitor::{Monitor, upstream::Upstream};
 use crate::one_pod::OnePod;
 use crate::peers::Peers;
+use crate::persistence::Persistence;
 use crate::readiness::{Knowledge, Replication, Role};
 use crate::recovery::Recovery;
 use crate::relay::forwarder::{self, Registration, Report};
@@ -96,6 +97,7 @@ struct Agent {
     link: KeptLink,
     dukes: Dukes,
     lineage: Option<Arc<Keeper>>,
+    persistence: Option<Arc<Persistence>>,
     recovery: Option<Recovery>,
     relay: Option<Arc<Relay>>,
     gate: Option<Arc<Gate>>,
@@ -292,8 +294,10 @@ impl Agent {
         let asking = Arc::clone(&monitor);
         tokio::spawn(async move { lease.run(&asking).await });
         let shard = |it| Arc::new(Shard::new(it, &settings, &dukes, &supervisor, &monitor));
+        let persistence = |keeper| Arc::new(Persistence::new(keeper, Arc::clone(&supervisor)));
         Ok(Self {
             link: link(),
+            persistence: lineage.clone().map(persistence),
             one_pod: start_one_pod(&settings, &dukes, &monitor, &status),
             shard: environment.shard.map(shard),
             settings,
@@ -332,7 +336,7 @@ impl Agent {
         tokio::spawn(async move { registration.run(&monitor, report).await });
     }
 
-    /// Starts the tasks that guard against overload, and against reads from an empty server. Dropping the result ends them.
+    /// Starts the tasks that guard against overload, outdated files and reads from an empty server. Dropping the result ends them.
     fn start_guards(&self) -> JoinSet<()> {
         let Settings { server, users, .. } = &self.settings;
         let (monitor, supervisor) = (Arc::clone(&self.monitor), Arc::clone(&self.supervisor));
@@ -355,6 +359,14 @@ impl Agent {
         let mut guards = JoinSet::new();
         if let Some(shard) = self.shard.clone() {
             guards.spawn(async move { shard.run().await });
+        }
+        if let Some(persistence) = self.persistence.clone() {
+            let link = Arc::clone(&link);
+            guards.spawn(async move { Box::pin(persistence.run(&link)).await });
+        }
+        if let Some(recovery) = self.recovery.clone() {
+            let link = Arc::clone(&link);
+            guards.spawn(async move { recovery.mark_divergence(&link).await });
         }
         guards.spawn(async move { Box::pin(stalls.run()).await });
         guards.spawn(async move {
@@ -389,6 +401,9 @@ impl Agent {
             }
         };
         let before_start = async || {
+            if let Some(recovery) = &self.recovery {
+                Box::pin(recovery.discard_diverged()).await;
+            }
             if let Some(one_pod) = &self.one_pod {
                 one_pod.before_start();
             }
@@ -546,6 +561,10 @@ impl Agent {
     ///
     /// One that has ended by itself has saved as it did if its snapshot is another than the `earlier` one.
     async fn stop_server(&self, mut earlier: Option<EarlierSnapshot>) -> u8 {
+        if let Some(persistence) = &self.persistence {
+            let check = Box::pin(persistence.before_stop(&self.link));
+            drop(timeout(LOOK_PATIENCE, check).await);
+        }
         if let Some(lineage) = &self.lineage {
             // What the server writes last is judged by this.
             let look = timeout(LOOK_PATIENCE, lineage.look_and_note());

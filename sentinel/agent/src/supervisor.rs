@@ -46,6 +46,7 @@ use self::shedding::Shedding;
 use crate::link::kept::KeptLink;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
+use crate::persistence::stand_in;
 use crate::readiness::{Contact, Knowledge, Replication, Role};
 use crate::settings::Settings;
 
@@ -300,7 +301,7 @@ impl Supervisor {
         let _gate = self.gate.lock().await;
         self.remove_leftovers().await;
         command.args(options.await?);
-        if let Some(value) = self.appendonly().await {
+        if let Some(value) = self.appendonly().await? {
             command.args(["--appendonly", value]);
         }
         if self.controls_stale_reads() {
@@ -339,12 +340,26 @@ impl Supervisor {
         }
     }
 
-    /// What has the server read the newer of its log and its snapshot, if it can be told and has to be.
-    async fn appendonly(&self) -> Option<&'static str> {
-        let folder = self.data.clone().filter(|_| takes_options(&self.command))?;
+    /// Has the server read the newer of its log and its snapshot. Returns the option for that, if it takes and needs one.
+    async fn appendonly(&self) -> io::Result<Option<&'static str>> {
+        let Some(folder) = self.data.clone() else {
+            return Ok(None);
+        };
+        let takes_options = takes_options(&self.command);
         // The disk may hang, and the kubelet is to be answered meanwhile.
-        let read = spawn_blocking(move || reading::appendonly(&folder, SystemTime::now()));
-        read.await.ok()?.ok()?
+        let selected = spawn_blocking(move || {
+            stand_in::remove_unused(&folder)?;
+            let value = reading::appendonly(&folder, SystemTime::now()).unwrap_or(None);
+            if !takes_options && value == Some("no") {
+                stand_in::create(&folder)?;
+            }
+            Ok(value.filter(|_| takes_options))
+        });
+        selected.await?.map_err(|error: io::Error| {
+            let text =
+                format!("cannot prepare the RDB file for a server that a script starts: {error}");
+            io::Error::new(error.kind(), text)
+        })
     }
 
     fn output(&self) -> MutexGuard<'_, Option<Output>> {

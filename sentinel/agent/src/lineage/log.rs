@@ -9,7 +9,7 @@ use super::snapshot::begun;
 
 /// The log: a folder with a list of what belongs to it, and a part that does not yet.
 pub(crate) const LOG: &str = "appendonlydir";
-const LIST: &str = "appendonly.aof.manifest";
+pub(crate) const LIST: &str = "appendonly.aof.manifest";
 pub(crate) const UNFINISHED: &str = "temp-appendonly.aof.incr";
 /// How the name of its first part ends, which has the form of a snapshot.
 const BASE: &str = ".base.rdb";

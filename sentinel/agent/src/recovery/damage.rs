@@ -67,11 +67,7 @@ impl Recovery {
                 Err(doubt) => return Err(Unloadable::Damaged(doubt.to_string())),
             }
         };
-        self.keeper.forget().await;
-        let moved = self
-            .keeper
-            .on_disk(|folder| set_aside(folder, |it| Ok(Disk::of(it)?.available)));
-        let action = if moved.await.map_err(failed)? {
+        let action = if self.clear_directory().await.map_err(failed)? {
             format!("moved damaged data files to the subdirectory {ASIDE}")
         } else {
             "deleted damaged data files, for lack of space to keep them,".to_owned()
@@ -81,6 +77,15 @@ impl Recovery {
             format!("{action} to resync from master {master}"),
         );
         Ok(())
+    }
+
+    /// Moves the data files to [`ASIDE`], or deletes them for lack of space. Returns whether they were kept.
+    pub(super) async fn clear_directory(&self) -> io::Result<bool> {
+        self.keeper.forget().await;
+        let moved = self
+            .keeper
+            .on_disk(|folder| set_aside(folder, |it| Ok(Disk::of(it)?.available)));
+        moved.await
     }
 }
 

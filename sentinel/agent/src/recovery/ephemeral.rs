@@ -54,7 +54,7 @@ impl Recovery {
         }
     }
 
-    async fn finds_healthy_master(&self) -> bool {
+    pub(super) async fn finds_healthy_master(&self) -> bool {
         let started = Instant::now();
         let found = timeout(MASTER_TIMEOUT, async {
             loop {

@@ -18,7 +18,7 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::lineage::Lineage;
-use crate::lineage::log::{LOG, UNFINISHED, last_logged, written};
+use crate::lineage::log::{LIST, LOG, UNFINISHED, last_logged, written};
 use crate::lineage::snapshot::{SNAPSHOT, begun};
 
 /// For how many seconds a log that was switched off may be all that there is. Later somebody does without both.
@@ -31,8 +31,10 @@ const RECENT: u64 = 3600;
 /// When something is there that cannot be looked at: the server will say so itself.
 pub(super) fn appendonly(folder: &Path, now: SystemTime) -> io::Result<Option<&'static str>> {
     let snapshot = written(&folder.join(SNAPSHOT))?.map(seconds);
-    let log = last_logged(folder)?.map(seconds);
     let kept = Lineage::read(folder).map(|noted| noted.keeps_log);
+    // Without `aof-use-rdb-preamble`, the log of an emptied server has nothing but its manifest.
+    let empty = written(&folder.join(LOG).join(LIST))?.filter(|_| kept == Some(true));
+    let log = last_logged(folder)?.or(empty).map(seconds);
     let (Some(snapshot), Some(log)) = (snapshot, log) else {
         return Ok(match (snapshot, log) {
             (Some(_), None) => Some("no"),
@@ -158,6 +160,22 @@ mod tests {
             );
             assert_eq!(appendonly(&folder, UNIX_EPOCH).unwrap(), Some(expected));
         }
+        fs::remove_dir_all(&folder).unwrap();
+    }
+
+    #[test]
+    fn an_empty_log_that_is_kept_goes_before_an_older_snapshot() {
+        let folder = env::temp_dir().join(format!("duke-agent-emptied-{}", std::process::id()));
+        put(&folder, SNAPSHOT, &head(100), 103);
+        put(&folder, "appendonlydir/appendonly.aof.2.base.aof", b"", 200);
+        put(
+            &folder,
+            "appendonlydir/appendonly.aof.manifest",
+            b"file",
+            200,
+        );
+        put(&folder, "lineage", b"master log a", 1);
+        assert_eq!(appendonly(&folder, UNIX_EPOCH).unwrap(), Some("yes"));
         fs::remove_dir_all(&folder).unwrap();
     }
 

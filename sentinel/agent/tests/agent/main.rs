@@ -12,6 +12,7 @@ mod incidents;
 mod late_promotion;
 mod lease;
 mod one_pod;
+mod persistence;
 mod process;
 mod recovery;
 mod relay;

@@ -390,6 +390,32 @@ fn a_crashed_server_drops_an_ephemeral_snapshot_only_if_it_needs_a_full_sync_any
 }
 
 #[test]
+fn a_diverged_replica_resyncs_at_its_next_start_unless_it_has_the_last_copy() {
+    for is_last_copy in [false, true] {
+        let mut group = Group::start(&format!("diverged-{is_last_copy}"), RDB);
+        // Its replica does not know this command.
+        group.stop();
+        group.pod.lines = format!("{}rename-command HSET ''\n", group.pod.lines).leak();
+        group.restart();
+        group.rejoin();
+        group.peer.ask_directly(&["HSET", "skipped", "a", "b"]);
+        let mark = group.agent.folder.join("diverged");
+        wait_for("the mark", || mark.exists());
+        group.has_keys(KEYS);
+        if is_last_copy {
+            group.peer.kill();
+        }
+        group.stop();
+        group.restart();
+        if !is_last_copy {
+            group.rejoin();
+        }
+        group.has_keys(KEYS + u32::from(!is_last_copy));
+        assert_eq!(mark.exists(), is_last_copy);
+    }
+}
+
+#[test]
 fn a_server_that_may_start_as_master_loads_its_aof() {
     let mut group = Group::start("aof-alone", &[RDB, AOF].concat());
     group.stop();
