@@ -93,6 +93,7 @@ pub(crate) struct Info {
     pub(crate) run_id: String,
     /// The path of the file that it was started with.
     pub(crate) config_file: String,
+    pub(crate) version: String,
     pub(crate) role: Role,
     pub(crate) offset: u64,
     pub(crate) priority: u32,
@@ -129,6 +130,8 @@ pub(crate) struct Info {
     pub(crate) hands_over: bool,
     /// It is in the middle of its own `FAILOVER`, takes no writes, and no other role.
     pub(crate) fails_over: bool,
+    /// A command of a replication stream has failed on it.
+    pub(crate) has_skipped_commands: bool,
     /// It has refused to say more since, which waiting does not change.
     pub(crate) is_withheld: bool,
 }
@@ -317,6 +320,9 @@ pub(crate) fn read(text: &[u8]) -> Info {
     for (key, value) in entries(&text) {
         match key {
             "run_id" => value.clone_into(&mut info.run_id),
+            // Valkey's own follows the one that it is compatible with.
+            "redis_version" | "valkey_version" => value.clone_into(&mut info.version),
+            "unexpected_error_replies" => info.has_skipped_commands = value != "0",
             "config_file" => value.clone_into(&mut info.config_file),
             "role" => role = if value == "master" { "master" } else { "slave" },
             "master_host" => value.clone_into(&mut host),

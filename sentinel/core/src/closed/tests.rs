@@ -1,6 +1,7 @@
 //! One engine, fed by hand: what no story shows.
 
 mod disk;
+mod diverged;
 mod encryption;
 mod external;
 mod hostnames;

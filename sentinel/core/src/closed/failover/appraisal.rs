@@ -18,6 +18,8 @@ use crate::{
     time::Time,
 };
 
+const DIVERGED: &str = "failed to apply commands from the master";
+
 impl Closed {
     /// Whether another server of the group has come to the master's address, as after a power cut: what it has on its disk
     /// is not what the master had. Servers that are started with files of their own, in one folder, are told apart by these.
@@ -85,6 +87,14 @@ impl Closed {
             Some(_) if part.is_some_and(|part| self.history.is_outdated(info, part)) => {
                 whole.outdated(self.master_data(master))
             }
+            // The master may return with what it lacks. Where witnesses are needed, a restarted master cannot be elected.
+            Some(_) if is_diverged && self.master_settings().witnesses == 0 => {
+                match (whole, self.master_data(master)) {
+                    (Data::Useless(_), _) | (_, MasterData::Settled) => whole,
+                    (_, MasterData::Awaited) => Data::Withheld(DIVERGED),
+                    (_, MasterData::Returned) => Data::Useless(DIVERGED),
+                }
+            }
             Some(_) if whole == Data::ANCIENT && self.is_beyond_hope(master) => {
                 position.map_or(whole, |it| Data::Doubtful(it.offset))
             }
@@ -92,7 +102,9 @@ impl Closed {
         };
         let is_displaced = self.has_displaced_master(node);
         let bar = self.promotion_bar(node).map(Bar::reason);
-        let is_passed_over = (node.is_full || bar.is_some()) && self.is_passed_over(node, master);
+        let is_diverged = self.is_diverged(node, master);
+        let is_passed_over =
+            (node.is_full || is_diverged || bar.is_some()) && self.is_passed_over(node, master);
         let said = NodeView {
             info,
             is_fresh: node.is_known() && !is_displaced,
@@ -118,20 +130,31 @@ impl Closed {
         let since = if is_reached { down } else { silent };
         let said = said.weighed(is_reached, self.is_in_time(since));
         if is_passed_over && is_reached && !matches!(said.data, Data::Useless(_)) {
-            let data = Data::Withheld(bar.unwrap_or("cannot write to its disk"));
+            let why = if is_diverged {
+                DIVERGED
+            } else {
+                "cannot write to its disk"
+            };
+            let data = Data::Withheld(bar.unwrap_or(why));
             return NodeView { data, ..said };
         }
         said
     }
 
-    /// Whether a replica with a full disk or a [`Bar`] leaves the master's role to a server without either. It is still chosen when
-    /// the choice is between its data and theirs.
+    /// Whether a replica has skipped commands that its master's version knows. It has the master's offset without all of its data.
+    fn is_diverged(&self, node: &Node, master: SocketAddr) -> bool {
+        let differs = |master: &Node| master.info.version != node.info.version;
+        node.info.has_skipped_commands && self.nodes.get(&master).is_some_and(differs)
+    }
+
+    /// Whether a replica that has diverged, or has a full disk or a [`Bar`], leaves the master's role to a server without these
+    /// faults. It is still chosen when the choice is between its data and theirs.
     fn is_passed_over(&self, node: &Node, master: SocketAddr) -> bool {
         let is_better = |other: &Node| {
             if other.is_full || other.is_away() || other.info.loading || other.info.priority == 0 {
                 return false;
             }
-            if self.promotion_bar(other).is_some() {
+            if self.promotion_bar(other).is_some() || self.is_diverged(other, master) {
                 return false;
             }
             if other.address == master {
