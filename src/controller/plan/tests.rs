@@ -8,6 +8,7 @@ mod backup;
 mod change;
 mod client_access;
 mod config;
+mod divergence;
 mod edits;
 mod encryption;
 mod external;

@@ -11,7 +11,7 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{DataPod, incident::Incident},
-        plan::{remedy, situation::Situation},
+        plan::{master::divergence::lacks_writes, remedy, situation::Situation},
     },
     redis_client::node::Role,
 };
@@ -117,12 +117,11 @@ fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memo
     })
 }
 
-/// A replica skips commands that its version does not know, and stays connected.
 fn diverged(now: &Situation<'_>) -> Option<String> {
     let master = now.master?.answer.given()?;
     now.others().find_map(|pod| {
         let report = pod.answer.given()?;
-        (report.usage.replication_errors > 0 && report.version != master.version).then(|| {
+        lacks_writes(report, master).then(|| {
             format!(
                 "{} (version {}) failed to apply commands from the master (version {}) and lacks those writes; pin \
                  spec.pipeline.image to the master's version, then delete the pod and its volume claim",

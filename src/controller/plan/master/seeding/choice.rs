@@ -37,6 +37,7 @@ use crate::{
     redis_client::{Error, node::Role},
 };
 
+mod diverged;
 mod serving;
 
 /// How long something that may come by itself is waited for before a human is asked, or before a
@@ -138,7 +139,7 @@ pub(super) fn offer(now: &Situation<'_>, why: &str) -> String {
 
 fn candidates<'a>(now: &Situation<'a>) -> Vec<Candidate<'a>> {
     let pods = now.seen.data.iter().filter(|pod| !pod.facts.is_over());
-    pods.filter_map(|pod| Candidate::of(now, pod)).collect()
+    diverged::leave_out(pods.filter_map(|pod| Candidate::of(now, pod)).collect())
 }
 
 /// Whether to offer `accept-data-loss` after waiting for so long. It is not offered while a data pod

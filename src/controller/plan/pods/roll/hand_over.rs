@@ -7,6 +7,7 @@ use crate::{
         memory::Memory,
         observe::DataPod,
         plan::{
+            master::divergence,
             situation::Situation,
             step::{Action, Step},
         },
@@ -55,6 +56,7 @@ pub fn hand_over(
     memory: &Memory,
     why: &str,
 ) -> Result<Step, String> {
+    let to = divergence::target(now, to)?;
     request(now, (&master.facts.name, master.address()), to, memory, why)
 }
 
