@@ -132,13 +132,16 @@ fn a_group_that_serves_begins_to_encrypt_without_a_cut_connection_and_fails_over
 
     // Alone.
     let mut before = world.dukes[0].anonymous().unwrap();
+    let mut agent = world.dukes[0].agent().unwrap();
     for node in &world.nodes {
         set(node, ["port", "0"]);
     }
     rely_on_it(&world, "required");
     let refusal = before.ask(&["SENTINEL", "MASTERS"]).unwrap_err();
     assert!(refusal.to_string().contains("by TLS only"), "{refusal}");
-    world.dukes[0].agent().unwrap();
+    let refusal = agent.ask(&["PING"]).unwrap_err();
+    assert!(refusal.to_string().contains("by TLS only"), "{refusal}");
+    assert!(world.dukes[0].agent().is_err(), "nor is a new member");
     assert!(
         world.dukes[0].login().is_err(),
         "no password is taken in clear"

@@ -78,8 +78,7 @@ pub enum Encryption {
     Offered,
     /// Dukes and data servers use it among themselves, too.
     Links,
-    /// And who comes without it is not served. Other Dukes and agents may still prove who they are, which tells nobody
-    /// a password.
+    /// And who comes without it is not served. That includes other Dukes and agents.
     Required,
 }
 

@@ -250,6 +250,20 @@ fn a_group_that_serves_is_encrypted_step_by_step() {
 }
 
 #[test]
+fn dukes_admit_plaintext_as_soon_as_any_agent_may_return_to_it() {
+    let offered = offer("one", &["a"]);
+    let required = bundle(&offered, Encryption::Required);
+    let mut scene = group(Some(required.clone()), offered, Encryption::Required);
+    obey(&mut scene, &required);
+    let without = scene.pod(1).facts.uid.clone();
+    wish(&mut scene).speaking.remove(&without);
+    scene.mute_data(2);
+    let mut told = told(&mut scene);
+    told.retain(|it| it.starts_with("duke"));
+    assert_eq!(told, ["duke encryption=links"; 3]);
+}
+
+#[test]
 fn another_authority_is_trusted_by_all_before_anybody_shows_its_certificate() {
     let (old, new) = (offer("one", &["a"]), offer("two", &["b"]));
     let mut present = bundle(&old, Encryption::Required);

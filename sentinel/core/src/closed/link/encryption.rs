@@ -9,17 +9,13 @@ use duke_resp::Frame;
 
 use super::links;
 use crate::{
-    closed::{
-        Closed,
-        session::{Right, Transport},
-        settings::Encryption,
-    },
+    closed::{Closed, session::Transport, settings::Encryption},
     id::{ClientId, LinkId},
     info::{Info, Role},
     input::LinkError,
     output::{Control, Output},
     time::Time,
-    words::{Words, introduces},
+    words::Words,
 };
 
 /// How long a Duke leaves a data server to its clients and replicas after a change of role has cut all of them off.
@@ -98,10 +94,10 @@ impl Closed {
         true
     }
 
-    /// What somebody is answered who must speak TLS and does not. Whoever belongs to the group may prove it, since that
-    /// tells nobody a password.
+    /// What somebody is answered who must speak TLS and does not. Members are no exception: a plaintext session can be taken
+    /// over after its proof.
     pub(crate) fn refuse_plain(&self, client: ClientId, words: Words<'_>) -> Option<Frame> {
-        let is_served = self.is_served(client) || introduces(words) || words.is(0, "quit");
+        let is_served = self.is_served(client) || words.is(0, "quit");
         (!is_served).then(|| {
             Frame::error(
                 "NOPERM this Duke serves clients by TLS only: connect with TLS to the same port",
@@ -111,9 +107,7 @@ impl Closed {
 
     /// Whether a client may ask anything at all.
     fn is_served(&self, client: ClientId) -> bool {
-        self.encryption() != Some(Encryption::Required)
-            || self.transport(client) == Transport::Tls
-            || self.right(client) > Right::Discover
+        self.encryption() != Some(Encryption::Required) || self.transport(client) == Transport::Tls
     }
 
     /// Whether a client may be answered from the directory, which holds internal addresses with the plaintext port.

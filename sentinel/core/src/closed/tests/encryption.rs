@@ -136,12 +136,15 @@ fn a_replica_is_known_to_follow_its_master_at_either_port() {
 }
 
 #[test]
-fn without_tls_only_the_groups_own_are_served_where_it_is_required() {
+fn without_tls_no_client_or_member_is_served_where_it_is_required() {
     let mut duke = duke_with_tls().0;
     rely_on_it(&mut duke, settings::Encryption::Required);
     let plain = joined(&mut duke, 1, ClientInput::Joined);
     let secured = joined(&mut duke, 2, ClientInput::JoinedSecurely);
+    let challenge = format!("DUKE CHALLENGE agent 10.0.0.1:1 {}", "0".repeat(32));
     for line in [
+        &challenge,
+        "DUKE PROVE 0",
         ASKED,
         "PING",
         "AUTH operator x",
@@ -158,7 +161,10 @@ fn without_tls_only_the_groups_own_are_served_where_it_is_required() {
         );
         assert!(!said.contains(&Output::Trust { client: plain }));
     }
-    let challenge = format!("DUKE CHALLENGE agent 10.0.0.1:1 {}", "0".repeat(32));
+    let said = ask(&mut duke, secured, &challenge);
+    assert!(answer(&said).as_error().is_none(), "{said:?}");
+    // Members change their transport one by one, at this stage.
+    rely_on_it(&mut duke, settings::Encryption::Links);
     let said = ask(&mut duke, plain, &challenge);
     assert!(answer(&said).as_error().is_none(), "{said:?}");
     assert!(

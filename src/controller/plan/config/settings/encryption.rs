@@ -364,16 +364,19 @@ pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
             tell(switches, "outdated TLS settings");
         }
     }
-    if !are_ready {
-        return steps;
-    }
-    let value = wanted.encryption.as_str();
+    // An agent speaks plaintext as soon as its server does, so the Dukes have to admit that without waiting for the other servers.
+    let admits_agents = !are_ready && wanted.encryption == Encryption::Offered;
+    let value = if admits_agents {
+        Encryption::Links.as_str()
+    } else {
+        wanted.encryption.as_str()
+    };
+    let is_due = |known: &str| {
+        (are_ready && known != value) || (admits_agents && known == Encryption::Required.as_str())
+    };
     for (pod, report) in dukes(now, wish) {
         let relies_on = report.and_then(relies_on);
-        if let Some(duke) = pod
-            .address()
-            .filter(|_| relies_on.is_some_and(|known| known != value))
-        {
+        if let Some(duke) = pod.address().filter(|_| relies_on.is_some_and(is_due)) {
             let action = Action::SetDuke {
                 duke,
                 option: Encryption::OPTION.to_owned(),
