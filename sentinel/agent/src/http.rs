@@ -108,6 +108,7 @@ impl Endpoints {
             | "/one-pod"
             | "/passwords"
             | "/prepare-switchover"
+            | "/runs"
             | "/status"
                 if !self.passwords.admit(query, self.host) =>
             {
@@ -131,6 +132,10 @@ impl Endpoints {
                     StatusCode::SERVICE_UNAVAILABLE,
                     "the server is not the master, or did not release its address",
                 ),
+            },
+            "/runs" => match &self.lineage {
+                Some(keeper) => keeper.runs_page(),
+                None => Page::missing(),
             },
             "/status" => self.metrics.status.page(),
             "/ready" => self.ready().await,
@@ -288,6 +293,7 @@ mod tests {
             ("/one-pod", 200),
             ("/passwords", 503),
             ("/prepare-switchover", 503),
+            ("/runs", 404),
             ("/status", 200),
         ] {
             let ask = async |query: &str| scene.get(&format!("{page}?{query}")).await.0;

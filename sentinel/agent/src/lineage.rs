@@ -34,6 +34,7 @@ mod comparison;
 mod intact;
 mod keeper;
 pub(crate) mod log;
+mod runs;
 pub(crate) mod snapshot;
 
 /// The file beside the data.
@@ -74,19 +75,7 @@ impl Lineage {
         if self.is_master && self.keeps_log {
             log::sync(folder)?;
         }
-        let path = folder.join(NOTE);
-        let draft = path.with_extension("draft");
-        let text = self.text();
-        let replace = || {
-            let mut file = File::create(&draft)?;
-            file.write_all(text.as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&draft, &path)
-        };
-        match replace() {
-            Err(error) if FULL.contains(&error.kind()) => overwrite(&path, &text).or(Err(error)),
-            result => result,
-        }
+        store(&folder.join(NOTE), &self.text())
     }
 
     /// Reads `master` or `replica`, `log` or `snapshots`, and the streams.
@@ -238,6 +227,21 @@ impl Lineage {
             reached,
             has_ended: false,
         })
+    }
+}
+
+/// Replaces a file atomically, unless the disk is full.
+fn store(path: &Path, text: &str) -> io::Result<()> {
+    let draft = path.with_extension("draft");
+    let replace = || {
+        let mut file = File::create(&draft)?;
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        fs::rename(&draft, path)
+    };
+    match replace() {
+        Err(error) if FULL.contains(&error.kind()) => overwrite(path, text).or(Err(error)),
+        result => result,
     }
 }
 

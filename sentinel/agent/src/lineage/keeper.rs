@@ -12,8 +12,9 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::intact::{Intact, leave_mark, take_mark};
+use super::runs::{self, Runs};
 use super::snapshot::{SNAPSHOT, modified, position};
-use super::{Lineage, Look, is_logged_since};
+use super::{Lineage, Look, is_logged_since, store};
 use crate::link::{field, kept::KeptLink};
 use crate::monitor::Monitor;
 use crate::settings::Settings;
@@ -41,6 +42,9 @@ pub struct Keeper {
     /// What is noted, with the offsets of the last look.
     known: Mutex<Option<Lineage>>,
     intact: Mutex<Intact>,
+    runs: Mutex<Runs>,
+    /// Whether the file lacks the last change of `runs`.
+    are_runs_unstored: AtomicBool,
     /// Held from a look until it is noted: an earlier one must not be written over a later one.
     turn: tokio::sync::Mutex<()>,
     /// Why nothing could be noted last: the same is told once.
@@ -58,6 +62,8 @@ impl Keeper {
             backlog_start: AtomicU64::new(0),
             known: Mutex::default(),
             intact: Mutex::default(),
+            runs: Mutex::default(),
+            are_runs_unstored: AtomicBool::new(false),
             turn: tokio::sync::Mutex::default(),
             trouble: Mutex::default(),
         })
@@ -85,6 +91,8 @@ impl Keeper {
 
     /// Learns whether the server was stopped intact. To be awaited before it is started for the first time.
     pub(crate) async fn before_start(&self) {
+        let runs = self.on_disk(|folder| Ok(Runs::read(folder))).await;
+        *self.runs() = runs.unwrap_or_default();
         match self.on_disk(take_mark).await {
             Ok(run_ids) => {
                 let mut intact = self.intact();
@@ -130,12 +138,18 @@ impl Keeper {
         let _turn = self.turn.lock().await;
         let read = self.on_disk(move |folder| {
             let snapshot = folder.join(SNAPSHOT);
-            Ok(position(&snapshot).filter(|_| modified(&snapshot) != earlier))
+            Ok((modified(&snapshot) != earlier).then(|| position(&snapshot)))
         });
-        let last = read.await.ok().flatten();
-        let ended = last.and_then(|last| self.known().as_ref()?.ended_at(last));
-        if let Some(ended) = ended {
-            self.note(ended).await;
+        // The snapshot of a master that never had a replica has no position.
+        if let Ok(Some(last)) = read.await {
+            let ended = last.and_then(|last| self.known().as_ref()?.ended_at(last));
+            let note = async {
+                if let Some(ended) = ended {
+                    self.note(ended).await;
+                }
+            };
+            let process = self.intact().present();
+            tokio::join!(note, self.note_runs(|runs| runs.save(process)));
         }
         // One that has followed nobody since its start ends where it ended before.
         let has_ended = self.known().as_ref().is_some_and(|known| known.has_ended);
@@ -157,7 +171,8 @@ impl Keeper {
         let Some(info) = self.look().await else {
             return;
         };
-        if let Some(run_id) = Look::read(&info).and_then(|_| field(&info, "run_id")) {
+        let serving = Look::read(&info).zip(field(&info, "run_id"));
+        if let Some((_, run_id)) = serving {
             self.intact().find(process, run_id);
             let start =
                 field(&info, "repl_backlog_first_byte_offset").and_then(|it| it.parse().ok());
@@ -171,6 +186,35 @@ impl Keeper {
             }
             same => *self.known() = same,
         }
+        if let Some((look, run_id)) = serving {
+            let has_aof = self.known().as_ref().is_some_and(|it| it.keeps_log);
+            self.note_runs(|runs| runs.serve(process, run_id, look.is_master, has_aof))
+                .await;
+        }
+    }
+
+    /// Changes the record of processes. If the disk refuses it, it still holds while this agent runs, and is stored later.
+    async fn note_runs(&self, change: impl FnOnce(&mut Runs)) {
+        let before = self.runs().text();
+        change(&mut self.runs());
+        let text = self.runs().text();
+        let was_unstored = self.are_runs_unstored.load(Ordering::Relaxed);
+        if text == before && !was_unstored {
+            return;
+        }
+        let stored = self.on_disk(move |folder| store(&folder.join(runs::FILE), &text));
+        let error = stored.await.err();
+        self.are_runs_unstored
+            .store(error.is_some(), Ordering::Relaxed);
+        if let Some(error) = error.filter(|_| !was_unstored) {
+            warn!(%error, "cannot record whether the server has unsaved writes");
+        }
+    }
+
+    /// The server's last processes, for the operator.
+    #[must_use]
+    pub fn runs_page(&self) -> Page {
+        Page::line(StatusCode::OK, &self.runs().text())
     }
 
     /// Forgets where the data ended if the log has grown since: its server may have been killed before it was looked at.
@@ -256,6 +300,10 @@ impl Keeper {
         self.intact.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn runs(&self) -> MutexGuard<'_, Runs> {
+        self.runs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn known(&self) -> MutexGuard<'_, Option<Lineage>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -296,6 +344,8 @@ mod tests {
             backlog_start: AtomicU64::new(0),
             known: Mutex::default(),
             intact: Mutex::default(),
+            runs: Mutex::default(),
+            are_runs_unstored: AtomicBool::new(false),
             turn: tokio::sync::Mutex::default(),
             trouble: Mutex::default(),
         };

@@ -445,6 +445,32 @@ fn the_note_says_where_a_promoted_server_began_and_where_it_stopped() {
 }
 
 #[test]
+fn a_crash_without_an_aof_stays_on_record_through_clean_stops() {
+    let pod = Pod {
+        lines: SAVES,
+        options: &["--data", "."],
+        ..Pod::named("runs")
+    };
+    let reports = |agent: &Process, unsaved: &[bool]| {
+        wait_for("its record", || {
+            let (_, page) = agent.get(&agent.with_ticket("/runs"));
+            let runs = page.split_whitespace();
+            runs.map(|it| it.ends_with('!')).eq(unsaved.iter().copied())
+        });
+    };
+    let mut first = pod.start();
+    first.becomes(200, "master");
+    reports(&first, &[true]);
+    fill(&first, 10);
+    first.kill_server();
+    reports(&first, &[true, true]);
+    stop_master(&mut first);
+    let second = pod.start();
+    second.becomes(200, "master");
+    reports(&second, &[true, false, true]);
+}
+
+#[test]
 fn a_server_is_intact_after_any_number_of_stops_and_not_after_a_crash() {
     let port = free_port();
     let master = Process::server("intact-master", port, "");
