@@ -407,7 +407,7 @@ pub(super) fn wanted(
         external: external::wanted(resolved),
         external_delay: external::delay(pipeline),
         hostnames: discovery::request::Request::of(pipeline),
-        one_pod: (dukes == 0).then(super::plan::OnePod::default),
+        one_pod: (dukes == 0).then(|| super::plan::OnePod::of(pipeline)),
         encryption,
     }
 }

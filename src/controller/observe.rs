@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::future::{join_all, join4};
+use futures::future::{join, join_all, join4};
 use jiff::Timestamp;
 use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Pod, discovery::v1::EndpointSlice};
 use kube::ResourceExt as _;
@@ -54,6 +54,7 @@ pub(crate) mod job;
 pub(crate) mod mover;
 pub(crate) mod one_pod;
 pub(crate) mod peer;
+pub(crate) mod runs;
 pub mod warning;
 
 mod agent;
@@ -133,6 +134,8 @@ pub struct Observation {
     pub(crate) old_pods: Vec<(u16, PodFacts)>,
     /// What their agents report of the gate, by pod uid.
     pub(crate) gates: BTreeMap<String, Answer<gate::GateReport>>,
+    /// What they report of earlier server processes, by pod uid. Asked only for data from a disk, and for a new master.
+    pub(crate) runs: BTreeMap<String, Answer<runs::Runs>>,
     /// The first pod's node and agent, if the group is or was one of a single pod.
     pub(crate) one_pod: one_pod::OnePodFacts,
     /// The Dukes, by name.
@@ -309,7 +312,15 @@ pub(super) async fn ask_all(
             Answer::NotAsked
         }
     }));
-    let lineages = lineages.await;
+    let restarted = seen.data.iter();
+    let restarted =
+        restarted.filter(|pod| has_read_data(pod) || runs::is_new_master(&seen.status, pod));
+    let runs = join_all(
+        restarted
+            .map(|pod| async move { (pod.facts.uid.clone(), runs::ask(pod, credentials).await) }),
+    );
+    let (lineages, runs) = join(lineages, runs).await;
+    seen.runs = runs.into_iter().collect();
     for (pod, lineage) in seen.data.iter_mut().zip(lineages) {
         pod.lineage = lineage;
     }

@@ -14,6 +14,7 @@ use self::{
     pods::{
         growth::{self, Growth},
         hibernation::Hibernation,
+        retained,
     },
     selection::Selection,
     situation::Situation,
@@ -412,7 +413,7 @@ fn stages<E>(
     steps.extend(replacement.into_iter().chain(switchover));
     // Renewals change the resource versions of pods, on which deletions are conditional.
     steps.extend(renewals.into_iter().chain(backup.steps).chain(update.steps));
-    steps.extend(one_pod::release_volume(now));
+    steps.extend(one_pod::release_volume(now).map_or_else(|| retained::marks(now), |it| vec![it]));
     steps.extend(pods::storage::template::unused_claims(now));
     steps.extend(writes.holds.dry_runs);
     steps.extend(update::reschedule_duke(now, memory, steps.is_empty()));
@@ -489,7 +490,8 @@ fn render_input(
         publishes_unready_dukes: roles::publishes_unready_dukes(now),
         data: one_pod::limit(now, config.hostnames.limit(scale::data_now(now))),
         one_pod: one_pod::next_stage(now),
-        stops_data: selection.hibernation == Hibernation::Stopped,
+        stops_data: selection.hibernation == Hibernation::Stopped
+            || retained::unmounted(now).is_some(),
         dukes: if has_dukes {
             membership::dukes_now(now)
         } else {

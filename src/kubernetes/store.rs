@@ -35,7 +35,7 @@ use super::{
 };
 use crate::api::{
     self,
-    label::{DEFAULTS, GROWN_MEMORY},
+    label::{DEFAULTS, GROWN_MEMORY, SUPERSEDED},
     resource::{Pipeline, PipelineSpec},
     sharded::SLOT_MAP,
 };
@@ -478,7 +478,9 @@ async fn has_group(client: &Client, group: &str) -> bool {
 fn claim(mut claim: PersistentVolumeClaim) -> Option<PersistentVolumeClaim> {
     claim.metadata.name.as_ref()?.contains(CLAIMS).then(|| {
         claim.metadata.annotations.take_if(|all| {
-            all.retain(|key, _| [SLOT_MAP, GROWN_MEMORY, DEFAULTS].contains(&key.as_str()));
+            all.retain(|key, _| {
+                [SLOT_MAP, GROWN_MEMORY, DEFAULTS, SUPERSEDED].contains(&key.as_str())
+            });
             all.is_empty()
         });
         claim

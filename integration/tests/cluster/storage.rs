@@ -1,5 +1,6 @@
 //! Volumes, snapshots and resynchronisation.
 
+mod recreated;
 mod replication;
-mod snapshots;
+pub(crate) mod snapshots;
 mod volumes;

@@ -121,6 +121,7 @@ impl Executor<'_> {
                 writer.expand_claim(name, uid, size).await
             }
             Task::RecordMemory(limit) => writer.record_memory(name, uid, limit.as_deref()).await,
+            Task::MarkSuperseded(is_set) => writer.mark_superseded(name, uid, *is_set).await,
             Task::DeleteClaim(version) => writer.delete_claim(name, uid, version).await,
             Task::Orphan(successor) => writer.orphan(uid, successor).await,
             Task::Redirect(version, master) => writer.redirect_slice(name, version, master).await,

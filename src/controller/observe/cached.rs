@@ -141,6 +141,7 @@ impl Cached {
             data: data.collect(),
             old_pods: self.old_pods.clone(),
             gates: BTreeMap::new(),
+            runs: BTreeMap::new(),
             one_pod: OnePodFacts::default(),
             dukes: dukes.collect(),
             claims: self.claims.iter().cloned().collect(),

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use k8s_openapi::{api::core::v1::PersistentVolumeClaim, apimachinery::pkg::apis::meta::v1::Time};
+use kube::ResourceExt as _;
 
 use crate::{
     api::{
@@ -32,6 +33,8 @@ pub struct ClaimFacts {
     pub inherited: bool,
     /// Whether it goes with the pod that uses it: somebody has deleted it.
     pub leaving: bool,
+    /// Whether a scale-down left it, so that other claims have the later writes.
+    pub(crate) superseded: bool,
     /// Its size and class.
     pub(crate) volume: VolumeFacts,
 }
@@ -89,8 +92,10 @@ pub(super) fn of(caches: &Caches, pipeline: &Pipeline, names: &Names) -> BTreeMa
     let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
     let born = pipeline.metadata.creation_timestamp.as_ref();
     let found = caches.full_claims.of_pipeline(namespace, names.pipeline());
+    let prefix = format!("{}-{}-", template(pipeline), names.data());
     let found = found
         .iter()
+        .filter(|claim| !is_foreign(claim, names) || claim.name_any().starts_with(&prefix))
         .filter_map(|claim| Some((ordinal(claim, names)?, facts(claim, names, born)?)));
     by_ordinal(found.collect(), template(pipeline), names)
 }
@@ -100,7 +105,7 @@ fn template(pipeline: &Pipeline) -> &str {
     pipeline.spec.pipeline.volume_name().unwrap_or(DATA_VOLUME)
 }
 
-/// One claim for each ordinal. Others of such a name are of a Pipeline of before, or of one whose name ends like this one's.
+/// One claim for each ordinal. Others are from an earlier Pipeline with another claim template.
 fn by_ordinal(
     mut found: Vec<(u16, ClaimFacts)>,
     template: &str,
@@ -121,17 +126,20 @@ fn ordinal(claim: &PersistentVolumeClaim, names: &Names) -> Option<u16> {
     ordinal.parse().ok()
 }
 
+/// A StatefulSet gives the claims that it makes the labels of its selector.
+fn is_foreign(claim: &PersistentVolumeClaim, names: &Names) -> bool {
+    label::selector(names.pipeline(), Component::Data)
+        .iter()
+        .any(|(key, value)| claim.labels().get(key) != Some(value))
+}
+
 fn facts(claim: &PersistentVolumeClaim, names: &Names, born: Option<&Time>) -> Option<ClaimFacts> {
     let made = claim.metadata.creation_timestamp.as_ref();
-    let labels = claim.metadata.labels.as_ref();
-    // A StatefulSet gives the claims that it makes the labels of its selector.
-    let is_foreign = label::selector(names.pipeline(), Component::Data)
-        .iter()
-        .any(|(key, value)| labels.and_then(|labels| labels.get(key)) != Some(value));
     Some(ClaimFacts {
         name: claim.metadata.name.clone()?,
         uid: claim.metadata.uid.clone().unwrap_or_default(),
-        inherited: is_foreign || made < born,
+        inherited: is_foreign(claim, names) || made < born,
+        superseded: claim.annotations().contains_key(label::SUPERSEDED),
         leaving: claim.metadata.deletion_timestamp.is_some(),
         volume: volume(claim).unwrap_or_default(),
     })

@@ -14,6 +14,7 @@ pub(super) mod manual_failover;
 pub mod membership;
 pub(super) mod redirect;
 pub mod roles;
+mod rollback;
 pub mod seeding;
 pub mod switchover;
 

@@ -117,7 +117,9 @@ impl Change {
             Action::DeletePod { .. } => Self::PodRemoval,
             Action::Maintain(maintenance) => match maintenance.task {
                 Task::ExpandClaim(_) | Task::GrowClaim(_) => Self::Volumes,
-                Task::RecordMemory(_) | Task::Redirect(..) => Self::Objects,
+                Task::RecordMemory(_) | Task::MarkSuperseded(_) | Task::Redirect(..) => {
+                    Self::Objects
+                }
                 Task::Cluster(ref it) if matches!(it.verb, Verb::TakeOver { .. }) => Self::Master,
                 Task::Cluster(_) => Self::Membership,
                 Task::MarkPod(_)

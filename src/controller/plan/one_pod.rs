@@ -15,12 +15,12 @@ use jiff::SignedDuration;
 use super::{
     Requirements,
     mode::Change,
-    pods::{disruption::CAUSED_BY_PODS, roll, storage},
+    pods::{disruption::CAUSED_BY_PODS, retained, roll, storage},
     situation::Situation,
     step::{Step, maintenance::Task},
 };
 use crate::{
-    api::resource::{ConditionType, Reason, Verdict, condition},
+    api::resource::{ConditionType, Pipeline, Reason, Verdict, condition},
     controller::{
         memory::Memory,
         observe::{DataPod, Observation, PodFacts, one_pod::Host},
@@ -52,19 +52,42 @@ pub(crate) struct OnePod {
     need: Option<String>,
     /// Whether it needs a Duke for that, or for a restore or standby.
     needs_duke: bool,
+    /// Whether the spec names `emptyDir`, rather than omitting the storage.
+    is_ephemeral: bool,
+}
+
+impl OnePod {
+    /// The state before the first stage of a plan.
+    pub(crate) fn of(pipeline: &Pipeline) -> Self {
+        let storage = pipeline.spec.pipeline.storage.as_ref();
+        Self {
+            is_ephemeral: storage.is_some_and(|it| it.empty_dir.is_some()),
+            ..Self::default()
+        }
+    }
+}
+
+/// Whether this is a group of one pod whose spec gives up its data: by an explicit `emptyDir`, or as a cache without a PVC.
+pub(super) fn accepts_loss(now: &Situation<'_>) -> bool {
+    let wanted = now.wanted;
+    let policy = wanted.live.get("maxmemory-policy");
+    let is_cache = policy.is_some_and(|it| it.to_ascii_lowercase().starts_with("allkeys-"));
+    let one_pod = wanted.one_pod.as_ref();
+    wanted.lifecycle.volume_size.is_none() && one_pod.is_some_and(|it| it.is_ephemeral || is_cache)
 }
 
 /// Sets the numbers of pods that a group of one pod has at this moment.
 pub(super) fn select(wanted: &mut Requirements, seen: &Observation, memory: &mut Memory) {
-    if wanted.one_pod.is_none() {
+    let Some(OnePod { is_ephemeral, .. }) = wanted.one_pod else {
         return;
-    }
+    };
     let now = Situation::of(wanted, seen);
     let need = need(&now);
     let has_given_up = has_given_up(&now, need.is_some(), memory);
     let need = need.filter(|_| !has_given_up);
+    let has_more_servers = !now.has_one_server() || retained::pods_needed(&now) > 1;
     let needs_duke =
-        need.is_some() || !now.has_one_server() || now.is_following() || now.stage().is_some();
+        need.is_some() || has_more_servers || now.is_following() || now.stage().is_some();
     // A Duke serves Sentinel clients until the agent does.
     let live = now.deployment().and_then(|it| it.spec.replicas);
     let keeps_duke = live > Some(0) && stage(&now) != Some(Stage::InUse);
@@ -74,6 +97,7 @@ pub(super) fn select(wanted: &mut Requirements, seen: &Observation, memory: &mut
         waits_for_replica: !wanted.lifecycle.paused && !has_given_up,
         need,
         needs_duke,
+        is_ephemeral,
     });
 }
 
@@ -89,9 +113,9 @@ fn is_alone(now: &Situation<'_>) -> bool {
 /// Why the group needs a second data pod.
 fn need(now: &Situation<'_>) -> Option<String> {
     let (seen, names) = (now.seen, &now.wanted.names);
-    // The Pipeline or the StatefulSet may have been deleted while the borrowed pod was master.
+    // The StatefulSet may have been deleted while the borrowed pod was master.
     let last = seen.status.last_master.as_ref();
-    let was_master = last.map_or_else(|| now.stage().is_none(), |it| it.pod == names.pod(1));
+    let was_master = last.is_some_and(|it| it.pod == names.pod(1));
     if was_master && seen.claims.contains_key(&1) && !now.master_answers() {
         return Some(format!(
             "the volume of {} may have newer data",
@@ -223,7 +247,8 @@ pub(super) fn release_volume(now: &Situation<'_>) -> Option<Step> {
     let has_joined = recorded.any(|it| it.claim.as_ref() == Some(&claim.uid));
     let why = format!("{} belonged to the borrowed replica", claim.name);
     let task = Task::DeleteClaim(claim.volume.resource_version.clone());
-    (has_joined || !claim.inherited).then(|| task.step(&claim.name, &claim.uid, why))
+    (has_joined || claim.superseded || !claim.inherited)
+        .then(|| task.step(&claim.name, &claim.uid, why))
 }
 
 fn keeps_volume(now: &Situation<'_>) -> bool {

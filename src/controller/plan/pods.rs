@@ -4,6 +4,7 @@ pub mod disruption;
 pub(super) mod growth;
 pub(super) mod hibernation;
 pub(super) mod resize;
+pub(super) mod retained;
 pub mod roll;
 pub mod scale;
 pub(super) mod storage;

@@ -6,7 +6,7 @@ use super::{
     master::follow,
     mode::Activity,
     one_pod,
-    pods::{growth::size::Size, hibernation::Hibernation},
+    pods::{growth::size::Size, hibernation::Hibernation, retained},
     situation::Situation,
 };
 use crate::controller::{memory::Memory, observe::Observation};
@@ -22,6 +22,8 @@ pub(super) struct Selection {
     pub(super) hibernation: Hibernation,
     /// Whether a pause holds back a change of the number of pods.
     pub(super) holds_scaling: bool,
+    /// Why a retained PVC keeps the group below the desired number of pods.
+    pub(super) scale_up_obstacle: Option<String>,
 }
 
 impl Selection {
@@ -44,6 +46,7 @@ impl Selection {
             keep_size(&mut wanted, &Situation::of(spec, seen));
         }
         let holds_scaling = (wanted.data, wanted.dukes) != pods;
+        let scale_up_obstacle = fit_to_retained_volumes(&mut wanted, seen);
         let sizing = Sizing::of(&Situation::of(&wanted, seen), memory);
         let mut wanted = sizing.applied_to(wanted);
 
@@ -70,8 +73,19 @@ impl Selection {
             size,
             hibernation,
             holds_scaling,
+            scale_up_obstacle,
         }
     }
+}
+
+/// Adds the pods that have to read retained PVCs, and leaves out those that would overwrite one. Returns why it left any out.
+fn fit_to_retained_volumes(wanted: &mut Requirements, seen: &Observation) -> Option<String> {
+    let now = Situation::of(wanted, seen);
+    let (limit, obstacle) = retained::scale_up_limit(&now).unzip();
+    wanted.data = limit
+        .unwrap_or(wanted.data)
+        .max(retained::pods_needed(&now));
+    obstacle
 }
 
 /// A paused group keeps its number of pods and its memory limit.

@@ -271,6 +271,9 @@ impl Update {
                 .flatten()
                 .min_by_key(|it| it.obstacle.is_none());
             update.unfinished = first.map(Hold::report).or(update.unfinished);
+            if let Some(why) = &selection.scale_up_obstacle {
+                update.unfinished = Some((Reason::Blocked, why.clone()));
+            }
             if let Hibernation::Refused(why) = &selection.hibernation {
                 let why = format!("the group cannot hibernate: {why}");
                 update.unfinished.get_or_insert((Reason::Blocked, why));

@@ -66,6 +66,20 @@ impl Writer<'_> {
         Ok(())
     }
 
+    /// Sets or removes the mark of a PVC that a scale-down has left.
+    pub(crate) async fn mark_superseded(
+        &self,
+        name: &str,
+        uid: &str,
+        is_set: bool,
+    ) -> kube::Result<()> {
+        let annotations = json!({ (label::SUPERSEDED): is_set.then_some("true") });
+        let patch = Patch::Merge(json!({ "metadata": { "uid": uid, "annotations": annotations } }));
+        let claim = self.claims().patch(name, &managed(), &patch).await?;
+        self.caches.full_claims.remember_changed(claim);
+        Ok(())
+    }
+
     /// Deletes a PVC if it still has this uid and version. Kubernetes keeps it while a pod uses it.
     pub(crate) async fn delete_claim(
         &self,

@@ -24,6 +24,33 @@ fn spec(replicas: u8, pause: u16) -> Value {
     } })
 }
 
+/// Expects the report of a start from a snapshot after a crash, and acknowledges it.
+pub(super) async fn acknowledge_crash(group: &Group<'_>) -> Result<()> {
+    let report = [
+        "DataLost=True",
+        "stopped without saving",
+        "MasterAvailable=True",
+    ];
+    group.says(&report, 2 * SETTLE).await?;
+    acknowledge_loss(group).await
+}
+
+/// Acknowledges the loss that the group reports.
+pub(crate) async fn acknowledge_loss(group: &Group<'_>) -> Result<()> {
+    let master = group.scene.view("demo").await?.master;
+    let order = format!("kubernetes.lol/accept-data-loss={master}");
+    let words = [
+        "-n",
+        &group.scene.namespace,
+        "annotate",
+        "--overwrite",
+        "pipeline",
+        "demo",
+        &order,
+    ];
+    group.bed.kubectl(&words).await.map(drop)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_newest_snapshot_wins_when_all_data_pods_die() -> Result<()> {
     let bed = Bed::get().await?;
@@ -62,6 +89,7 @@ async fn the_newest_snapshot_wins_when_all_data_pods_die() -> Result<()> {
         Ok(())
     })
     .await?;
+    acknowledge_crash(&group).await?;
     group.has_kept(NEW).await?;
     nothing_lost("Sentinel", &writer.stop().await?)?;
     group.end().await

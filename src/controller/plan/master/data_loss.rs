@@ -12,6 +12,7 @@
 //!
 //! An order never outlives its answer: one that was left behind would choose a master years later.
 
+use super::rollback;
 use crate::{
     api::{
         condition::{ConditionStatus, ConditionType, Reason, Verdict},
@@ -19,7 +20,7 @@ use crate::{
     },
     controller::{
         observe::DataPod,
-        plan::{answer::OrderAnswer, situation::Situation},
+        plan::{answer::OrderAnswer, one_pod, situation::Situation},
     },
     redis_client::node::{LastSave, Unwritten},
 };
@@ -127,10 +128,14 @@ pub fn loss(now: &Situation<'_>, order: &Order<'_>) -> Option<Verdict> {
     let mut conditions = now.seen.status.conditions.iter();
     let known = conditions.find(|known| known.type_ == kind.as_str() && known.status == "True");
     let Some(known) = known else {
-        let name = &began_empty(now)?.facts.name;
-        let what = format!(
-            "the server in {name} restarted without its data, and no other server had a copy"
-        );
+        let master = now.master.filter(|_| now.master_answers())?;
+        let name = &master.facts.name;
+        let emptied = began_empty(now).map(|_| {
+            format!(
+                "the server in {name} restarted without its data, and no other server had a copy"
+            )
+        });
+        let what = emptied.or_else(|| rollback::loss(now, master))?;
         return Some(lost_in(now, &what, name));
     };
     let (truth, reason, message) = match order {
@@ -173,9 +178,9 @@ pub fn lost(what: &str, master: &str) -> Verdict {
     }
 }
 
-/// Like [`lost`], but one pod that stores nothing needs no acknowledgement: its spec accepts the loss at every crash.
+/// Like [`lost`], but without an acknowledgement if the spec of one pod accepts the loss at every crash.
 pub(super) fn lost_in(now: &Situation<'_>, what: &str, master: &str) -> Verdict {
-    if now.wanted.one_pod.is_none() || now.wanted.persists {
+    if !one_pod::accepts_loss(now) {
         return lost(what, master);
     }
     Verdict {

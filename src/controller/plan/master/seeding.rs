@@ -17,6 +17,7 @@ use self::choice::Choice;
 use super::{
     data_loss::{self, Order},
     membership::Membership,
+    rollback,
 };
 use crate::{
     api::{
@@ -27,6 +28,7 @@ use crate::{
         memory::Memory,
         observe::{DataPod, Observation},
         plan::{
+            pods::retained,
             situation::{self, Situation, positive},
             step::{Action, Cause, Step},
         },
@@ -68,6 +70,9 @@ pub enum Seeding {
 #[must_use]
 pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seeding {
     let has_to_choose = remember(now, memory);
+    if let Some(why) = retained::unmounted(now) {
+        return Seeding::Waiting(why);
+    }
     let ordered = match order {
         Order::Seed(pod) => Some(*pod),
         Order::None | Order::Waiting(_) | Order::Answered(_) => None,
@@ -108,6 +113,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
     };
     match (choice, ordered) {
         (Choice::Take { pod, why, lost }, _) => {
+            let lost = lost.or_else(|| rollback::loss(now, pod));
             let chosen = Chosen {
                 pod,
                 why: &why,

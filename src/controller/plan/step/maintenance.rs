@@ -28,6 +28,8 @@ pub(crate) enum Task {
     GrowClaim(String),
     /// Set or remove the grown memory limit on a PVC.
     RecordMemory(Option<String>),
+    /// Mark a PVC as left by a scale-down, or remove that mark.
+    MarkSuperseded(bool),
     /// Delete a PVC that has this resource version.
     DeleteClaim(String),
     /// Delete the StatefulSet but not its pods, to make room for this one.
@@ -64,6 +66,7 @@ impl Task {
             Self::ExpandClaim(_) => "ExpandClaim",
             Self::GrowClaim(_) => GROW_CLAIM,
             Self::RecordMemory(_) => "RecordMemory",
+            Self::MarkSuperseded(_) => "MarkSuperseded",
             Self::DeleteClaim(_) => "DeleteClaim",
             Self::Orphan(_) => "OrphanStatefulSet",
             Self::Redirect(..) => "RedirectSlice",
@@ -78,6 +81,7 @@ impl Task {
             Self::MarkPod(_)
             | Self::ResizePod(_)
             | Self::RecordMemory(_)
+            | Self::MarkSuperseded(_)
             | Self::Redirect(..)
             | Self::DryRun(_)
             | Self::Cluster(_) => None,

@@ -24,6 +24,7 @@ mod maintenance;
 mod one_pod;
 mod operations;
 mod remedies;
+mod retained;
 mod world;
 
 const PATCHES: &str = concat!(

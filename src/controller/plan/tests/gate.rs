@@ -446,6 +446,7 @@ fn a_volume_that_was_deleted_keeps_nothing() {
         uid: "volume".to_owned(),
         inherited: false,
         leaving: false,
+        superseded: false,
         volume: crate::controller::observe::VolumeFacts::default(),
     };
     scene.pod(0).facts.claim = Some(claim.name.clone());

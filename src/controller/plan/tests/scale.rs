@@ -473,6 +473,7 @@ fn a_surplus_ordinal_that_never_ran_does_not_wait_for_the_remaining_pods() {
             uid: "claim".to_owned(),
             inherited: false,
             leaving: false,
+            superseded: false,
             volume: VolumeFacts::default(),
         };
         scene.strand(2);

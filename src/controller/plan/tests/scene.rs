@@ -196,6 +196,7 @@ impl Scene {
             mover_warnings: Vec::new(),
             data: (0..data).map(data_pod).collect(),
             gates: BTreeMap::new(),
+            runs: BTreeMap::new(),
             one_pod: crate::controller::observe::one_pod::OnePodFacts::default(),
             dukes: (0..dukes).map(duke_pod).collect(),
             claims: BTreeMap::new(),

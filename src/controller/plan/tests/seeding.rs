@@ -26,6 +26,8 @@ mod deposed;
 mod disasters;
 mod equal_copies;
 mod evidence;
+mod retained;
+mod rollback;
 mod volumes;
 
 const FRESH: [&str; 8] = [

@@ -262,6 +262,7 @@ fn a_cache_recreated_over_its_volumes_is_capped_but_evicts_only_after_an_edit() 
         uid: "retained".to_owned(),
         inherited: true,
         leaving: false,
+        superseded: false,
         volume: crate::controller::observe::VolumeFacts::default(),
     };
     scene.seen.claims.insert(0, claim);

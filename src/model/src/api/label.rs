@@ -88,6 +88,8 @@ pub const FAILED_RESIZE: &str = "kubernetes.lol/failed-resize";
 /// Annotation of the StatefulSet and its PVCs: the memory limit that the group has grown to. On a shard, the one that it starts with.
 #[doc(hidden)]
 pub const GROWN_MEMORY: &str = "kubernetes.lol/grown-memory";
+/// Annotation of a PVC that a scale-down has left: the remaining pods had all of its data.
+pub const SUPERSEDED: &str = "kubernetes.lol/superseded";
 /// Annotation of a StatefulSet that is about to be recreated with another claim template.
 #[doc(hidden)]
 pub const OUTDATED_CLAIMS: &str = "kubernetes.lol/outdated-claims";

@@ -22,7 +22,10 @@ use integration::{
 use tokio::time::{sleep, timeout};
 
 use super::schedule::{Harm, Round};
-use crate::support::{Group, SOME, figure, group::CLIENTS};
+use crate::{
+    storage::snapshots::acknowledge_loss,
+    support::{Group, SOME, figure, group::CLIENTS},
+};
 
 /// How long the applications run at least.
 const LOAD: Duration = Duration::from_secs(4);
@@ -249,6 +252,14 @@ async fn recover(group: &Group<'_>, round: &Round) -> Result<PodView> {
         scene.redis(&master, &["-n", DATABASE, "FLUSHDB"]).await?;
         let reply = write(group, &master).await?;
         ensure!(reply == "OK", "{reply}");
+        // Without an AOF, crashes in a row end in a start from a snapshot.
+        let lost = scene.view("demo").await?.conditions.remove("DataLost");
+        let is_rolled_back = lost.is_some_and(|(holds, _, why)| {
+            holds == "True" && why.contains("stopped without saving")
+        });
+        if is_rolled_back && round.harm() == Harm::Kill {
+            acknowledge_loss(group).await?;
+        }
         scene.settled("demo", 3, Duration::ZERO).await
     });
     match recovered.await {

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     bed::{Bed, SETTLE},
+    storage::snapshots::acknowledge_crash,
     support::{Group, SOME},
 };
 
@@ -33,6 +34,7 @@ async fn outlives_its_master(namespace: &str, mut pods: Value) -> Result<bool> {
     pods["customConfig"] = json!(["save 1 1", "repl-timeout 3", "repl-ping-replica-period 1"]);
     let dukes = json!({ "customConfig": ["failover-timeout 1000"] });
     let spec = json!({ "durability": "Bounded", "pipeline": pods, "duke": dukes });
+    let has_volumes = pods["storage"].is_object();
     let group = Group::whole(&bed, namespace, &spec).await?;
     group.fill(SOME).await?;
     let (scene, master) = (&group.scene, group.settled().await?.name);
@@ -63,6 +65,9 @@ async fn outlives_its_master(namespace: &str, mut pods: Value) -> Result<bool> {
         .await?;
     scene.delete_pod(&master, true).await?;
 
+    if has_volumes {
+        acknowledge_crash(&group).await?;
+    }
     let master = group.has_kept(SOME).await?;
     let value = scene.redis(&master.name, &["GET", KEY]).await?;
     group.end().await?;

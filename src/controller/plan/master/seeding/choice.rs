@@ -32,7 +32,7 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{Answer, DataPod, MainContainer},
-        plan::situation::Situation,
+        plan::{master::rollback, pods::retained, situation::Situation},
     },
     redis_client::{Error, node::Role},
 };
@@ -139,6 +139,7 @@ pub(super) fn offer(now: &Situation<'_>, why: &str) -> String {
 
 fn candidates<'a>(now: &Situation<'a>) -> Vec<Candidate<'a>> {
     let pods = now.seen.data.iter().filter(|pod| !pod.facts.is_over());
+    let pods = pods.filter(|pod| !retained::is_passed_over(now, pod.ordinal));
     diverged::leave_out(pods.filter_map(|pod| Candidate::of(now, pod)).collect())
 }
 
@@ -220,6 +221,10 @@ fn wait<'a>(
     if !is_time_to_ask(now, has_lasted) || candidates.is_empty() {
         return Choice::Wait(why);
     }
+    let why = match retained::unread(now) {
+        Some(unread) => format!("{why}; {unread}"),
+        None => why,
+    };
     Choice::Undecided(with_choices(&why, candidates))
 }
 
@@ -328,6 +333,7 @@ fn pending(now: &Situation<'_>) -> Vec<Pending> {
         .data
         .iter()
         .filter(|pod| !pod.facts.is_over() && pod.ordinal < now.holders_end())
+        .filter(|pod| !retained::is_passed_over(now, pod.ordinal))
         .filter_map(|pod| pending_pod(now, pod))
         .collect();
     // One that has ended is replaced, however long it is still listed.
@@ -359,7 +365,9 @@ fn pending_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Pending> {
             format!("{name} is performing a full sync")
         } else if is_stopping && claim_may_hold_data(now, pod.ordinal) {
             format!("{name} is being deleted, and its replacement will reuse its volume")
-        } else if matches!(pod.lineage, Answer::Missing(Error::Unreachable { .. })) {
+        } else if matches!(pod.lineage, Answer::Missing(Error::Unreachable { .. }))
+            || rollback::is_unknown(now, pod)
+        {
             format!("the agent of {name} has not reported its replication history yet")
         } else {
             return None;
@@ -397,7 +405,8 @@ fn claim_may_hold_data(now: &Situation<'_>, ordinal: u16) -> bool {
     let is_of_record = recorded
         .iter()
         .any(|node| node.claim.as_ref() == Some(&claim.uid));
-    claim.inherited || is_of_record || is_unrecorded(now)
+    let is_retained = claim.inherited && !retained::is_passed_over(now, ordinal);
+    is_retained || is_of_record || is_unrecorded(now)
 }
 
 /// A group with a past of which nobody wrote down who has its data.
@@ -433,9 +442,13 @@ fn take<'a>(now: &Situation<'a>, best: &Candidate<'a>) -> Choice<'a> {
             }),
         ),
     };
+    let is_outdated = best.has_data() && retained::is_last_resort(now, best.pod.ordinal);
+    let outdated = is_outdated.then(|| {
+        format!("the PVCs with the newest data are gone; {name} recovered {keys} keys from a PVC that a scale-down had left")
+    });
     Choice::Take {
         pod: best.pod,
         why,
-        lost: lost.filter(|_| had_data),
+        lost: lost.filter(|_| had_data).or(outdated),
     }
 }

@@ -11,7 +11,8 @@ use crate::{
         memory::{Departure, Memory},
         observe::DataPod,
         plan::{
-            master::data_loss::began_empty, pods::disruption::those_who_stay_hold,
+            master::{data_loss::began_empty, rollback},
+            pods::disruption::those_who_stay_hold,
             situation::Situation,
         },
     },
@@ -80,6 +81,9 @@ pub(in crate::controller::plan) fn keep(
         note_node(status, now, pod, in_sync);
         note_caught_up(status, now, pod);
     }
+    if rollback::is_unknown(now, master) {
+        keep_run_id(status, now, master);
+    }
     if let Some(report) = master.answer.given() {
         note_silent(status, now, report);
     }
@@ -95,6 +99,20 @@ pub(in crate::controller::plan) fn keep(
         if report.keys > 0 || began_empty(now).is_some() {
             status.had_data = Some(report.keys > 0);
         }
+    }
+}
+
+/// Leaves a pod's previous process on record, so that the next reconcile asks its agent again how that one ended.
+fn keep_run_id(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod) {
+    let is_its = |node: &DataNode| node.pod == pod.facts.name;
+    let before = now.seen.status.data_nodes.iter().find(|it| is_its(it));
+    if let Some((node, before)) = status
+        .data_nodes
+        .iter_mut()
+        .find(|it| is_its(it))
+        .zip(before)
+    {
+        node.run_id.clone_from(&before.run_id);
     }
 }
 

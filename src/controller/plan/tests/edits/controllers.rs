@@ -94,6 +94,7 @@ impl Cluster {
                 uid: format!("{name}-{}", self.time.as_second()),
                 inherited: false,
                 leaving: false,
+                superseded: false,
                 volume: VolumeFacts {
                     created: Some(self.time),
                     has_template_name: true,

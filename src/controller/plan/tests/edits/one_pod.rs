@@ -368,6 +368,10 @@ fn the_borrowed_masters_volume_is_awaited_even_if_the_stateful_set_has_lost_it()
 #[test]
 fn a_recreated_pod_serves_before_the_operator_acts_and_needs_no_acknowledgement() {
     each_way(|run| {
+        if !run.has_volume {
+            run.patch(&json!({ "pipeline": { "storage": { "emptyDir": {} } } }));
+            run.rests(false);
+        }
         run.world.cluster.remove(FIRST);
         (0..4).for_each(|_| run.world.run_cluster());
         assert_eq!(run.world.cluster.pod(FIRST).unwrap().state, State::Master);

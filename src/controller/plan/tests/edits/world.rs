@@ -229,6 +229,23 @@ impl World {
         self.scene.memory = Memory::default();
     }
 
+    /// Deletes the Pipeline with its objects and pods. The PVCs stay.
+    pub(super) fn delete(&mut self) {
+        self.cluster.note("the Pipeline is deleted");
+        let mut cluster = std::mem::take(&mut self.cluster);
+        cluster.pods.clear();
+        cluster.group = super::group::Group::default();
+        cluster.one_pod = super::one_pod::Agent::default();
+        for claim in cluster.claims.values_mut() {
+            claim.facts.inherited = true;
+        }
+        *self = Self {
+            cluster,
+            had_volumes: self.had_volumes,
+            ..Self::new()
+        };
+    }
+
     /// Starts an operator with this image, which offers this patch release.
     pub(super) fn upgrade_operator(&mut self, image: &str, patch: Option<&str>) {
         image.clone_into(&mut self.defaults.duke_image);
@@ -522,6 +539,14 @@ impl World {
             Task::RecordMemory(limit) => {
                 let claim = self.cluster.claims.get_mut(&ordinal()).unwrap();
                 claim.facts.volume.grown_memory = growth::bytes(limit.as_ref());
+            }
+            Task::MarkSuperseded(is_set) => {
+                self.cluster
+                    .claims
+                    .get_mut(&ordinal())
+                    .unwrap()
+                    .facts
+                    .superseded = *is_set;
             }
             Task::FinishResize(revision) => {
                 let facts = &mut self.cluster.pod(name).ok_or("not found")?.facts;

@@ -55,6 +55,7 @@ pub(super) fn claim(scene: &mut Scene, ordinal: u16, uid: &str, inherited: bool)
         uid: uid.to_owned(),
         inherited,
         leaving: false,
+        superseded: false,
         volume: crate::controller::observe::VolumeFacts::default(),
     };
     scene.seen.claims.insert(ordinal, facts);

@@ -108,7 +108,7 @@ reasons! {
     PasswordOverwritten: Itself, Normal, "The previous password stays valid for a day", Info;
     SingleNode: Itself, NoEvent, "All data pods share a node; review [scheduling](scheduling.md)", Info;
     SingleZone: Itself, NoEvent, "All data pods share a zone, or one of three or more zones has most Dukes", Info;
-    Accepted: Itself, NoEvent, "You acknowledged a data loss, or a group of one pod without a volume started empty", Info;
+    Accepted: Itself, NoEvent, "You acknowledged a data loss, or a group of one pod lost data that its spec does not keep", Info;
     MasterUnreachable: Itself, NoEvent, "Reserved and unused", Info;
 
     InvalidSpec: User, WarningAs("SpecRefused"), "The spec has errors, such as a memory limit of `256m` for `256Mi`",
@@ -151,7 +151,7 @@ reasons! {
     MemoryLimitTooLow: User, Warning, "The data does not fit the new limit", Action("Raise it, with any `growTo.memory`, or delete keys");
     DirectiveRefused: User, WarningIfFalse, "A server rejected a directive", Action("Correct it");
     Blocked: UserOrItself, WarningIfFalse, "An API request was rejected, [new pods would \
-        be](operations.md#changes-that-kubernetes-would-reject), or a storage change or hibernation cannot proceed",
+        be](operations.md#changes-that-kubernetes-would-reject), or a storage change, scale-up or hibernation cannot proceed",
         Action("Follow the message; check quotas, webhooks and RBAC");
     ForeignObject: User, WarningIfFalse, "An unrelated object has a required name",
         Action("Use another name, or delete the object if it is unused");
