@@ -490,8 +490,7 @@ fn render_input(
         publishes_unready_dukes: roles::publishes_unready_dukes(now),
         data: one_pod::limit(now, config.hostnames.limit(scale::data_now(now))),
         one_pod: one_pod::next_stage(now),
-        stops_data: selection.hibernation == Hibernation::Stopped
-            || retained::unmounted(now).is_some(),
+        stops_data: selection.hibernation == Hibernation::Stopped,
         dukes: if has_dukes {
             membership::dukes_now(now)
         } else {

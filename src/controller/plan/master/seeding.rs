@@ -70,9 +70,6 @@ pub enum Seeding {
 #[must_use]
 pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seeding {
     let has_to_choose = remember(now, memory);
-    if let Some(why) = retained::unmounted(now) {
-        return Seeding::Waiting(why);
-    }
     let ordered = match order {
         Order::Seed(pod) => Some(*pod),
         Order::None | Order::Waiting(_) | Order::Answered(_) => None,

@@ -86,22 +86,6 @@ pub(crate) fn scale_up_limit(now: &Situation<'_>) -> Option<(u16, String)> {
     Some((ordinal, why))
 }
 
-/// Why a recreated group starts no pod: its claim template has another name than the retained PVCs.
-pub(crate) fn unmounted(now: &Situation<'_>) -> Option<String> {
-    let mut all = now.seen.claims.iter();
-    let is_new = now.wanted.lifecycle.volume_size.is_some()
-        && now.seen.data.is_empty()
-        && is_undecided(now)
-        && all.clone().all(|(_, it)| !it.volume.has_template_name);
-    let (ordinal, claim) = all.find(|(_, it)| is_new && !it.leaving && !it.volume.is_blank)?;
-    let (name, pod) = (&claim.name, now.wanted.names.pod(*ordinal));
-    let template = name.strip_suffix(&format!("-{pod}"))?;
-    Some(format!(
-        "the retained PVC {name} may hold data, but the pods would not mount it. Recreate the Pipeline with \
-         spec.pipeline.storage.persistentVolumeClaim.metadata.name set to {template}, or delete the retained PVCs to start empty"
-    ))
-}
-
 /// Names the retained PVCs that a recreated group could not read, with the remedy.
 pub(crate) fn unread(now: &Situation<'_>) -> Option<String> {
     let is_unread = |(ordinal, claim): &(u16, &ClaimFacts)| {

@@ -162,24 +162,6 @@ fn a_scale_up_stops_before_a_pvc_that_was_never_compared() {
 }
 
 #[test]
-fn a_claim_template_with_another_name_starts_no_pod() {
-    let mut world = running((2, 1));
-    world.delete();
-    for claim in world.cluster.claims.values_mut() {
-        claim.facts.name = claim.facts.name.replace("data-", "old-");
-        claim.facts.volume.has_template_name = false;
-    }
-    world.apply(spec((2, 1)));
-    assert_waits(
-        &mut world,
-        &["old-pipeline-tea-0", "metadata.name set to old,"],
-    );
-    assert!(world.cluster.pods.iter().all(|it| it.is_duke));
-    world.cluster.claims.clear();
-    heal(&mut world).unwrap();
-}
-
-#[test]
 fn a_stateful_set_that_is_deleted_during_a_scale_down_returns_with_the_masters_pvc() {
     let mut world = running((3, 1));
     world.cluster.promote(2);
