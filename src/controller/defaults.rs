@@ -13,7 +13,7 @@ use kube::{ResourceExt as _, api::ObjectMeta};
 
 use crate::{
     api::{
-        access::{ClientAccess, Logins},
+        access::ClientAccess,
         defaults::{Fragment, Record},
         label,
         names::{DATA_VOLUME, Names},
@@ -23,7 +23,7 @@ use crate::{
         ownership::{Owner, Ownership},
         store::Caches,
     },
-    render::{tls, user::USERS_ACL},
+    render::user,
 };
 
 /// The objects of a group that carry its record.
@@ -103,8 +103,7 @@ impl Holders {
             .as_ref()
             .filter(|_| spec.auth.is_none() && !spec.no_password)?;
         let is_inherited = Owner::of(pipeline).ownership(&users.metadata) == Ownership::Lost;
-        let logins = Logins::from_lines(&tls::text(users, USERS_ACL).filter(|_| is_inherited)?)?;
-        (logins.clients != ClientAccess::Open).then(|| {
+        (is_inherited && user::access_in_force(users)? != ClientAccess::Open).then(|| {
             "spec.auth: the previous group of this name required a password, and the spec would serve its data without one; \
              set spec.auth as it was, for example to {}, or set spec.noPassword to true"
                 .to_owned()
@@ -112,7 +111,7 @@ impl Holders {
     }
 
     /// Why the operator must not follow this effective spec over what a group has left.
-    pub(super) fn objection(&self, pipeline: &Pipeline) -> Option<String> {
+    fn objection(&self, pipeline: &Pipeline) -> Option<String> {
         // A group that runs on `emptyDir` volumes has no use for PVCs from an earlier life.
         let may_mount = match &self.stateful_set {
             Some(live) => live
@@ -123,8 +122,7 @@ impl Holders {
             None => !has_had_master(pipeline),
         };
         let ignored = self.ignored_volume(&pipeline.spec).filter(|_| may_mount);
-        let found = Vec::from_iter(ignored.into_iter().chain(self.dropped_password(pipeline)));
-        (!found.is_empty()).then(|| found.join("; "))
+        ignored.or_else(|| self.dropped_password(pipeline))
     }
 }
 
@@ -146,11 +144,8 @@ pub(crate) struct Subject<'a> {
 
 impl Subject<'_> {
     /// Fills the defaults into the spec and the record into the annotations. Returns what the status is to report.
-    pub(crate) fn complete<'m>(
-        self,
-        holders: impl Iterator<Item = &'m ObjectMeta>,
-    ) -> Option<Fragment> {
-        let record = self.record(&holders.collect::<Vec<_>>());
+    pub(crate) fn complete(self, holders: &[&ObjectMeta]) -> Option<Fragment> {
+        let record = self.record(holders);
         let annotations = self.metadata.annotations.get_or_insert_default();
         annotations.remove(label::DEFAULTS);
         annotations.extend(record.text().map(|it| (label::DEFAULTS.to_owned(), it)));
@@ -174,14 +169,20 @@ impl Subject<'_> {
     }
 }
 
-/// Makes `pipeline` the effective one. Returns what its status is to report.
-pub(super) fn complete(pipeline: &mut Pipeline, holders: &Holders) -> Option<Fragment> {
+/// The effective Pipeline, the defaults for its status, and why the operator must not follow it.
+pub(super) fn effective(
+    mut pipeline: Pipeline,
+    caches: &Caches,
+) -> (Pipeline, Option<Fragment>, Option<String>) {
+    let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
+    let holders = Holders::of(caches, namespace, &pipeline.name_any());
     // A shard gets its effective spec and the record from its parent.
     if pipeline.spec.shard.is_some() {
-        return None;
+        let objection = holders.objection(&pipeline);
+        return (pipeline, None, objection);
     }
     let subject = Subject {
-        has_served: has_had_master(pipeline),
+        has_served: has_had_master(&pipeline),
         metadata: &mut pipeline.metadata,
         root: "spec",
         spec: &mut pipeline.spec,
@@ -190,5 +191,7 @@ pub(super) fn complete(pipeline: &mut Pipeline, holders: &Holders) -> Option<Fra
             .as_ref()
             .and_then(|it| it.added.defaults.as_ref()),
     };
-    subject.complete(holders.metadata())
+    let applied = subject.complete(&holders.metadata().collect::<Vec<_>>());
+    let objection = holders.objection(&pipeline);
+    (pipeline, applied, objection)
 }

@@ -15,7 +15,6 @@ use kube::ResourceExt as _;
 use self::{encryption::Wish, objects::Routing, passwords::KnownPasswords};
 use super::{
     client_access::{Login, binding::Bindings, overwritten::PasswordHistory},
-    defaults::Holders,
     observe::{self, PodFacts, Questions},
     plan::{
         Requirements, backup, config_file::ConfigFile, credentials::PasswordStatus, maintenance,
@@ -121,6 +120,10 @@ impl DesiredState {
     }
 
     /// Like [`Self::of`]. It reads no clock, so that [`Self::lasts_until`] can look ahead.
+    #[expect(
+        clippy::too_many_lines,
+        reason = "builds both outcomes from the same inputs"
+    )]
     pub(super) fn at(
         now: Timestamp,
         pipeline: &Pipeline,
@@ -130,10 +133,8 @@ impl DesiredState {
         certificates: &mut encryption::Known,
     ) -> Result<Self, Box<InvalidSpec>> {
         let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
-        let holders = Holders::of(caches, namespace, &pipeline.name_any());
-        let mut effective = restart::with_latest_request(pipeline, caches, now).into_owned();
-        let applied = super::defaults::complete(&mut effective, &holders);
-        let pipeline = &effective;
+        let requested = restart::with_latest_request(pipeline, caches, now).into_owned();
+        let (ref pipeline, applied, objection) = super::defaults::effective(requested, caches);
         let names = external::names(pipeline, caches);
         let owner = Owner::of(pipeline);
         let is_ours = |secret: &Arc<Secret>| !is_foreign(owner, secret);
@@ -159,7 +160,7 @@ impl DesiredState {
         let routing = Routing::of(service.as_deref(), pipeline);
         let resolved = external::resolve(as_written, pipeline, defaults, caches);
         let resolved = resolved.map_err(|invalid| invalid.to_string());
-        let resolved = match holders.objection(pipeline).map_or(resolved, Err) {
+        let resolved = match objection.map_or(resolved, Err) {
             Ok(resolved) => with_pinned_template(resolved, pipeline, caches),
             Err(errors) => {
                 return Err(Box::new(InvalidSpec {

@@ -413,8 +413,7 @@ fn stages<E>(
     steps.extend(replacement.into_iter().chain(switchover));
     // Renewals change the resource versions of pods, on which deletions are conditional.
     steps.extend(renewals.into_iter().chain(backup.steps).chain(update.steps));
-    steps.extend(one_pod::release_volume(now).map_or_else(|| retained::marks(now), |it| vec![it]));
-    steps.extend(pods::storage::template::unused_claims(now));
+    steps.extend(claim_steps(now));
     steps.extend(writes.holds.dry_runs);
     steps.extend(update::reschedule_duke(now, memory, steps.is_empty()));
     steps.extend(growth.steps);
@@ -429,6 +428,14 @@ fn stages<E>(
         answers: answers.into_iter().flatten().collect(),
     };
     Ok((plan, added))
+}
+
+/// Marks and deletes the PVCs that no pod uses any more.
+fn claim_steps(now: &Situation<'_>) -> Vec<Step> {
+    let mut steps =
+        one_pod::release_volume(now).map_or_else(|| retained::marks(now), |it| vec![it]);
+    steps.extend(pods::storage::template::unused_claims(now));
+    steps
 }
 
 /// Plans the added status fields, sets the condition `Maintained`, and then adapts a shard's messages.

@@ -64,8 +64,8 @@ fn assert_users_are_kept(release: &str, pipeline: &Resolved) {
     );
     let clients = user::access_in_force(&before).unwrap_or(ClientAccess::Open);
     let after = user::secret(pipeline, &passwords, &clients, &BTreeMap::new());
-    let after = after.data.unwrap();
-    for (key, value) in before.data.as_ref().unwrap() {
+    let after = after.data.expect("the Secret has data");
+    for (key, value) in before.data.as_ref().expect("the Secret has data") {
         assert!(after.contains_key(key), "{release}/{name}: {key} is gone");
         if key == user::CLIENTS || Identity::ALL.iter().any(|it| it.key() == key) {
             assert_eq!(&after[key], value, "{release}/{name}: {key}");

@@ -92,7 +92,7 @@ async fn dangerous(server: &Server, user: &str) -> BTreeSet<String> {
     let all: Vec<String> = admin
         .ask(cmd("ACL").arg("CAT").arg("dangerous"))
         .await
-        .unwrap();
+        .expect("the server lists the category");
     let mut allowed = BTreeSet::new();
     for name in all {
         // The server checks the number of arguments before the permission.

@@ -20,7 +20,10 @@ async fn source(name: &str, allows_config_get: bool) -> Server {
 
 /// The published values of a setting.
 async fn published(reader: &Connection, name: &str) -> Vec<String> {
-    let users: Vec<String> = reader.ask(cmd("ACL").arg("USERS")).await.unwrap();
+    let users: Vec<String> = reader
+        .ask(cmd("ACL").arg("USERS"))
+        .await
+        .expect("the server lists its users");
     let prefix = format!("config/{name}=");
     let values = users.iter().filter_map(|it| it.strip_prefix(&prefix));
     values.map(str::to_owned).collect()

@@ -155,10 +155,7 @@ fn caveats(seen: &Observation, status: &ShardedPipelineStatus) -> (Option<String
     let join = |all: &[String]| (!all.is_empty()).then(|| all.join("; "));
     let mut all = warning::of_spec(&seen.parent.metadata, "spec.template", template);
     all.extend(seen.warnings.iter().cloned());
-    all.extend(refused::of_shards(
-        &seen.parent.name_any(),
-        seen.shards.values(),
-    ));
+    all.extend(refused::of_shards(&seen.parent.name_any(), &seen.shards));
     all.extend(ingress::warning(seen));
     all.extend(standby::warning(seen, status));
     let warnings = join(&all);

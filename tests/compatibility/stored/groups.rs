@@ -1,4 +1,4 @@
-//! The groups that e3b53e21 ran, each with its StatefulSet, Secrets, ConfigMaps and PVCs.
+//! The groups that e3b53e21 ran, each with its StatefulSet, Secrets, config maps and PVCs.
 //!
 //! | Name | Manifest |
 //! |---|---|

@@ -28,7 +28,6 @@ use crate::{
         memory::Memory,
         observe::{DataPod, Observation},
         plan::{
-            pods::retained,
             situation::{self, Situation, positive},
             step::{Action, Cause, Step},
         },

@@ -111,7 +111,7 @@ pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> O
         })
 }
 
-/// A PVC that Kubernetes does not provision, because neither the spec nor the cluster names a StorageClass.
+/// A PVC that Kubernetes does not provision, because neither the spec nor the cluster names a storage class.
 fn no_storage_class(now: &Situation<'_>) -> Option<String> {
     let claim = now.seen.data.iter().find_map(|pod| {
         let is_late =

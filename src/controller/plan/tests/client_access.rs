@@ -191,7 +191,9 @@ fn generated() -> Scene {
 
 /// The warning in the status once the master reports these counters.
 fn warning_after(scene: &mut Scene, refusals: u64, has_served: bool) -> Option<String> {
-    let mut report = scene.pod(0).answer.given().unwrap().clone();
+    let Some(mut report) = scene.pod(0).answer.given().cloned() else {
+        panic!("the master does not answer");
+    };
     (report.usage.refused_logins, report.usage.has_served) = (refusals, has_served);
     scene.data(0, report);
     scene.seen.status = scene.plan().status;

@@ -137,13 +137,13 @@ fn gibibytes(size: u64) -> String {
 }
 
 /// How far a default volume may grow after the memory has been raised. It grows only when it fills up, so a mistyped limit costs
-/// no storage, and a StorageClass that cannot expand does not get in the way of the edit.
-fn growth_bound(spec: &PipelineSpec, size: &String) -> Option<String> {
+/// no storage, and a storage class that cannot expand does not get in the way of the edit.
+fn growth_bound(spec: &PipelineSpec, size: &str) -> Option<String> {
     let bounds = spec.maintenance.as_ref().and_then(|it| it.grow_to.as_ref());
     let grown = bounds.and_then(|it| growth::bytes(it.memory.as_ref()));
     let needed = volume_for(named_memory(&spec.pipeline).max(grown)?);
     let is_open = bounds.is_none_or(|it| it.storage.is_none());
-    (is_open && needed > growth::bytes(Some(size))?).then(|| gibibytes(needed))
+    (is_open && needed > quantity::bytes(&Quantity(size.to_owned()))?).then(|| gibibytes(needed))
 }
 
 fn names_memory(data: &DataSpec) -> bool {

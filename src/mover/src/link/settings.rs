@@ -44,7 +44,7 @@ async fn from_config(client: &mut Client) -> Result<Settings, Error> {
     for name in SETTINGS {
         match client.reply("CONFIG").await {
             Ok(reply) => {
-                settings.extend(field(&reply, name).map(|it| (name.to_owned(), it.to_owned())))
+                settings.extend(field(&reply, name).map(|it| (name.to_owned(), it.to_owned())));
             }
             Err(error @ Error::Refused { .. }) => refusal = Some(error),
             Err(error) => return Err(error),

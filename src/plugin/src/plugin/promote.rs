@@ -75,7 +75,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
             ))?;
         }
     }
-    let Some(promoted) = wait(cluster, name, arguments.prepare).await? else {
+    let Some(promoted) = Box::pin(wait(cluster, name, arguments.prepare)).await? else {
         return say(&format!(
             "Ready for the cut-over. To start it, {}.\n",
             progress::FENCE

@@ -79,6 +79,7 @@ impl Closed {
         let whole = self.worth(node, master);
         let part = self.history.part_worth(info, whole);
         let position = self.position(node, master);
+        let is_diverged = self.is_diverged(node, master);
         let data = match down {
             _ if is_master => whole,
             None if !node.replicates(master) => {
@@ -102,7 +103,6 @@ impl Closed {
         };
         let is_displaced = self.has_displaced_master(node);
         let bar = self.promotion_bar(node).map(Bar::reason);
-        let is_diverged = self.is_diverged(node, master);
         let is_passed_over =
             (node.is_full || is_diverged || bar.is_some()) && self.is_passed_over(node, master);
         let said = NodeView {

@@ -1,5 +1,7 @@
 //! The warning that clients do not know the generated password, as when a manifest without `auth` meets clients without one. Pure.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use crate::{
@@ -26,11 +28,8 @@ pub(crate) fn warning(now: &Situation<'_>, memory: &mut Memory) -> Option<String
 }
 
 /// The warning of the `ShardedPipeline` with this name, if one of its shards has it.
-pub(crate) fn of_shards<'a>(
-    parent: &str,
-    shards: impl IntoIterator<Item = &'a Pipeline>,
-) -> Option<String> {
-    let mut statuses = shards.into_iter().filter_map(|it| it.status.as_ref());
+pub(crate) fn of_shards(parent: &str, shards: &BTreeMap<u16, Pipeline>) -> Option<String> {
+    let mut statuses = shards.values().filter_map(|it| it.status.as_ref());
     let is_due = statuses.any(|it| is_in(&it.conditions));
     is_due.then(|| message(&Names::new(parent).auth_secret(), true))
 }

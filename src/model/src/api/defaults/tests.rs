@@ -26,6 +26,7 @@ fn the_empty_spec_gets_every_protection() {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "one table")]
 fn a_default_follows_what_the_spec_says() {
     let (size, aof) = ("/pipeline/storage/size", "/pipeline/config/appendonly");
     let (limit, cpu) = (

@@ -307,14 +307,7 @@ fn derive(
         let text = "Pause any GitOps tool until this ends: applying the manifest would let restoreWhenEmpty choose the newest data.";
         notes.push(text.to_owned());
     }
-    if is_bare_manifest && spec.auth.is_none() && !spec.no_password {
-        let text = "It needs a password, like any new group. If the original had none, add spec.noPassword to the manifest.";
-        notes.push(text.to_owned());
-    }
-    if !spec.no_password && spec.auth.iter().all(|auth| auth.secret.is_none()) {
-        let secret = Names::new(&name).auth_secret();
-        notes.push(format!("It gets a new password, in secret/{secret}."));
-    }
+    notes.extend(password_notes(&name, &spec, is_bare_manifest));
     if name != original {
         let explained =
             |field| format!("spec.{field} is omitted: it is tied to {original}'s addresses.");
@@ -339,6 +332,20 @@ fn derive(
     }
     resolve_spec(&protection::as_new_group(&new), &Defaults::default())?;
     Ok(Derived { new, target, notes })
+}
+
+/// What the user has to know about the logins of the new Pipeline.
+fn password_notes(name: &str, spec: &PipelineSpec, is_bare_manifest: bool) -> Vec<String> {
+    let mut notes = Vec::new();
+    if is_bare_manifest && spec.auth.is_none() && !spec.no_password {
+        let text = "It needs a password, like any new group. If the original had none, add spec.noPassword to the manifest.";
+        notes.push(text.to_owned());
+    }
+    if !spec.no_password && spec.auth.iter().all(|auth| auth.secret.is_none()) {
+        let secret = Names::new(name).auth_secret();
+        notes.push(format!("It gets a new password, in secret/{secret}."));
+    }
+    notes
 }
 
 /// Removes the fields that a Pipeline of another name cannot share, and returns their paths.

@@ -34,6 +34,7 @@ pub(super) struct Endpoints {
 
 /// A source object whose settings are being converted.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent findings")]
 pub(super) struct Conversion {
     /// Precedes source paths in messages.
     origin: String,
