@@ -11,6 +11,7 @@ use k8s_openapi::api::{
 };
 use kube::{ResourceExt as _, api::ObjectMeta};
 
+use super::resolve::warning;
 use crate::{
     api::{
         access::ClientAccess,
@@ -143,15 +144,19 @@ pub(crate) struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// Fills the defaults into the spec and the record into the annotations. Returns what the status is to report.
-    pub(crate) fn complete(self, holders: &[&ObjectMeta]) -> Option<Fragment> {
+    /// Fills the defaults into the spec and the record into the annotations. Returns what the status is to report, and
+    /// why the manifest is refused.
+    pub(crate) fn complete(self, holders: &[&ObjectMeta]) -> (Option<Fragment>, Option<String>) {
         let record = self.record(holders);
         let annotations = self.metadata.annotations.get_or_insert_default();
         annotations.remove(label::DEFAULTS);
         annotations.extend(record.text().map(|it| (label::DEFAULTS.to_owned(), it)));
-        let fragment = record.fragment(self.metadata, self.root, self.spec)?;
+        let Some(fragment) = record.fragment(self.spec) else {
+            return (None, None);
+        };
         *self.spec = fragment.under(self.spec);
-        Some(fragment)
+        let bare = warning::bare_keys(self.metadata, self.root, self.spec);
+        (Some(fragment), bare.into_iter().next())
     }
 
     fn record(&self, holders: &[&ObjectMeta]) -> Record {
@@ -191,7 +196,7 @@ pub(super) fn effective(
             .as_ref()
             .and_then(|it| it.added.defaults.as_ref()),
     };
-    let applied = subject.complete(&holders.metadata().collect::<Vec<_>>());
-    let objection = holders.objection(&pipeline);
+    let (applied, refusal) = subject.complete(&holders.metadata().collect::<Vec<_>>());
+    let objection = refusal.or_else(|| holders.objection(&pipeline));
     (pipeline, applied, objection)
 }

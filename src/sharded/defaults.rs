@@ -15,7 +15,7 @@ use crate::{
     kubernetes::store::Caches,
 };
 
-/// The effective `ShardedPipeline`, the defaults for its status, and why it must not start over the PVCs of a predecessor.
+/// The effective `ShardedPipeline`, the defaults for its status, and why the operator must not follow it.
 pub(super) fn effective(
     parent: &ShardedPipeline,
     caches: &Caches,
@@ -42,12 +42,12 @@ pub(super) fn effective(
     let all = shards
         .iter()
         .chain(holders.iter().flat_map(Holders::metadata));
-    let applied = subject.complete(&all.collect::<Vec<_>>());
+    let (applied, refusal) = subject.complete(&all.collect::<Vec<_>>());
     // A new slot map would erase the keys on those PVCs. Later, each shard checks its own.
     let is_new = shards.is_empty() && status.is_none_or(|it| it.slot_map.is_none());
     let mut ignored = holders
         .iter()
         .filter_map(|it| it.ignored_volume(&effective.spec.template));
     let objection = ignored.next().filter(|_| is_new).map(|it| in_template(&it));
-    (effective, applied, objection)
+    (effective, applied, refusal.or(objection))
 }

@@ -65,14 +65,21 @@ spec:
             type: object
           spec:
             default: {}
-            description: The desired state of a Pipeline. `{}` runs three data pods and three Dukes.
+            description: >-
+              The desired state of a Pipeline. `{}` runs three data pods with volumes and a
+              password, and three Dukes.
             properties:
               auth:
                 description: |-
-                  Client authentication, applied without restarts. `{}` generates a password for the user
-                  `default` in the Secret `pipeline-<NAME>-auth`. Defaults to no password.
+                  Client authentication, applied without restarts. Defaults to `{}`, which generates a password
+                  for the user `default` in the Secret `pipeline-<NAME>-auth`.
                 nullable: true
                 properties:
+                  allowConfigGet:
+                    description: |-
+                      Allows `CONFIG GET` for the user `default` and for users with `replication`, as Spring
+                      Session needs it. The command reveals the replication password. Defaults to false.
+                    type: boolean
                   discovery:
                     default: Open
                     description: |-
@@ -130,7 +137,8 @@ spec:
                         commands:
                           description: |-
                             Commands that the user may run. Those that control replication, configuration or ACLs are
-                            always denied.
+                            always denied. Unless the user may read and write all keys, categories omit the commands
+                            that ignore key patterns, such as `MONITOR` and `FLUSHDB`; grant those by name.
                           properties:
                             allow:
                               description: Allowed commands (`get`), subcommands (`client|list`) and categories (`@read`).
@@ -211,7 +219,7 @@ spec:
                         replication:
                           description: |-
                             Let a standby replicate as this user, which then needs no other rights. The user can read
-                            all data and the configuration.
+                            all data.
                           type: boolean
                       required:
                       - name
@@ -271,7 +279,9 @@ spec:
                         type: integer
                     type: object
                   keepDays:
-                    description: Retention in days. The newest older backup is kept too. Defaults to 7.
+                    description: |-
+                      Retention in days. The newest older backup is kept too, and the last one before a loss of data.
+                      Defaults to 7.
                     format: int32
                     maximum: 36500.0
                     minimum: 1.0
@@ -542,8 +552,8 @@ spec:
                 properties:
                   backup:
                     description: >-
-                      ID of a backup, or `latest`, which is the default. Excludes `time`, `before`
-                      and `rdb`.
+                      ID of a backup, or `latest`, to restore without the archive. Excludes `time`,
+                      `before` and `rdb`.
                     nullable: true
                     type: string
                   before:
@@ -745,7 +755,9 @@ spec:
                     - message: url needs secretName or serviceAccountName
                       rule: "!has(self.url) || has(self.secretName) || has(self.serviceAccountName)"
                   time:
-                    description: Replay the archive up to an RFC 3339 time, or to its end with `latest`.
+                    description: |-
+                      Replay the archive up to an RFC 3339 time. `latest`, the default if no target is set, restores
+                      the end of the archive, or the last backup if that is newer or there is no archive.
                     nullable: true
                     type: string
                 required:
@@ -1674,7 +1686,7 @@ spec:
                   it needs two data pods. `AckedDurable` keeps writes acknowledged on disk (`WAITAOF`) even if all
                   pods fail; it also needs volumes and Redis 7.2. `Synchronous` holds every reply until those
                   replicas have the write, so clients need no `WAIT`; it needs three data pods. Defaults to
-                  `Bounded` with three or more data pods, otherwise `Async`.
+                  `Bounded`, or `Async` with one data pod.
                 enum:
                 - Async
                 - Bounded
@@ -1808,6 +1820,11 @@ spec:
                       none.
                     nullable: true
                     properties:
+                      allowPlaintext:
+                        description: |-
+                          Accepts that passwords and data leave the cluster unencrypted. Required when you add
+                          external access without `tls`, or with `tls.plaintext: Allowed`. Defaults to false.
+                        type: boolean
                       annotations:
                         additionalProperties:
                           type: string
@@ -1852,7 +1869,8 @@ spec:
                       sourceRanges:
                         description: |-
                           CIDRs that the load balancers and network policies admit. With network policies, include
-                          the nodes unless `externalTrafficPolicy` is `Local`. Defaults to all addresses.
+                          the nodes unless `externalTrafficPolicy` is `Local`. Required when you add external access;
+                          `[0.0.0.0/0]` admits all IPv4 addresses, and `::/0` all IPv6 addresses.
                         items:
                           maxLength: 49
                           type: string
@@ -2008,6 +2026,11 @@ spec:
                     two ipFamilies must differ, and need ipFamilyPolicy PreferDualStack or
                     RequireDualStack
                   rule: "!has(self.ipFamilies) || self.ipFamilies.size() < 2 || (self.ipFamilies[0] != self.ipFamilies[1] && has(self.ipFamilyPolicy) && self.ipFamilyPolicy.endsWith('DualStack'))"
+              noPassword:
+                description: >-
+                  Let every client that reaches the servers read and write without a password.
+                  Excludes `auth`. Defaults to `false`.
+                type: boolean
               nodeAffinity:
                 description: >-
                   Node affinity of all pods. `affinity.nodeAffinity` in `pipeline` or `duke`
@@ -3039,8 +3062,9 @@ spec:
                     type: string
                   resources:
                     description: |-
-                      Resources of the server container, which includes the agent. Defaults to requests of 50m CPU
-                      and 64Mi.
+                      Resources of the server container, which includes the agent. Unless they name memory, the request
+                      and the limit are 512Mi, or twice a larger `maxmemory` directive at creation. A memory request alone sets no
+                      limit. Defaults to that and a request of 50m CPU.
                     nullable: true
                     properties:
                       claims:
@@ -3150,12 +3174,15 @@ spec:
                     type: string
                   storage:
                     description: |-
-                      Storage for the data directory. Defaults to an `emptyDir` volume, which is deleted with the
-                      pod.
+                      Storage for the data directory. Defaults to one PVC per data pod, of three times the memory limit at creation, rounded up
+                      to whole GiB. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created with an
+                      `allkeys-*` policy, gets neither by default.
                     nullable: true
                     properties:
                       emptyDir:
-                        description: Settings of the `emptyDir` volume, which is deleted with the pod.
+                        description: >-
+                          Keep the data in an `emptyDir` volume, which is deleted with the pod, instead
+                          of on a PVC.
                         nullable: true
                         properties:
                           medium:
@@ -3371,7 +3398,7 @@ spec:
                         type: string
                       storageClassName:
                         description: |-
-                          Storage class of the PVCs that `size` creates. A change replaces them one at a time. Defaults to the
+                          Storage class of the PVCs, without `persistentVolumeClaim`. A change replaces them one at a time. Defaults to the
                           cluster's default class.
                         maxLength: 253
                         nullable: true
@@ -3381,9 +3408,9 @@ spec:
                     - message: "spec.pipeline.storage: emptyDir and persistentVolumeClaim are mutually exclusive; remove one"
                       rule: "!(has(self.emptyDir) && has(self.persistentVolumeClaim))"
                     - message: >-
-                        set only one of size, emptyDir and persistentVolumeClaim; storageClassName
-                        needs size
-                      rule: "has(self.size) ? !has(self.emptyDir) && !has(self.persistentVolumeClaim) : !has(self.storageClassName)"
+                        set only one of size, emptyDir and persistentVolumeClaim; storageClassName goes
+                        with size or alone
+                      rule: "!(has(self.size) || has(self.storageClassName)) || !(has(self.emptyDir) || has(self.persistentVolumeClaim))"
                     - message: size must be a number with a Kubernetes unit, such as 10Gi or 500Mi
                       rule: "!has(self.size) || self.size.matches('^[0-9.]+[MGTP]i?$')"
                   terminationGracePeriodSeconds:
@@ -3417,11 +3444,6 @@ spec:
                     type: array
                 type: object
                 x-kubernetes-validations:
-                - message: "spec.pipeline.storage: cannot change from PVCs to emptyDir; create a new Pipeline and copy the data"
-                  rule: >-
-                    (has(self.storage) && (has(self.storage.size) ||
-                    has(self.storage.persistentVolumeClaim))) || !(has(oldSelf.storage) && (has(oldSelf.storage.size) ||
-                    has(oldSelf.storage.persistentVolumeClaim)))
                 - message: "spec.pipeline.storage.persistentVolumeClaim.metadata.name: cannot be changed; revert it"
                   rule: "!(has(oldSelf.storage) && (has(oldSelf.storage.size) || has(oldSelf.storage.persistentVolumeClaim))) || (self.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() ? self.storage.persistentVolumeClaim.metadata.name : 'data') == (oldSelf.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() ? oldSelf.storage.persistentVolumeClaim.metadata.name : 'data')"
               readOnly:
@@ -3993,6 +4015,53 @@ spec:
                       - time
                       type: object
                     type: array
+                  held:
+                    description: |-
+                      Backups that do not expire, because data was lost after them. `kubectl pipeline backup --release`
+                      releases them.
+                    items:
+                      description: The last backup before a loss of data.
+                      properties:
+                        gap:
+                          description: The next period that cannot be restored.
+                          nullable: true
+                          properties:
+                            from:
+                              description: The last recoverable time before it.
+                              format: date-time
+                              type: string
+                            to:
+                              description: The first recoverable time after it.
+                              format: date-time
+                              type: string
+                          required:
+                          - from
+                          - to
+                          type: object
+                        id:
+                          description: The value for `spec.bootstrap.backup`.
+                          type: string
+                        lostKeys:
+                          description: |-
+                            Estimated number of the backup's keys that were lost. 0 if only the archive or another shard
+                            shows the loss.
+                          format: int64
+                          type: integer
+                        time:
+                          description: When the snapshot began.
+                          format: date-time
+                          type: string
+                        until:
+                          description: When the first backup after the loss began. The archive is held up to this time.
+                          format: date-time
+                          type: string
+                      required:
+                      - id
+                      - lostKeys
+                      - time
+                      - until
+                      type: object
+                    type: array
                   recoverable:
                     default: []
                     description: >-
@@ -4107,6 +4176,13 @@ spec:
                   - uid
                   type: object
                 type: array
+              defaults:
+                description: >-
+                  The defaults that apply because the spec does not set these fields. Absent in a
+                  group that was created without defaults.
+                nullable: true
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
               discovery:
                 description: >-
                   The hostnames of `spec.discovery`, once they resolve and the certificate covers
@@ -4801,13 +4877,28 @@ spec:
           message: "metadata.name: must contain only lower-case letters, digits and '-', because DNS names include it"
           rule: self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
         - fieldPath: .spec.pipeline.storage
+          message: >-
+            cannot change from PVCs to emptyDir, or lose its size; revert the change, or
+            create a new Pipeline and copy the data
+          rule: "!(has(oldSelf.status) && has(oldSelf.status.volumeSize) ? oldSelf.status.volumeSize != '0' : (has(oldSelf.spec.pipeline) && (has(oldSelf.spec.pipeline.storage) && (has(oldSelf.spec.pipeline.storage.size) || has(oldSelf.spec.pipeline.storage.persistentVolumeClaim))))) || (has(self.spec.pipeline) && (has(self.spec.pipeline.storage) && (has(self.spec.pipeline.storage.size) || has(self.spec.pipeline.storage.persistentVolumeClaim)))) || (!(has(oldSelf.spec.pipeline) && (has(oldSelf.spec.pipeline.storage) && (has(oldSelf.spec.pipeline.storage.size) || has(oldSelf.spec.pipeline.storage.persistentVolumeClaim)))) && ((has(oldSelf.spec.pipeline) && has(oldSelf.spec.pipeline.storage) && has(oldSelf.spec.pipeline.storage.emptyDir)) || !(has(self.spec.pipeline) && has(self.spec.pipeline.storage) && has(self.spec.pipeline.storage.emptyDir))))"
+        - fieldPath: .spec.pipeline.storage
+          message: >-
+            the group's PVCs have the template name data; remove
+            persistentVolumeClaim.metadata.name
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.volumeSize) || (has(oldSelf.spec.pipeline) && (has(oldSelf.spec.pipeline.storage) && (has(oldSelf.spec.pipeline.storage.size) || has(oldSelf.spec.pipeline.storage.persistentVolumeClaim)))) || !has(self.spec.pipeline) || !self.spec.pipeline.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() || self.spec.pipeline.storage.persistentVolumeClaim.metadata.name == 'data'"
+        - fieldPath: .spec.pipeline.storage
           message: volumes cannot shrink; keep the size, or create a new Pipeline and copy the data
           rule: "!(has(self.spec.pipeline) && (has(self.spec.pipeline.storage) && (has(self.spec.pipeline.storage.size) || has(self.spec.pipeline.storage.persistentVolumeClaim))) && (has(self.spec.pipeline.storage.size) || (type(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) && has(oldSelf.spec.pipeline) && (has(oldSelf.spec.pipeline.storage) && (has(oldSelf.spec.pipeline.storage.size) || has(oldSelf.spec.pipeline.storage.persistentVolumeClaim))) && (has(oldSelf.spec.pipeline.storage.size) || (type(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])))) || !(has(self.spec.pipeline.storage.size) ? quantity(self.spec.pipeline.storage.size) : quantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan((has(oldSelf.spec.pipeline.storage.size) ? quantity(oldSelf.spec.pipeline.storage.size) : quantity(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && !(has(self.spec.pipeline.storage.size) ? quantity(self.spec.pipeline.storage.size) : quantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan(quantity(oldSelf.status.volumeSize)))"
         - fieldPath: .spec.hibernated
           message: >-
             needs persistent volumes, or the data would be lost; set
             spec.pipeline.storage.size first
-          rule: "!has(self.spec.hibernated) || !self.spec.hibernated || (has(self.spec.pipeline) && (has(self.spec.pipeline.storage) && (has(self.spec.pipeline.storage.size) || has(self.spec.pipeline.storage.persistentVolumeClaim))))"
+          rule: "!has(self.spec.hibernated) || !self.spec.hibernated || !has(self.spec.pipeline) || !has(self.spec.pipeline.storage) || !has(self.spec.pipeline.storage.emptyDir)"
+        - fieldPath: .spec.hibernated
+          message: >-
+            needs persistent volumes, or the data would be lost; set
+            spec.pipeline.storage.size first
+          rule: "!(has(self.spec.hibernated) && self.spec.hibernated) || (has(oldSelf.spec.hibernated) && oldSelf.spec.hibernated) || !has(oldSelf.status) || !has(oldSelf.status.phase) || has(oldSelf.status.volumeSize) || (has(self.spec.pipeline) && (has(self.spec.pipeline.storage) && (has(self.spec.pipeline.storage.size) || has(self.spec.pipeline.storage.persistentVolumeClaim))))"
         - fieldPath: .metadata.name
           message: "metadata.name: must not end in -master, -replicas, -pods, which could collide with another Pipeline's Services"
           rule: "!self.metadata.name.endsWith('-master') && !self.metadata.name.endsWith('-replicas') && !self.metadata.name.endsWith('-pods')"
@@ -4830,9 +4921,22 @@ spec:
             has(self.spec.standby) || !has(oldSelf.spec.standby) || !has(oldSelf.status) ||
             !has(oldSelf.status.standby) || oldSelf.status.standby.stage in ['Pending',
             'Promoted']
+        - fieldPath: .spec.noPassword
+          message: contradicts auth; remove one of them
+          rule: "!has(self.spec.auth) || !has(self.spec.noPassword) || !self.spec.noPassword"
         - fieldPath: .spec.networking.external
-          message: requires authentication; set spec.auth, for example to {}
-          rule: "!has(self.spec.networking) || !has(self.spec.networking.external) || has(self.spec.auth)"
+          message: requires authentication; remove noPassword, and set auth, for example to {}
+          rule: "!self.?spec.?networking.?external.hasValue() || !self.?spec.?noPassword.orValue(false)"
+        - fieldPath: .spec.networking.external
+          message: "would send passwords and data in plaintext; set tls, for example to {}, without plaintext: Allowed, or set allowPlaintext: true here"
+          optionalOldSelf: true
+          rule: "!(self.?spec.?networking.?external.hasValue() && !self.?spec.?networking.?external.?allowPlaintext.orValue(false) && (!self.?spec.?tls.hasValue() || self.?spec.?tls.?plaintext.orValue('Denied') == 'Allowed')) || (oldSelf.?spec.?networking.?external.hasValue() && !oldSelf.?spec.?networking.?external.?allowPlaintext.orValue(false) && (!oldSelf.?spec.?tls.hasValue() || oldSelf.?spec.?tls.?plaintext.orValue('Denied') == 'Allowed')) || self.?spec.?shard.hasValue()"
+        - fieldPath: .spec.networking.external
+          message: >-
+            would admit every address; set sourceRanges to the CIDRs of the clients, or to
+            [0.0.0.0/0] to admit all
+          optionalOldSelf: true
+          rule: "!(self.?spec.?networking.?external.hasValue() && self.?spec.?networking.?external.?sourceRanges.orValue([]).size() == 0) || (oldSelf.?spec.?networking.?external.hasValue() && oldSelf.?spec.?networking.?external.?sourceRanges.orValue([]).size() == 0) || self.?spec.?shard.hasValue()"
         - fieldPath: .spec.shard
           message: >-
             cannot be added, removed or moved to another cluster; create a ShardedPipeline
@@ -4946,10 +5050,15 @@ spec:
                 properties:
                   auth:
                     description: |-
-                      Client authentication, applied without restarts. `{}` generates a password for the user
-                      `default` in the Secret `pipeline-<NAME>-auth`. Defaults to no password.
+                      Client authentication, applied without restarts. Defaults to `{}`, which generates a password
+                      for the user `default` in the Secret `pipeline-<NAME>-auth`.
                     nullable: true
                     properties:
+                      allowConfigGet:
+                        description: |-
+                          Allows `CONFIG GET` for the user `default` and for users with `replication`, as Spring
+                          Session needs it. The command reveals the replication password. Defaults to false.
+                        type: boolean
                       discovery:
                         default: Open
                         description: |-
@@ -5007,7 +5116,8 @@ spec:
                             commands:
                               description: |-
                                 Commands that the user may run. Those that control replication, configuration or ACLs are
-                                always denied.
+                                always denied. Unless the user may read and write all keys, categories omit the commands
+                                that ignore key patterns, such as `MONITOR` and `FLUSHDB`; grant those by name.
                               properties:
                                 allow:
                                   description: Allowed commands (`get`), subcommands (`client|list`) and categories (`@read`).
@@ -5088,7 +5198,7 @@ spec:
                             replication:
                               description: |-
                                 Let a standby replicate as this user, which then needs no other rights. The user can read
-                                all data and the configuration.
+                                all data.
                               type: boolean
                           required:
                           - name
@@ -5148,7 +5258,9 @@ spec:
                             type: integer
                         type: object
                       keepDays:
-                        description: Retention in days. The newest older backup is kept too. Defaults to 7.
+                        description: |-
+                          Retention in days. The newest older backup is kept too, and the last one before a loss of data.
+                          Defaults to 7.
                         format: int32
                         maximum: 36500.0
                         minimum: 1.0
@@ -5419,8 +5531,8 @@ spec:
                     properties:
                       backup:
                         description: >-
-                          ID of a backup, or `latest`, which is the default. Excludes `time`, `before`
-                          and `rdb`.
+                          ID of a backup, or `latest`, to restore without the archive. Excludes `time`,
+                          `before` and `rdb`.
                         nullable: true
                         type: string
                       before:
@@ -5622,7 +5734,9 @@ spec:
                         - message: url needs secretName or serviceAccountName
                           rule: "!has(self.url) || has(self.secretName) || has(self.serviceAccountName)"
                       time:
-                        description: Replay the archive up to an RFC 3339 time, or to its end with `latest`.
+                        description: |-
+                          Replay the archive up to an RFC 3339 time. `latest`, the default if no target is set, restores
+                          the end of the archive, or the last backup if that is newer or there is no archive.
                         nullable: true
                         type: string
                     required:
@@ -6551,7 +6665,7 @@ spec:
                       it needs two data pods. `AckedDurable` keeps writes acknowledged on disk (`WAITAOF`) even if all
                       pods fail; it also needs volumes and Redis 7.2. `Synchronous` holds every reply until those
                       replicas have the write, so clients need no `WAIT`; it needs three data pods. Defaults to
-                      `Bounded` with three or more data pods, otherwise `Async`.
+                      `Bounded`, or `Async` with one data pod.
                     enum:
                     - Async
                     - Bounded
@@ -6685,6 +6799,11 @@ spec:
                           none.
                         nullable: true
                         properties:
+                          allowPlaintext:
+                            description: |-
+                              Accepts that passwords and data leave the cluster unencrypted. Required when you add
+                              external access without `tls`, or with `tls.plaintext: Allowed`. Defaults to false.
+                            type: boolean
                           annotations:
                             additionalProperties:
                               type: string
@@ -6729,7 +6848,8 @@ spec:
                           sourceRanges:
                             description: |-
                               CIDRs that the load balancers and network policies admit. With network policies, include
-                              the nodes unless `externalTrafficPolicy` is `Local`. Defaults to all addresses.
+                              the nodes unless `externalTrafficPolicy` is `Local`. Required when you add external access;
+                              `[0.0.0.0/0]` admits all IPv4 addresses, and `::/0` all IPv6 addresses.
                             items:
                               maxLength: 49
                               type: string
@@ -6885,6 +7005,11 @@ spec:
                         two ipFamilies must differ, and need ipFamilyPolicy PreferDualStack or
                         RequireDualStack
                       rule: "!has(self.ipFamilies) || self.ipFamilies.size() < 2 || (self.ipFamilies[0] != self.ipFamilies[1] && has(self.ipFamilyPolicy) && self.ipFamilyPolicy.endsWith('DualStack'))"
+                  noPassword:
+                    description: >-
+                      Let every client that reaches the servers read and write without a password.
+                      Excludes `auth`. Defaults to `false`.
+                    type: boolean
                   nodeAffinity:
                     description: >-
                       Node affinity of all pods. `affinity.nodeAffinity` in `pipeline` or `duke`
@@ -7916,8 +8041,9 @@ spec:
                         type: string
                       resources:
                         description: |-
-                          Resources of the server container, which includes the agent. Defaults to requests of 50m CPU
-                          and 64Mi.
+                          Resources of the server container, which includes the agent. Unless they name memory, the request
+                          and the limit are 512Mi, or twice a larger `maxmemory` directive at creation. A memory request alone sets no
+                          limit. Defaults to that and a request of 50m CPU.
                         nullable: true
                         properties:
                           claims:
@@ -8027,12 +8153,15 @@ spec:
                         type: string
                       storage:
                         description: |-
-                          Storage for the data directory. Defaults to an `emptyDir` volume, which is deleted with the
-                          pod.
+                          Storage for the data directory. Defaults to one PVC per data pod, of three times the memory limit at creation, rounded up
+                          to whole GiB. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created with an
+                          `allkeys-*` policy, gets neither by default.
                         nullable: true
                         properties:
                           emptyDir:
-                            description: Settings of the `emptyDir` volume, which is deleted with the pod.
+                            description: >-
+                              Keep the data in an `emptyDir` volume, which is deleted with the pod, instead
+                              of on a PVC.
                             nullable: true
                             properties:
                               medium:
@@ -8248,7 +8377,7 @@ spec:
                             type: string
                           storageClassName:
                             description: |-
-                              Storage class of the PVCs that `size` creates. A change replaces them one at a time. Defaults to the
+                              Storage class of the PVCs, without `persistentVolumeClaim`. A change replaces them one at a time. Defaults to the
                               cluster's default class.
                             maxLength: 253
                             nullable: true
@@ -8258,9 +8387,9 @@ spec:
                         - message: "spec.pipeline.storage: emptyDir and persistentVolumeClaim are mutually exclusive; remove one"
                           rule: "!(has(self.emptyDir) && has(self.persistentVolumeClaim))"
                         - message: >-
-                            set only one of size, emptyDir and persistentVolumeClaim; storageClassName
-                            needs size
-                          rule: "has(self.size) ? !has(self.emptyDir) && !has(self.persistentVolumeClaim) : !has(self.storageClassName)"
+                            set only one of size, emptyDir and persistentVolumeClaim; storageClassName goes
+                            with size or alone
+                          rule: "!(has(self.size) || has(self.storageClassName)) || !(has(self.emptyDir) || has(self.persistentVolumeClaim))"
                         - message: size must be a number with a Kubernetes unit, such as 10Gi or 500Mi
                           rule: "!has(self.size) || self.size.matches('^[0-9.]+[MGTP]i?$')"
                       terminationGracePeriodSeconds:
@@ -8294,11 +8423,6 @@ spec:
                         type: array
                     type: object
                     x-kubernetes-validations:
-                    - message: "spec.pipeline.storage: cannot change from PVCs to emptyDir; create a new Pipeline and copy the data"
-                      rule: >-
-                        (has(self.storage) && (has(self.storage.size) ||
-                        has(self.storage.persistentVolumeClaim))) || !(has(oldSelf.storage) && (has(oldSelf.storage.size) ||
-                        has(oldSelf.storage.persistentVolumeClaim)))
                     - message: "spec.pipeline.storage.persistentVolumeClaim.metadata.name: cannot be changed; revert it"
                       rule: "!(has(oldSelf.storage) && (has(oldSelf.storage.size) || has(oldSelf.storage.persistentVolumeClaim))) || (self.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() ? self.storage.persistentVolumeClaim.metadata.name : 'data') == (oldSelf.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() ? oldSelf.storage.persistentVolumeClaim.metadata.name : 'data')"
                   readOnly:
@@ -8822,6 +8946,51 @@ spec:
                 description: What can be restored.
                 nullable: true
                 properties:
+                  held:
+                    description: The backups that the shards hold because data was lost after them.
+                    items:
+                      description: The last backup before a loss of data.
+                      properties:
+                        gap:
+                          description: The next period that cannot be restored.
+                          nullable: true
+                          properties:
+                            from:
+                              description: The last recoverable time before it.
+                              format: date-time
+                              type: string
+                            to:
+                              description: The first recoverable time after it.
+                              format: date-time
+                              type: string
+                          required:
+                          - from
+                          - to
+                          type: object
+                        id:
+                          description: The value for `spec.bootstrap.backup`.
+                          type: string
+                        lostKeys:
+                          description: |-
+                            Estimated number of the backup's keys that were lost. 0 if only the archive or another shard
+                            shows the loss.
+                          format: int64
+                          type: integer
+                        time:
+                          description: When the snapshot began.
+                          format: date-time
+                          type: string
+                        until:
+                          description: When the first backup after the loss began. The archive is held up to this time.
+                          format: date-time
+                          type: string
+                      required:
+                      - id
+                      - lostKeys
+                      - time
+                      - until
+                      type: object
+                    type: array
                   lastBackup:
                     description: Every shard has a verified backup from this time or later.
                     format: date-time
@@ -8905,6 +9074,13 @@ spec:
                   For each shard that has keys, the UIDs of its Pipeline and of its PVCs or pods. A shard that returns
                   with none of them has lost its data.
                 type: object
+              defaults:
+                description: >-
+                  The defaults that apply because the template does not set these fields. Absent
+                  in a group that was created without defaults.
+                nullable: true
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
               external:
                 description: The external seed address. Each shard's status lists those of its pods.
                 items:
@@ -9170,6 +9346,32 @@ spec:
             the source of a restore cannot be removed while the shards hold a part of it;
             correct it, or delete the ShardedPipeline and its PVCs
           rule: "!has(oldSelf.status) || !has(oldSelf.status.restore) || oldSelf.status.restore.stage in ['Surveying', 'Done'] || has(self.spec.template.bootstrap) || (!has(oldSelf.spec.template.bootstrap) && self.spec.template.?backup.?restoreWhenEmpty.orValue(false))"
+        - fieldPath: .spec.template.networking.external
+          message: requires authentication; remove noPassword, and set auth, for example to {}
+          rule: "!self.?spec.?template.?networking.?external.hasValue() || !self.?spec.?template.?noPassword.orValue(false)"
+        - fieldPath: .spec.template.networking.external
+          message: "would send passwords and data in plaintext; set tls, for example to {}, without plaintext: Allowed, or set allowPlaintext: true here"
+          optionalOldSelf: true
+          rule: "!(self.?spec.?template.?networking.?external.hasValue() && !self.?spec.?template.?networking.?external.?allowPlaintext.orValue(false) && (!self.?spec.?template.?tls.hasValue() || self.?spec.?template.?tls.?plaintext.orValue('Denied') == 'Allowed')) || (oldSelf.?spec.?template.?networking.?external.hasValue() && !oldSelf.?spec.?template.?networking.?external.?allowPlaintext.orValue(false) && (!oldSelf.?spec.?template.?tls.hasValue() || oldSelf.?spec.?template.?tls.?plaintext.orValue('Denied') == 'Allowed')) || self.?spec.?template.?shard.hasValue()"
+        - fieldPath: .spec.template.networking.external
+          message: >-
+            would admit every address; set sourceRanges to the CIDRs of the clients, or to
+            [0.0.0.0/0] to admit all
+          optionalOldSelf: true
+          rule: "!(self.?spec.?template.?networking.?external.hasValue() && self.?spec.?template.?networking.?external.?sourceRanges.orValue([]).size() == 0) || (oldSelf.?spec.?template.?networking.?external.hasValue() && oldSelf.?spec.?template.?networking.?external.?sourceRanges.orValue([]).size() == 0) || self.?spec.?template.?shard.hasValue()"
+        - fieldPath: .spec.template.noPassword
+          message: contradicts auth; remove one of them
+          rule: "!has(self.spec.template.auth) || !has(self.spec.template.noPassword) || !self.spec.template.noPassword"
+        - fieldPath: .spec.template.pipeline.storage
+          message: >-
+            cannot change from PVCs to emptyDir, or lose its size; revert the change, or
+            create a new Pipeline and copy the data
+          rule: "!(has(oldSelf.status) && has(oldSelf.status.volumeSize) ? oldSelf.status.volumeSize != '0' : (has(oldSelf.spec.template.pipeline) && (has(oldSelf.spec.template.pipeline.storage) && (has(oldSelf.spec.template.pipeline.storage.size) || has(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim))))) || (has(self.spec.template.pipeline) && (has(self.spec.template.pipeline.storage) && (has(self.spec.template.pipeline.storage.size) || has(self.spec.template.pipeline.storage.persistentVolumeClaim)))) || (!(has(oldSelf.spec.template.pipeline) && (has(oldSelf.spec.template.pipeline.storage) && (has(oldSelf.spec.template.pipeline.storage.size) || has(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim)))) && ((has(oldSelf.spec.template.pipeline) && has(oldSelf.spec.template.pipeline.storage) && has(oldSelf.spec.template.pipeline.storage.emptyDir)) || !(has(self.spec.template.pipeline) && has(self.spec.template.pipeline.storage) && has(self.spec.template.pipeline.storage.emptyDir))))"
+        - fieldPath: .spec.template.pipeline.storage
+          message: >-
+            the group's PVCs have the template name data; remove
+            persistentVolumeClaim.metadata.name
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.volumeSize) || (has(oldSelf.spec.template.pipeline) && (has(oldSelf.spec.template.pipeline.storage) && (has(oldSelf.spec.template.pipeline.storage.size) || has(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim)))) || !has(self.spec.template.pipeline) || !self.spec.template.pipeline.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() || self.spec.template.pipeline.storage.persistentVolumeClaim.metadata.name == 'data'"
         - fieldPath: .spec.template.pipeline.storage
           message: volumes cannot shrink; keep the size, or create a new Pipeline and copy the data
           rule: "!(has(self.spec.template.pipeline) && (has(self.spec.template.pipeline.storage) && (has(self.spec.template.pipeline.storage.size) || has(self.spec.template.pipeline.storage.persistentVolumeClaim))) && (has(self.spec.template.pipeline.storage.size) || (type(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) && has(oldSelf.spec.template.pipeline) && (has(oldSelf.spec.template.pipeline.storage) && (has(oldSelf.spec.template.pipeline.storage.size) || has(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim))) && (has(oldSelf.spec.template.pipeline.storage.size) || (type(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])))) || !(has(self.spec.template.pipeline.storage.size) ? quantity(self.spec.template.pipeline.storage.size) : quantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan((has(oldSelf.spec.template.pipeline.storage.size) ? quantity(oldSelf.spec.template.pipeline.storage.size) : quantity(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && !(has(self.spec.template.pipeline.storage.size) ? quantity(self.spec.template.pipeline.storage.size) : quantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan(quantity(oldSelf.status.volumeSize)))"
@@ -9177,7 +9379,12 @@ spec:
           message: >-
             needs persistent volumes, or the data would be lost; set
             spec.pipeline.storage.size first
-          rule: "!has(self.spec.template.hibernated) || !self.spec.template.hibernated || (has(self.spec.template.pipeline) && (has(self.spec.template.pipeline.storage) && (has(self.spec.template.pipeline.storage.size) || has(self.spec.template.pipeline.storage.persistentVolumeClaim))))"
+          rule: "!has(self.spec.template.hibernated) || !self.spec.template.hibernated || !has(self.spec.template.pipeline) || !has(self.spec.template.pipeline.storage) || !has(self.spec.template.pipeline.storage.emptyDir)"
+        - fieldPath: .spec.template.hibernated
+          message: >-
+            needs persistent volumes, or the data would be lost; set
+            spec.pipeline.storage.size first
+          rule: "!(has(self.spec.template.hibernated) && self.spec.template.hibernated) || (has(oldSelf.spec.template.hibernated) && oldSelf.spec.template.hibernated) || !has(oldSelf.status) || !has(oldSelf.status.phase) || has(oldSelf.status.volumeSize) || (has(self.spec.template.pipeline) && (has(self.spec.template.pipeline.storage) && (has(self.spec.template.pipeline.storage.size) || has(self.spec.template.pipeline.storage.persistentVolumeClaim))))"
         - fieldPath: .spec.template.standby
           message: >-
             cannot be removed before promotion; set spec.template.standby.promote to
@@ -9186,9 +9393,6 @@ spec:
             has(self.spec.template.standby) || !has(oldSelf.spec.template.standby) ||
             !has(oldSelf.status) || !has(oldSelf.status.standby) || oldSelf.status.standby.stage
             in ['Pending', 'Promoted']
-        - fieldPath: .spec.template.networking.external
-          message: requires authentication; set auth, for example to {}
-          rule: "!has(self.spec.template) || (!self.spec.template.?networking.?external.hasValue() || has(self.spec.template.auth))"
         - fieldPath: .spec.template.networking.external.type
           message: "shards need type LoadBalancer, because an announced node port would also apply to pod IPs: Redis replicates to it, and Valkey reports it to the Dukes"
           rule: "!has(self.spec.template) || (!self.spec.template.?networking.?external.?type.hasValue() || self.spec.template.networking.external.type != 'NodePort')"

@@ -145,6 +145,14 @@ async fn the_empty_spec_needs_a_password_and_survives_the_loss_of_all_pods() -> 
         format!("{refused:?}").contains("from PVCs to emptyDir"),
         "{refused:?}"
     );
+    let claim = json!({ "metadata": { "name": "disk" }, "spec": { "resources": { "requests": { "storage": "2Gi" } } } });
+    let refused = group
+        .patch(&json!({ "pipeline": { "storage": { "persistentVolumeClaim": claim } } }))
+        .await;
+    ensure!(
+        format!("{refused:?}").contains("template name data"),
+        "{refused:?}"
+    );
     group.end().await
 }
 

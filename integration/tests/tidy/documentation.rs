@@ -267,7 +267,7 @@ fn every_pipeline_that_is_shown_is_accepted() {
             shown += 1;
             let unknown = mistakes(&value);
             let refused = match serde_json::from_value::<Pipeline>(value) {
-                Ok(pipeline) => resolve_spec(&pipeline, &Defaults::default())
+                Ok(pipeline) => resolve_spec(&pipeline.as_new_group(), &Defaults::default())
                     .err()
                     .map(|error| error.to_string()),
                 Err(error) => Some(error.to_string()),

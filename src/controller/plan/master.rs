@@ -8,7 +8,6 @@ use super::{mode::Change, shard, situation::Situation, step::Step};
 use crate::controller::memory::Memory;
 
 pub mod data_loss;
-pub(super) mod divergence;
 pub(super) mod follow;
 pub(super) mod manual_failover;
 pub mod membership;

@@ -1,6 +1,7 @@
 //! The data pods and their volumes: which may be removed, and how they are replaced, resized, scaled and stopped.
 
 pub mod disruption;
+pub(super) mod divergence;
 pub(super) mod growth;
 pub(super) mod hibernation;
 pub(super) mod resize;

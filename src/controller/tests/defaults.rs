@@ -79,7 +79,9 @@ async fn a_new_group_gets_the_defaults_whichever_request_fails() {
         status(&reference)["defaults"]["pipeline"]["storage"]["size"],
         "2Gi"
     );
-    for index in 0..reference.requests().len() {
+    let once = new_group(&json!({}));
+    Box::pin(pass(&key(), &operator(&once))).await.unwrap();
+    for index in 0..once.requests().len() {
         for fault in [Fault::Refused, Fault::Lost] {
             let api = new_group(&json!({}));
             api.fail(index, fault);
@@ -205,4 +207,25 @@ async fn a_crd_that_drops_the_opt_out_is_reported() {
     let conditions = status(&api)["conditions"].to_string();
     assert!(conditions.contains("drops spec.noPassword"), "{conditions}");
     assert_eq!(protections(&api), [true; 4]);
+}
+
+#[tokio::test]
+async fn a_bare_key_never_leaves_its_feature_off() {
+    let applied = |spec: Value| {
+        let api = new_group(&json!({}));
+        let manifest = json!({ "spec": spec }).to_string();
+        api.edit(PIPELINE, |it| {
+            it["metadata"]["annotations"] =
+                json!({ "kubectl.kubernetes.io/last-applied-configuration": manifest });
+        });
+        settled(api)
+    };
+    assert_eq!(
+        protections(&applied(json!({ "auth": null })).await),
+        [true; 4]
+    );
+    let api = applied(json!({ "tls": null })).await;
+    let why = status(&api)["phaseReason"].to_string();
+    assert!(why.contains("spec.tls has no value"), "{why}");
+    assert!(!api.objects().contains_key(STATEFUL_SET));
 }

@@ -26,6 +26,7 @@ use crate::listener;
 mod checks;
 mod commands;
 mod fence;
+mod frame;
 mod guard;
 mod relay;
 mod settings;

@@ -85,7 +85,8 @@ pub(super) const fn of(subject: Subject) -> &'static str {
              sample."
         }
         Subject::Fleet => {
-            "One operator manages Pipelines without passwords or volumes on a real API server, with [modelled pods](testing.md#fleet-benchmark). \
+            "One operator manages Pipelines without passwords or volumes on a real API server, with \
+             [modelled pods](testing.md#fleet-benchmark). \
              Each column is one run. It polls an idle group every 5 s at 200 Pipelines, and every 20 s at 2,000."
         }
         Subject::ShardFleet => {

@@ -7,6 +7,10 @@ use integration::{place, process, scene::patiently};
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use pipeline_model::render::tls::SOCKET;
+use pipeline_model::{
+    api::resource::{Pipeline, PipelineSpec},
+    kubernetes::decode::Decode as _,
+};
 use serde_json::{Value, json};
 use tokio::{process::Command, time::timeout};
 
@@ -43,7 +47,9 @@ async fn examples_with_a_memory_limit_survive_being_full() -> Result<()> {
         let objects: Vec<Value> = serde_saphyr::from_multiple(&fs::read_to_string(entry.path())?)?;
         for spec in objects.iter().map(|object| &object["spec"]) {
             if spec.pointer("/pipeline/resources/limits/memory").is_some() {
-                let result = fill_and_lose_a_pod(&bed, &format!("full-{name}"), spec).await;
+                let written = Pipeline::new("demo", PipelineSpec::decode_value(spec)?);
+                let spec = json!(written.as_new_group().spec);
+                let result = fill_and_lose_a_pod(&bed, &format!("full-{name}"), &spec).await;
                 result.with_context(|| format!("example/{file}"))?;
                 tested += 1;
             }

@@ -25,7 +25,8 @@ pub(super) fn small(shards: usize) -> Value {
 }
 
 pub(super) fn manifest(name: &str, spec: &Value) -> Value {
-    json!({ "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "metadata": integration::scene::without_defaults(name), "spec": spec })
+    let metadata = integration::scene::without_defaults(name);
+    json!({ "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "metadata": metadata, "spec": spec })
 }
 
 pub(super) struct Sharded<'a> {

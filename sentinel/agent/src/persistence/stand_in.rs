@@ -5,10 +5,10 @@
 //! either way.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
-use tracing::info;
+use tracing::{info, warn};
 
 use super::files::{optional, set_aside};
 use crate::lineage::log::{LIST, LOG, OLDER_LOG};
@@ -22,7 +22,21 @@ fn manifest() -> String {
 }
 
 /// Replaces any AOF in a folder in which no server runs.
+///
+/// A full disk is no error. A server without an AOF then still serves its data, and one with an AOF cannot create its own either.
 pub(crate) fn create(folder: &Path) -> io::Result<()> {
+    match write(folder) {
+        Err(error)
+            if [ErrorKind::StorageFull, ErrorKind::QuotaExceeded].contains(&error.kind()) =>
+        {
+            warn!(%error, "cannot offer the RDB file as an AOF");
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+fn write(folder: &Path) -> io::Result<()> {
     set_aside(folder, OLDER_LOG)?;
     let (log, snapshot) = (folder.join(LOG), folder.join(SNAPSHOT));
     if log.join(LIST).try_exists()? {
@@ -33,7 +47,11 @@ pub(crate) fn create(folder: &Path) -> io::Result<()> {
     optional(fs::remove_file(&base))?;
     // Some network file systems have no hard links.
     if fs::hard_link(&snapshot, &base).is_err() {
-        fs::copy(&snapshot, &base)?;
+        if let Err(error) = fs::copy(&snapshot, &base) {
+            // This frees enough space for an empty AOF, so the start has to fail.
+            optional(fs::remove_file(&base))?;
+            return Err(io::Error::other(error));
+        }
         File::open(&base)?.sync_all()?;
     }
     // The AOF exists only once it has a manifest.

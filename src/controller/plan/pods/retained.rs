@@ -5,7 +5,7 @@
 
 use super::scale;
 use crate::{
-    api::{FollowStage, rule::DATA_REPLICAS_MAX},
+    api::{FollowStage, label::SUPERSEDED, rule::DATA_REPLICAS_MAX},
     controller::{
         observe::{ClaimFacts, DataPod},
         plan::{
@@ -80,8 +80,8 @@ pub(crate) fn scale_up_limit(now: &Situation<'_>) -> Option<(u16, String)> {
         .find(|(ordinal, claim)| added.contains(ordinal) && claim.inherited && !claim.superseded)?;
     let (pod, claim) = (now.wanted.names.pod(ordinal), &claim.name);
     let why = format!(
-        "{pod} would overwrite the retained PVC {claim}, whose data was never compared with the group's; copy what you \
-         need from it, then delete that PVC"
+        "{pod} would overwrite the retained PVC {claim}, whose data was never compared with the group's; if you \
+         do not need that data, delete the PVC or run kubectl annotate pvc {claim} {SUPERSEDED}=true"
     );
     Some((ordinal, why))
 }

@@ -11,7 +11,7 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{DataPod, incident::Incident},
-        plan::{master::divergence::lacks_writes, remedy, situation::Situation},
+        plan::{pods::divergence::lacks_writes, remedy, situation::Situation},
     },
     redis_client::node::Role,
 };

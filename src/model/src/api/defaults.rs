@@ -7,7 +7,6 @@ use k8s_openapi::{
     api::core::v1::{EmptyDirVolumeSource, ResourceRequirements},
     apimachinery::pkg::api::resource::Quantity,
 };
-use kube::api::ObjectMeta;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -19,7 +18,6 @@ use super::{
     quantity,
     resource::{DataSpec, Pipeline, PipelineSpec, ShardedPipeline},
 };
-use crate::kubernetes::decode::Decode as _;
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -27,9 +25,6 @@ const GIB: u64 = 1 << 30;
 const MEMORY: u64 = 512 * MIB;
 /// The requests of a server whose spec and record name no resources.
 pub(crate) const REQUESTS: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "64Mi")];
-
-/// Where `kubectl apply` records the manifest, including the keys without a value that never reach the spec.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The defaults that a group was created with. A group of an earlier build has the empty record.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -82,21 +77,13 @@ impl Record {
         (*self != Self::default()).then(|| json!(self).to_string())
     }
 
-    /// What applies to the `spec` at the path `root` of an object; nothing for the empty record.
+    /// What applies to `spec`; nothing for the empty record.
     #[must_use]
-    pub fn fragment(
-        &self,
-        metadata: &ObjectMeta,
-        root: &str,
-        spec: &PipelineSpec,
-    ) -> Option<Fragment> {
+    pub fn fragment(&self, spec: &PipelineSpec) -> Option<Fragment> {
         if *self == Self::default() {
             return None;
         }
         let (data, mut fragment) = (&spec.pipeline, Fragment::default());
-        for field in bare_keys(metadata, root, spec) {
-            fragment.set(field, json!({}));
-        }
         if self.password && spec.auth.is_none() && !spec.no_password {
             fragment.set("auth", json!({}));
         }
@@ -166,39 +153,6 @@ fn names_append_only(data: &DataSpec) -> bool {
         || data.command.iter().any(|it| it.contains("appendonly"))
 }
 
-/// The sections that the applied manifest has as keys without a value. `kubectl apply` drops those from the spec.
-pub(crate) fn bare_keys(
-    metadata: &ObjectMeta,
-    root: &str,
-    spec: &PipelineSpec,
-) -> Vec<&'static str> {
-    let applied = metadata.annotations.as_ref();
-    let applied = applied.and_then(|it| it.get(LAST_APPLIED));
-    let applied = applied.filter(|it| it.contains("null"));
-    let applied: Value = applied.and_then(|it| it.parse().ok()).unwrap_or_default();
-    let (backup, standby) = (spec.backup.as_ref(), spec.standby.as_ref());
-    let absent = [
-        ("auth", spec.auth.is_none()),
-        ("tls", spec.tls.is_none()),
-        (
-            "backup.continuous",
-            backup.is_some_and(|it| it.continuous.is_none()),
-        ),
-        (
-            "standby.source.tls",
-            standby.is_some_and(|it| it.source.tls.is_none()),
-        ),
-    ];
-    let is_bare = |field: &str| {
-        let mut path = root.split('.').chain(field.split('.'));
-        path.try_fold(&applied, |value, key| value.get(key)) == Some(&Value::Null)
-    };
-    let bare = absent
-        .into_iter()
-        .filter(|(field, is_absent)| *is_absent && is_bare(field));
-    bare.map(|(field, _)| field).collect()
-}
-
 /// Fields of a spec that apply although the user has not written them.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct Fragment {
@@ -222,7 +176,8 @@ impl Fragment {
         if let Some(fields) = merged.as_object_mut() {
             fill(fields, &json!(self));
         }
-        PipelineSpec::decode_value(&merged).unwrap_or_else(|_| spec.clone())
+        // From text, like every other spec, so that no second deserialiser is compiled.
+        serde_json::from_slice(merged.to_string().as_bytes()).unwrap_or_else(|_| spec.clone())
     }
 }
 
@@ -236,6 +191,16 @@ fn fill(written: &mut Map<String, Value>, defaults: &Value) {
 }
 
 impl Pipeline {
+    /// The Pipeline with the defaults that the operator would give it as a new group.
+    #[must_use]
+    pub fn as_new_group(&self) -> Self {
+        let fragment = Record::for_new_group(&self.spec).fragment(&self.spec);
+        Self {
+            spec: fragment.unwrap_or_default().under(&self.spec),
+            ..self.clone()
+        }
+    }
+
     /// The Pipeline with the defaults that its status reports filled in.
     #[must_use]
     pub fn effective(&self) -> Self {

@@ -294,7 +294,8 @@ pub(crate) fn ip_families() -> Rule {
     .message(IP_FAMILIES)
 }
 
-pub(crate) const STORAGE_SHORTHAND: &str = "set only one of size, emptyDir and persistentVolumeClaim; storageClassName goes with size or alone";
+pub(crate) const STORAGE_SHORTHAND: &str = "set only one of size, emptyDir and persistentVolumeClaim; \
+    storageClassName goes with size or alone";
 
 pub(crate) fn storage_shorthand() -> Rule {
     Rule::new(

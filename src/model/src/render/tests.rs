@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::certificate::{Authority, split};
 use crate::{
-    api::{defaults::Record, resource::Pipeline},
+    api::resource::Pipeline,
     controller::resolve::{Defaults, resolve_spec},
     kubernetes::decode::Decode as _,
 };
@@ -38,10 +38,7 @@ fn examples() -> Vec<(String, Pipeline, Value)> {
                 let mut pipeline = Pipeline::decode_value(&written).unwrap();
                 pipeline.metadata.namespace = Some("market".to_owned());
                 pipeline.metadata.uid = Some("0b5e55ed".to_owned());
-                let record = Record::for_new_group(&pipeline.spec);
-                let defaults = record.fragment(&pipeline.metadata, "spec", &pipeline.spec);
-                pipeline.spec = defaults.unwrap().under(&pipeline.spec);
-                found.push((name.clone(), pipeline, written));
+                found.push((name.clone(), pipeline.as_new_group(), written));
             }
         }
     }

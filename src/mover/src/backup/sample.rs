@@ -69,7 +69,11 @@ impl Sampler {
             }
             (lost * 2 > own).then(|| class.total.saturating_mul(lost) / class.keys.len() as u64)
         };
-        let classes = earlier.classes.iter();
+        // A few keys with a TTL are mostly locks, which clients delete before they expire.
+        let counts = |class: &&Class| {
+            class.keys.len() == KEYS_PER_CLASS || class.keys.values().all(Option::is_none)
+        };
+        let classes = earlier.classes.iter().filter(counts);
         classes.filter_map(lost_in).fold(0, u64::saturating_add)
     }
 
@@ -149,6 +153,7 @@ mod tests {
             (vec![], vec![], 0),
             (vec![expiring(100)], vec![], 0),
             (vec![expiring(101)], vec![], 4000),
+            (vec![(0..2, 0, Some(101))], vec![], 0),
             (vec![expiring(101)], vec![lasting(5000..9000)], 0),
             (vec![lasting(0..3), expiring(50)], vec![expiring(150)], 3),
             (

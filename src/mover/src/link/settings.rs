@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use pipeline_mover_api::published::{self, SETTINGS};
 
-use super::source::{field, text};
+use super::frame::{field, text};
 use crate::client::{Client, Error};
 
 type Settings = BTreeMap<String, String>;

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use duke_resp::Frame;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use pipeline_mover_api::connection::Access;
 use pipeline_mover_api::link::{
     COMPARED_SETTINGS, Cause, Discovery, FENCE_REPLICAS, Problem, Sentinels, Source,
 };
 
+use super::frame::{field, text};
 use super::{commands, settings::Reader};
 use crate::client::{Client, Error, Info};
 
@@ -256,14 +256,4 @@ pub(super) fn join(host: &str, port: &str) -> String {
     } else {
         format!("{host}:{port}")
     }
-}
-
-pub(super) fn text(frame: &Frame) -> Option<&str> {
-    str::from_utf8(frame.as_text()?).ok()
-}
-
-/// A value in a flat list of names and values.
-pub(super) fn field<'a>(pairs: &'a Frame, name: &str) -> Option<&'a str> {
-    let mut pairs = pairs.as_array()?.as_chunks::<2>().0.iter();
-    text(&pairs.find(|[key, _]| text(key) == Some(name))?[1])
 }

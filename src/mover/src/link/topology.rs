@@ -9,8 +9,9 @@ use pipeline_mover_api::connection::Access;
 use pipeline_mover_api::link::{Cause, Discovery, Problem, Source};
 use tokio::time::sleep;
 
+use super::frame::text;
 use super::settings::Reader;
-use super::source::{join, server_problem, text};
+use super::source::{join, server_problem};
 use crate::client::{Client, Error};
 use crate::shard::is_partition;
 

@@ -4,7 +4,6 @@ use serde::Serialize;
 
 use crate::api::{
     Durability,
-    defaults::Record,
     resolved::default_durability,
     resource::{DataSpec, Pipeline, PipelineSpec},
 };
@@ -147,15 +146,6 @@ pub(super) fn spec_of_copy(source: &Pipeline) -> Option<PipelineSpec> {
     let mut spec = has_defaults(source).then(|| source.effective().spec)?;
     spec.state_opt_outs();
     Some(spec)
-}
-
-/// The Pipeline with the defaults that the operator would give it as a new group.
-pub(super) fn as_new_group(pipeline: &Pipeline) -> Pipeline {
-    let (mut new, spec) = (pipeline.clone(), &pipeline.spec);
-    if let Some(defaults) = Record::for_new_group(spec).fragment(&pipeline.metadata, "spec", spec) {
-        new.spec = defaults.under(spec);
-    }
-    new
 }
 
 fn volume_size(data: &DataSpec) -> Option<String> {

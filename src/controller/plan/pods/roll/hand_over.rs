@@ -7,7 +7,7 @@ use crate::{
         memory::Memory,
         observe::DataPod,
         plan::{
-            master::divergence,
+            pods::divergence,
             situation::Situation,
             step::{Action, Step},
         },

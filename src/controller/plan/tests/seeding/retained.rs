@@ -65,6 +65,7 @@ fn aofs_alone_bring_a_group_back_after_all_servers_were_killed() {
                 replace(&mut scene, ordinal);
             }
             if do_dukes_remember {
+                scene.dukes_know(0, 1, 5);
                 dukes_refuse(&mut scene, "nobody may become master");
             } else {
                 scene.dukes_forget();

@@ -1,4 +1,7 @@
+//! Which defaults apply to a spec, at creation and after an edit.
+
 use super::*;
+use crate::kubernetes::decode::Decode as _;
 
 fn spec(value: &Value) -> PipelineSpec {
     PipelineSpec::decode_value(value).unwrap()
@@ -8,7 +11,7 @@ fn spec(value: &Value) -> PipelineSpec {
 fn applied(first: &Value, now: &Value) -> Value {
     let record = Record::for_new_group(&spec(first));
     let stored = Record::parse(&record.text().unwrap()).unwrap();
-    json!(stored.fragment(&ObjectMeta::default(), "spec", &spec(now)))
+    json!(stored.fragment(&spec(now)))
 }
 
 #[test]
@@ -175,25 +178,6 @@ fn a_default_volume_may_grow_with_the_memory() {
             "{now}"
         );
     }
-}
-
-#[test]
-fn a_bare_key_turns_its_feature_on() {
-    let written = spec(&json!({ "backup": { "store": { "claimName": "store" } } }));
-    let manifest =
-        json!({ "spec": { "template": { "tls": null, "backup": { "continuous": null } } } });
-    let metadata = ObjectMeta {
-        annotations: Some([(LAST_APPLIED.to_owned(), manifest.to_string())].into()),
-        ..ObjectMeta::default()
-    };
-    let fragment = Record::for_new_group(&written).fragment(&metadata, "spec.template", &written);
-    let effective = fragment.unwrap().under(&written);
-    assert!(effective.tls.is_some());
-    assert!(effective.backup.unwrap().continuous.is_some());
-    assert_eq!(
-        Record::default().fragment(&metadata, "spec.template", &written),
-        None
-    );
 }
 
 #[test]

@@ -80,6 +80,7 @@ use crate::api::{
     validation = rule::name_length(),
     validation = rule::name_shape(),
     validation = rule::storage::volumes_stay(),
+    validation = rule::storage::default_claim_is_fixed(),
     validation = rule::storage::volumes_do_not_shrink(),
     validation = rule::storage::hibernation(),
     validation = rule::storage::hibernation_of_default_storage(),

@@ -49,6 +49,18 @@ pub fn claim_is_fixed() -> Rule {
     )
 }
 
+/// The same for default PVCs, which only the status shows.
+pub(crate) fn default_claim_is_fixed() -> Rule {
+    let name = "self.spec.pipeline.?storage.?persistentVolumeClaim.?metadata.?name";
+    Rule::new(format!(
+        "!has(oldSelf.status) || !has(oldSelf.status.volumeSize) || (has(oldSelf.spec.pipeline) && {}) || \
+         !has(self.spec.pipeline) || !{name}.hasValue() || self.spec.pipeline.storage.persistentVolumeClaim.metadata.name == 'data'",
+        has_claims("oldSelf.spec.pipeline")
+    ))
+    .field_path(".spec.pipeline.storage")
+    .message("the group's PVCs have the template name data; remove persistentVolumeClaim.metadata.name")
+}
+
 /// Volumes do not shrink. An expansion that has not happened can be withdrawn.
 pub(crate) fn volumes_do_not_shrink() -> Rule {
     let [(has_new, new), (has_old, old)] = ["self", "oldSelf"].map(|object| {

@@ -39,6 +39,7 @@ pub(in crate::api) fn all() -> Vec<Rule> {
     let inherited = [
         rule::password_or_none(),
         rule::storage::volumes_stay(),
+        rule::storage::default_claim_is_fixed(),
         rule::storage::volumes_do_not_shrink(),
         rule::storage::hibernation(),
         rule::storage::hibernation_of_default_storage(),

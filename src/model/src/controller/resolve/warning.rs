@@ -1,14 +1,17 @@
 //! Finds parts of a valid spec that probably do not do what the user meant. Pure.
 
 use kube::api::ObjectMeta;
+use serde_json::Value;
 
 use super::{Problems, config, size};
 use crate::api::{
     FollowStage, Promote,
-    defaults::bare_keys,
     follow::SPENT_STANDBY,
     resource::{Pipeline, PipelineSpec},
 };
+
+/// Where `kubectl apply` records the manifest, including the keys without a value that never reach the spec.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The warnings about a Pipeline, each with its remedy.
 #[must_use]
@@ -31,11 +34,48 @@ pub fn of_spec(metadata: &ObjectMeta, root: &str, spec: &PipelineSpec) -> Vec<St
     let sizes = size::mistakes(root, spec);
     let mut warnings: Vec<String> = sizes.iter().map(ToString::to_string).collect();
     warnings.extend(compression(root, spec));
-    // Only a group that was created without defaults still has these.
-    warnings.extend(bare_keys(metadata, root, spec).into_iter().map(|field| {
-        format!("{root}.{field} has no value in the applied manifest and was dropped, so the feature is off; set it to {{}} or remove the key")
-    }));
+    warnings.extend(bare_keys(metadata, root, spec));
     warnings
+}
+
+/// The sections that the applied manifest has as keys without a value, which `kubectl apply` drops. A group with recorded
+/// defaults refuses such a manifest. An older one may have run with it for long, and only gets the warning.
+#[must_use]
+pub fn bare_keys(metadata: &ObjectMeta, root: &str, spec: &PipelineSpec) -> Vec<String> {
+    let applied = metadata.annotations.as_ref();
+    let applied = applied.and_then(|it| it.get(LAST_APPLIED));
+    let applied = applied.filter(|it| it.contains("null"));
+    let applied: Value = applied.and_then(|it| it.parse().ok()).unwrap_or_default();
+    let (backup, standby) = (spec.backup.as_ref(), spec.standby.as_ref());
+    let sections = [
+        (
+            "auth",
+            spec.auth.is_none() && !spec.no_password,
+            "clients need no password",
+        ),
+        ("tls", spec.tls.is_none(), "traffic is not encrypted"),
+        (
+            "backup.continuous",
+            backup.is_some_and(|it| it.continuous.is_none()),
+            "writes are not archived",
+        ),
+        (
+            "standby.source.tls",
+            standby.is_some_and(|it| it.source.tls.is_none()),
+            "the link is not encrypted",
+        ),
+    ];
+    let found = sections.into_iter().filter(|(field, is_absent, _)| {
+        let mut path = root.split('.').chain(field.split('.'));
+        *is_absent && path.try_fold(&applied, |value, key| value.get(key)) == Some(&Value::Null)
+    });
+    let message = |(field, _, effect)| {
+        format!(
+            "{root}.{field} has no value in the applied manifest and was dropped, which means that {effect}; \
+             set it to {{}} or remove the key"
+        )
+    };
+    found.map(message).collect()
 }
 
 /// Valkey 9.2 can compress a whole RDB file, including the header that the agent reads.
@@ -103,7 +143,8 @@ mod tests {
             (r#"{"spec":null}"#, json!({}), vec![]),
             ("{null", json!({}), vec![]),
         ] {
-            let object = json!({ "metadata": { "annotations": { "kubectl.kubernetes.io/last-applied-configuration": applied } }, "spec": spec });
+            let object =
+                json!({ "metadata": { "annotations": { (LAST_APPLIED): applied } }, "spec": spec });
             let warnings = of(&Pipeline::decode_value(&object).unwrap());
             let fields: Vec<_> = warnings
                 .iter()

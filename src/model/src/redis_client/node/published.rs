@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use pipeline_mover_api::published::{self, SETTINGS};
 use redis::cmd;
 
-use super::{Connection, Error, client_access::list_command};
+use super::{Connection, Error};
 use crate::api::{
     access::{self, HeldUser},
     rights,
@@ -50,7 +50,7 @@ pub(super) async fn withdraw(connection: &Connection, key: &str) -> Result<bool,
     if !key.starts_with("min-replicas-") {
         return Ok(false);
     }
-    let lines: Vec<String> = match connection.ask(&list_command()).await {
+    let lines: Vec<String> = match connection.ask(cmd("ACL").arg("LIST")).await {
         Err(Error::Answered { message, .. }) if message.starts_with("NOPERM") => Vec::new(),
         other => other?,
     };

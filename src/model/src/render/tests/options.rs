@@ -170,7 +170,7 @@ fn admin_commands_are_narrowed_only_where_backup_may_exist() {
         ("redis:8.8", false),
         ("valkey:9.1", false),
     ] {
-        let user = yaml("{name: app, passwordSecret: {name: a}, permissions: +@all -monitor}");
+        let user = yaml("{name: app, passwordSecret: {name: a}, permissions: ~* +@all -monitor}");
         let spec = json!({ "pipeline": { "image": image }, "auth": { "users": [user] } });
         let resolved = resolved(spec);
         let acl = tls::text(&rendered(&resolved).users, user::USERS_ACL).unwrap();

@@ -223,10 +223,7 @@ fn choose_image<'a>(
 
 /// The pod of a restore from the Pipeline's store, changed to list it.
 fn listing_pod(pipeline: &Pipeline, defaults: &Defaults) -> anyhow::Result<Pod> {
-    let mut restoring = Pipeline::new(
-        &pipeline.name_any(),
-        crate::plugin::protection::as_new_group(pipeline).spec,
-    );
+    let mut restoring = Pipeline::new(&pipeline.name_any(), pipeline.as_new_group().spec);
     let spec = &mut restoring.spec;
     spec.bootstrap = Some(bootstrap_from(require_backups(pipeline)?));
     (spec.backup, spec.standby) = (None, None);

@@ -230,7 +230,7 @@ struct Derived {
 impl Derived {
     /// The spec that the data pods start with. A restore starts at the memory limit that it may grow to.
     fn data_spec(&self) -> DataSpec {
-        let mut spec = protection::as_new_group(&self.new).spec.pipeline;
+        let mut spec = self.new.as_new_group().spec.pipeline;
         let maintenance = self.new.spec.maintenance.clone();
         let bound = maintenance.and_then(|it| it.grow_to?.memory);
         let limits = spec.resources.as_mut().and_then(|it| it.limits.as_mut());
@@ -330,7 +330,7 @@ fn derive(
     if name != original {
         notes.extend(bindings::rename(&mut new));
     }
-    resolve_spec(&protection::as_new_group(&new), &Defaults::default())?;
+    resolve_spec(&new.as_new_group(), &Defaults::default())?;
     Ok(Derived { new, target, notes })
 }
 

@@ -15,7 +15,6 @@ use crate::{
     api::{ShardSpec, crd, directive, image, names, resource::Pipeline, shard, sharded},
     controller::resolve::{Defaults, Problem, resolve_spec},
     kubernetes::decode::Decode as _,
-    plugin::protection,
 };
 
 /// Reserved directives with values that make no difference in a Pipeline.
@@ -102,7 +101,7 @@ pub(super) fn pipeline(
 }
 
 fn problems(pipeline: &Pipeline, is_template: bool) -> Vec<Problem> {
-    let (mut pipeline, mut defaults) = (protection::as_new_group(pipeline), Defaults::default());
+    let (mut pipeline, mut defaults) = (pipeline.as_new_group(), Defaults::default());
     if is_template {
         // The last shard has the longest name.
         let mut last = ShardSpec::default();

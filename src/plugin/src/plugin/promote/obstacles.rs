@@ -143,7 +143,8 @@ fn login(spec: &PipelineSpec, source: &SourceSpec) -> Vec<String> {
     applying([
         (
             source.secret_name.is_none() && spec.auth.is_some(),
-            "the source needs no password, but this group does; set spec.noPassword, without spec.auth, until applications send one".to_owned(),
+            "the source needs no password, but this group does; set spec.noPassword, without spec.auth, \
+             until applications send one".to_owned(),
         ),
         (
             source.tls.is_none() && plaintext == Some(Plaintext::Denied),

@@ -1,8 +1,8 @@
 //! Which replicas are no candidates because they have failed to apply commands. Pure.
 
-use crate::controller::plan::master::{
-    divergence::lacks_writes,
-    seeding::evidence::{Candidate, Provenance},
+use crate::controller::plan::{
+    master::seeding::evidence::{Candidate, Provenance},
+    pods::divergence::lacks_writes,
 };
 
 /// Leaves out a diverged replica if another server has the last master's data. Otherwise it is the best copy that is left.
