@@ -88,7 +88,7 @@ impl Server {
             needs_login: format!("{anonymous:?}").contains("NOAUTH"),
             has_aof: field(&info, "aof_enabled")? == "1",
             has_maxmemory: field(&info, "maxmemory")? != "0",
-            resources: json!(pod.spec)["containers"][0]["resources"].take(),
+            resources: json!(pod.spec)["containers"][1]["resources"].take(),
         })
     }
 }
