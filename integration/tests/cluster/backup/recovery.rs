@@ -236,6 +236,18 @@ async fn retained_volumes_continue_the_store_unless_they_are_outdated() -> Resul
         plugin(&group, "cli demo -- INCR count").await?;
         group.delete().await?;
         has_no_pods(&group, "kubernetes.lol/pipeline=demo").await?;
+        if before == 1 {
+            // A group refuses to ignore PVCs that have its label.
+            let unlabel = [
+                "label",
+                "pvc",
+                "--all",
+                "kubernetes.lol/pipeline-",
+                "-n",
+                &group.scene.namespace,
+            ];
+            bed.kubectl(&unlabel).await?;
+        }
     }
     group.change(&spec).await?;
     group
