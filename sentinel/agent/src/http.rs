@@ -1,7 +1,7 @@
 //! What the kubelet asks: `/ready`, whether the server may be counted on. Monitoring asks for `/metrics`, the operator for
 //! `/passwords`: which ones everybody in the pod goes by, and for `/lineage`: where the server's data comes from.
 //! It reads incidents and disk space from `/status` and the gate's state from `/gate`, and
-//! announces a switchover to the relay with `/prepare-switchover`.
+//! announces a switchover to the relay with `/prepare-switchover`. `/delay-stop` keeps a stopping master serving.
 //!
 //! The operator's pages are told only for a [ticket](duke_proof::ticket). No request changes data or roles. Requests, connections
 //! and the time they take are bounded.
@@ -34,6 +34,8 @@ const PATIENCE: Duration = Duration::from_millis(400);
 const LOOK: Duration = Duration::from_millis(50);
 /// How long a connection may last.
 const CONNECTION_PATIENCE: Duration = Duration::from_secs(5);
+/// How long one request to `/delay-stop` keeps a stopping master waiting for a replica.
+const STOP_DELAY: Duration = Duration::from_secs(10);
 /// Rest after the port could not be listened on.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -103,7 +105,8 @@ impl Endpoints {
                 let ready = self.look(AGE, PATIENCE).await;
                 Page::metrics(self.metrics.text(ready.is_ok()))
             }
-            "/gate"
+            "/delay-stop"
+            | "/gate"
             | "/lineage"
             | "/one-pod"
             | "/passwords"
@@ -116,6 +119,10 @@ impl Endpoints {
                     StatusCode::FORBIDDEN,
                     "this route requires a ticket derived from the agent's password",
                 )
+            }
+            "/delay-stop" => {
+                self.metrics.status.delay_stop(STOP_DELAY);
+                Page::line(StatusCode::OK, "delayed")
             }
             "/gate" => self.metrics.status.gate.page(),
             "/lineage" => match &self.lineage {
@@ -288,6 +295,7 @@ mod tests {
         let ticket = |password| duke_proof::ticket::query(HOST, &[password]);
         // Nothing is noted here, and the passwords have not been looked at.
         for (page, status) in [
+            ("/delay-stop", 200),
             ("/gate", 200),
             ("/lineage", 404),
             ("/one-pod", 200),

@@ -1,7 +1,8 @@
 //! Stands in for the Dukes in a group of one pod: promotes the server after a restart, and answers Sentinel clients.
 //!
 //! The operator permits that with a file, and only while no second server can exist. Before it adds one, it withdraws the permission
-//! and waits until `/one-pod` confirms that.
+//! and waits until `/one-pod` confirms that. The kubelet does not update the files of a terminating pod, so a stopping agent
+//! confirms the withdrawal by itself.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -12,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde_json::Value;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use self::discovery::Discovery;
@@ -20,7 +21,7 @@ use crate::dukes::Dukes;
 use crate::lineage::Lineage;
 use crate::link::kept::KeptLink;
 use crate::monitor::Monitor;
-use crate::readiness::{Knowledge, Replication, Role};
+use crate::readiness::{Contact, Knowledge, Replication, Role};
 use crate::settings::Settings;
 use crate::status::Status;
 
@@ -33,6 +34,10 @@ const FILE: &str = "one-pod";
 const PERIOD: Duration = Duration::from_millis(250);
 /// How long Sentinel clients are still answered after a withdrawal. kube-proxy may lead them here for another second.
 const LINGER: Duration = Duration::from_millis(1500);
+/// How long a stopping agent waits for the operator's first request to delay the stop.
+const FIRST_DELAY: Duration = Duration::from_secs(2);
+/// How often a stopping agent checks for a replica.
+const REPLICA_POLL: Duration = Duration::from_millis(20);
 /// The stages that `/one-pod` reports.
 const OFFERED: &str = "Offered";
 const WITHDRAWN: &str = "Withdrawn";
@@ -82,6 +87,10 @@ pub(crate) struct OnePod {
     dukes: Dukes,
     /// Whether the server that is starting is to be promoted.
     is_due: AtomicBool,
+    /// Whether the pod is stopping, so that the agent starts no further server.
+    is_stopping: AtomicBool,
+    /// Whether a stopping server has a replica. Dukes then manage the group, whatever the file says.
+    has_replica: AtomicBool,
 }
 
 impl OnePod {
@@ -91,6 +100,8 @@ impl OnePod {
             settings: settings.clone(),
             dukes,
             is_due: AtomicBool::new(false),
+            is_stopping: AtomicBool::new(false),
+            has_replica: AtomicBool::new(false),
         })
     }
 
@@ -109,6 +120,27 @@ impl OnePod {
             permission.covers(lineage.as_ref())
         });
         self.is_due.store(is_due, Ordering::Relaxed);
+    }
+
+    /// Keeps a stopping master serving until it has a replica, for as long as the operator reports that it is adding one.
+    pub(crate) async fn await_replica(&self, monitor: &Monitor, status: &Status) {
+        self.is_due.store(false, Ordering::Relaxed);
+        self.is_stopping.store(true, Ordering::Relaxed);
+        if self.dukes.are_absent() {
+            status.delay_stop(FIRST_DELAY);
+        }
+        while status.stops_at() > Some(Instant::now()) {
+            match monitor.look(REPLICA_POLL, PERIOD).await.role() {
+                _ if monitor.knowledge().contact == Contact::Absent => return,
+                Some(Role::Master { replicas: 0 }) | None => sleep(REPLICA_POLL).await,
+                Some(Role::Replica(Replication::Nobody)) => return,
+                Some(Role::Master { .. } | Role::Replica(_)) => {
+                    self.has_replica.store(true, Ordering::Relaxed);
+                    self.dukes.set_absent(false);
+                    return;
+                }
+            }
+        }
     }
 
     pub(crate) async fn run(&self, monitor: &Monitor, status: &Status) -> ! {
@@ -165,10 +197,13 @@ impl OnePod {
         discovery: &mut Option<Discovery>,
     ) -> io::Result<Option<&'static str>> {
         let permission = self.read()?;
+        let may_promote =
+            |it: &Permission| it.is_granted && !self.is_stopping.load(Ordering::Relaxed);
         let stage = permission
             .as_ref()
-            .map(|it| if it.is_granted { OFFERED } else { WITHDRAWN });
-        let granted = permission.filter(|it| it.is_granted);
+            .map(|it| if may_promote(it) { OFFERED } else { WITHDRAWN });
+        let has_replica = self.has_replica.load(Ordering::Relaxed);
+        let granted = permission.filter(|it| it.is_granted && !has_replica);
         self.dukes.set_absent(granted.is_some());
         match (granted, discovery.as_ref()) {
             (Some(permission), Some(running)) => running.update(permission),
@@ -180,7 +215,9 @@ impl OnePod {
                 info!(%address, "answering Sentinel clients in place of the Dukes");
             }
             (None, Some(_)) => {
-                sleep(LINGER).await;
+                if !has_replica {
+                    sleep(LINGER).await;
+                }
                 // Subscribers reconnect, and then reach a Duke that can tell them of a switchover.
                 *discovery = None;
                 info!("the Dukes answer Sentinel clients again");

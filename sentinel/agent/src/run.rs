@@ -448,6 +448,10 @@ impl Agent {
     async fn prepare_to_stop(&self) -> bool {
         let mut handover = Handover::new(&self.monitor, &self.dukes, self.settings.grace_period);
         let deadline = handover.deadline();
+        if let Some(one_pod) = &self.one_pod {
+            let replica = one_pod.await_replica(&self.monitor, &self.status);
+            drop(timeout_at(deadline, replica).await);
+        }
         if let Some(relay) = &self.relay {
             relay.linger(deadline);
         }

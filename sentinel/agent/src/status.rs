@@ -96,6 +96,8 @@ struct Latest {
     disk: Option<Disk>,
     /// The stage of a group of one pod that is in effect.
     one_pod: Option<&'static str>,
+    /// Until when a stopping master waits for a replica.
+    stops_at: Option<tokio::time::Instant>,
 }
 
 impl Status {
@@ -141,6 +143,17 @@ impl Status {
 
     pub(crate) fn set_one_pod(&self, stage: Option<&'static str>) {
         self.latest().one_pod = stage;
+    }
+
+    pub(crate) fn delay_stop(&self, delay: Duration) {
+        let mut latest = self.latest();
+        latest.stops_at = latest
+            .stops_at
+            .max(Some(tokio::time::Instant::now() + delay));
+    }
+
+    pub(crate) fn stops_at(&self) -> Option<tokio::time::Instant> {
+        self.latest().stops_at
     }
 
     pub(crate) fn one_pod_page(&self) -> Page {

@@ -4,6 +4,7 @@ use std::fs;
 use std::net::TcpStream;
 
 use duke_resp::Frame;
+use duke_testkit::address::free_port;
 use duke_testkit::wire::{Wire, field, text, texts};
 use serde_json::{Value, json};
 
@@ -140,4 +141,44 @@ fn discovery_can_require_the_clients_password_or_tls() {
             "ERR this group requires TLS",
         )
     });
+}
+
+#[test]
+fn a_stopping_server_serves_while_the_operator_adds_a_replica() {
+    let pod = pod("one-pod-stop");
+    permit(&pod, json!({ "stage": "InUse" }));
+    let mut agent = pod.start();
+    agent.becomes(200, "master");
+    confirms(&agent, "Offered");
+    let mut subscriber = client(&pod);
+    subscriber.ask(&["SUBSCRIBE", "+switch-master"]).unwrap();
+    assert_eq!(agent.get(&agent.with_ticket("/delay-stop")).0, 200);
+    agent.signal("TERM");
+    // The file still permits a promotion.
+    confirms(&agent, "Withdrawn");
+    fill(&agent, 100);
+    assert_eq!(texts(&subscriber.ask(&["PING"]).unwrap()), ["pong", ""]);
+    assert!(!agent.log().contains("handover finished"));
+
+    let follows = format!("replicaof 127.0.0.1 {}\n", pod.port);
+    let replica = Process::server("one-pod-stop-replica", free_port(), &follows);
+    wait_for("the replica's copy", || {
+        agent.get(&agent.with_ticket("/delay-stop"));
+        replica.ask(&["DBSIZE"]) == Some(Frame::Integer(100))
+    });
+    assert!(subscriber.closed().unwrap());
+    agent.logs("asked the Dukes for a switchover");
+    agent.signal("TERM");
+    agent.ends_with(0);
+}
+
+#[test]
+fn a_stopping_server_waits_for_no_replica_without_the_operator() {
+    let pod = pod("one-pod-stop-alone");
+    permit(&pod, json!({ "stage": "InUse" }));
+    let mut agent = pod.start();
+    agent.becomes(200, "master");
+    confirms(&agent, "Offered");
+    agent.signal("TERM");
+    agent.ends_with(0);
 }
