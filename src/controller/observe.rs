@@ -37,8 +37,8 @@ use crate::{
 };
 
 pub use crate::kubernetes::pod::has_ended;
-pub(crate) use agent::prepare_switchover;
 pub use agent::{Lineage, LineageEnd, PodPasswords};
+pub(crate) use agent::{delay_stop, prepare_switchover};
 pub(crate) use cached::Cached;
 pub use claim::ClaimFacts;
 #[cfg(test)]

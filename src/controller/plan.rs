@@ -400,6 +400,7 @@ fn stages<E>(
     let renewals = renewal::steps(now, &writes.changes, memory);
     let mut steps = master::redirect::steps(now);
     steps.extend(writes.changes.slices);
+    steps.extend(one_pod::delay_stop(now));
     steps.extend(shard::label(now, memory));
     steps.extend(update.marks);
     steps.extend(writes.changes.others.into_iter().chain(writes.surplus));

@@ -13,9 +13,12 @@ use crate::{
         self, FIELD_MANAGER, PipelineStatus, label,
         resource::{Pipeline, PipelineSpec, Status},
     },
-    controller::plan::step::{
-        Removal,
-        maintenance::{Maintenance, Task},
+    controller::{
+        observe::{PodFacts, delay_stop},
+        plan::step::{
+            Removal,
+            maintenance::{Maintenance, Task},
+        },
     },
     kubernetes::{
         drift::baseline::Deviations,
@@ -129,6 +132,14 @@ impl Executor<'_> {
                 Ok(verdict) => return Ok(Reply::Admission(trial.key.clone(), verdict)),
                 Err(error) => Err(error),
             },
+            Task::DelayStop => {
+                let pod = self.caches.pods.get(self.namespace, name);
+                let pod = pod.and_then(|it| PodFacts::of(&it));
+                if let Some(pod) = pod.filter(|it| it.uid == *uid) {
+                    delay_stop(&pod, self.credentials).await;
+                }
+                Ok(())
+            }
             Task::Cluster(command) => {
                 self.command_cluster(command).await?;
                 Ok(())

@@ -144,6 +144,12 @@ pub(crate) async fn prepare_switchover(master: SocketAddr, credentials: &Credent
     tracing::debug!(?answer, "asked the master's agent to prepare a switchover");
 }
 
+/// Keeps a terminating master serving for a few more seconds. If the request fails, the pod restarts without a replica.
+pub(crate) async fn delay_stop(pod: &PodFacts, credentials: Option<&Credentials>) {
+    let answer = ask(pod, credentials, "/delay-stop", |_| Some(())).await;
+    tracing::debug!(?answer, "asked the master's agent to delay its stop");
+}
+
 async fn get(
     agent: SocketAddr,
     page: &str,

@@ -126,6 +126,7 @@ impl Change {
                 | Task::ResizePod(_)
                 | Task::FinishResize(_)
                 | Task::DeleteClaim(_)
+                | Task::DelayStop
                 | Task::DryRun(_)
                 | Task::Orphan(_) => Self::RollingUpdate,
             },

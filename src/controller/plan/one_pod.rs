@@ -1,7 +1,7 @@
 //! A group of one pod: when it borrows a replica and a Duke, and when its agent stands in for the Dukes. Pure.
 //!
 //! The borrowed pods make it an ordinary group of two data pods and one Duke, so the rolling update, the PDB and the scale-down
-//! do the rest. Everything follows from the live objects, and the operator can stop at any point.
+//! do the rest. An evicted or deleted pod keeps serving within its grace period meanwhile. Everything follows from the live objects, and the operator can stop at any point.
 //!
 //! ```text
 //!  borrow:  a Duke ─▶ Withdrawn ─▶ the agent confirms ─▶ a second data pod
@@ -34,6 +34,8 @@ use crate::{
 const ROOM_PATIENCE: Duration = Duration::from_mins(3);
 /// When the operator then tries to borrow again, if the pod has not been replaced.
 const ROOM_RETRY: Duration = Duration::from_mins(10);
+/// The shortest grace period that leaves time to borrow a replica. A pod without a volume depends on that.
+const TIME_TO_BORROW: Duration = Duration::from_mins(2);
 /// How long a borrowed PVC may stay unbound.
 const PROVISIONING: SignedDuration = SignedDuration::from_mins(1);
 /// The scheduler's refusals for want of a second volume.
@@ -45,7 +47,10 @@ const NO_VOLUME: [&str; 3] = [
 
 /// The decisions for a spec with `duke.replicas: 0`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent decisions")]
 pub(crate) struct OnePod {
+    /// Whether the pod may be evicted although the group has borrowed nothing yet.
+    pub(super) is_evictable: bool,
     /// Whether the pod may go only after a replica is in sync.
     pub(super) waits_for_replica: bool,
     /// Why the group borrows one now, as a clause.
@@ -91,14 +96,48 @@ pub(super) fn select(wanted: &mut Requirements, seen: &Observation, memory: &mut
     // A Duke serves Sentinel clients until the agent does.
     let live = now.deployment().and_then(|it| it.spec.replicas);
     let keeps_duke = live > Some(0) && stage(&now) != Some(Stage::InUse);
+    let is_evictable = !needs_duke && !keeps_duke && tolerates_eviction(&now);
     wanted.data = if need.is_some() { 2 } else { 1 };
     wanted.dukes = (needs_duke || keeps_duke).into();
     wanted.one_pod = Some(OnePod {
+        is_evictable,
         waits_for_replica: !wanted.lifecycle.paused && !has_given_up,
         need,
         needs_duke,
         is_ephemeral,
     });
+}
+
+/// Whether an eviction costs no data that the spec asks to keep, even if the hand-over during termination fails.
+fn tolerates_eviction(now: &Situation<'_>) -> bool {
+    let lifecycle = &now.wanted.lifecycle;
+    let has_time = |pod: &DataPod| pod.facts.grace_period >= TIME_TO_BORROW;
+    let hands_over = !lifecycle.paused && now.seen.first_pod().is_none_or(has_time);
+    let is_expendable = accepts_loss(now) || lifecycle.volume_size.is_some();
+    now.wanted.persists || (is_expendable && hands_over)
+}
+
+/// The first pod, if it is terminating and can still hand over to a replica.
+fn terminating_master<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
+    let lifecycle = &now.wanted.lifecycle;
+    let may_borrow = !lifecycle.paused && !lifecycle.hibernated && now.stage().is_none();
+    let has_time = |pod: &&DataPod| pod.facts.gone_by.is_some_and(|by| by > now.seen.time);
+    let pod = now.seen.first_pod().filter(has_time)?;
+    (may_borrow && is_master(pod)).then_some(pod)
+}
+
+fn is_master(pod: &DataPod) -> bool {
+    pod.answer.given().is_some_and(|it| it.role == Role::Master)
+}
+
+/// Keeps a terminating master serving while its replica starts. Without room, the wait helps only in a drain, which may add a node.
+pub(super) fn delay_stop(now: &Situation<'_>) -> Option<Step> {
+    let borrows = now.wanted.one_pod.as_ref()?.need.is_some();
+    let pod = &terminating_master(now).filter(|_| borrows)?.facts;
+    let may_come = !lacks_room(now) || now.seen.one_pod.host == Host::Draining;
+    let why = format!("{} serves until a replica is in sync", pod.name);
+    (may_come && now.may(Change::RollingUpdate))
+        .then(|| Task::DelayStop.step(&pod.name, &pod.uid, why))
 }
 
 fn stage(now: &Situation<'_>) -> Option<Stage> {
@@ -124,8 +163,10 @@ fn need(now: &Situation<'_>) -> Option<String> {
     }
     let recorded = &seen.status.data_nodes;
     let has_copy = now.live_data() > Some(1) && recorded.iter().any(|it| it.pod == names.pod(1));
+    if let Some(pod) = terminating_master(now) {
+        return Some(format!("{} is being deleted", pod.facts.name));
+    }
     let first = seen.first_pod().filter(|pod| !pod.facts.terminating);
-    let is_master = |pod: &DataPod| pod.answer.given().is_some_and(|it| it.role == Role::Master);
     let Some(first) = first.filter(|pod| pod.facts.ready || is_master(pod)) else {
         // A replica that has no copy yet cannot get one now, and may occupy the first pod's place.
         return has_copy.then(|| format!("{} is not back yet", names.pod(0)));
@@ -186,7 +227,7 @@ fn may_restart_in_place(now: &Situation<'_>) -> bool {
 /// Whether the group has waited long enough for room, and behaves as a single server for a while.
 fn has_given_up(now: &Situation<'_>, needs_replica: bool, memory: &mut Memory) -> bool {
     let waited = Memory::lasted(memory.no_room_since, now.seen.at);
-    if needs_replica && (ROOM_PATIENCE..ROOM_RETRY).contains(&waited) {
+    if needs_replica && (ROOM_PATIENCE..ROOM_RETRY).contains(&waited) && may_restart_in_place(now) {
         return true;
     }
     let waits = needs_replica && waited < ROOM_RETRY && lacks_room(now);
@@ -220,11 +261,11 @@ pub(super) fn next_stage(now: &Situation<'_>) -> Option<Stage> {
 
 /// Whether Services that follow the role labels would reach the master and a Duke.
 fn dukes_serve(now: &Situation<'_>) -> bool {
-    let is_routed = |pod: &PodFacts| pod.role.is_some() && !pod.terminating;
+    let is_routed = |pod: &PodFacts| pod.role.is_some();
     let mut dukes = now.remembering().map(|(pod, _)| &pod.facts);
     !now.is_dukeless()
         && now.has_majority()
-        && dukes.any(|it| it.ready && is_routed(it))
+        && dukes.any(|it| it.ready && !it.terminating && is_routed(it))
         && now.master.is_some_and(|pod| is_routed(&pod.facts))
 }
 

@@ -9,6 +9,8 @@
 //! A pod whose server never ran has nothing to lose. A pod whose server ran once may hold data, in
 //! memory or in its directory, whatever has become of it since.
 
+use jiff::SignedDuration;
+use pipeline_model::controller::observe::Restart;
 use pipeline_mover_api::link::{Cause, Status};
 
 use crate::{
@@ -54,6 +56,8 @@ const DRAIN_UNSEEN: &str = "this pod has the only copy of the data, and the oper
 /// The same in a paused group.
 const ONLY_COPY_PAUSED: &str = "this pod has the only copy of the data; remove spec.paused, so that the \
      operator can add a replica for the drain";
+/// The longest restart back-off that an update of one pod waits for. The kubelet exceeds it after five crashes in a row.
+const BACK_OFF_PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 /// Why no pod of a group is evicted for the moment.
 const INCOMPLETE: &str = "the group cannot tolerate losing a pod now; see the Pipeline's status";
 
@@ -68,6 +72,9 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     nobody_else_leaves(now, Some(pod))?;
     if can_be_copied_again(now, pod) {
         return Ok(());
+    }
+    if waits_for_replica(now) && !now.master_answers() && restarts_soon(now, pod) {
+        return Err("its container is about to restart, and a new pod might not start".to_owned());
     }
     if rests_on_its_volume(pod) && !is_volume_leaving(now, pod) {
         return Ok(());
@@ -216,6 +223,10 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
     let is_only_one = is_alone(now);
     let is_unseen = now.seen.one_pod.host == Host::Forbidden;
     let has_replica = now.others().any(|pod| pod.facts.ready && now.keeps_up(pod));
+    let one_pod = now.wanted.one_pod.as_ref();
+    if one_pod.is_some_and(|it| it.is_evictable) {
+        return may_evict_one_pod(now);
+    }
     if waits_for_replica(now) && (is_only_one || !has_replica) && !(is_only_one && is_unseen) {
         return Err(AWAITS_REPLICA);
     }
@@ -243,6 +254,21 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
         || now.seen.data.iter().any(is_relied_on)
         || (is_only_one && now.seen.data.iter().any(is_unprepared))
     {
+        return Err(INCOMPLETE);
+    }
+    Ok(())
+}
+
+/// The budget of a group of one pod at rest. It closes only while a restart would lose data that the volume should keep.
+fn may_evict_one_pod(now: &Situation<'_>) -> Result<(), &'static str> {
+    let Some(pod) = now.seen.first_pod().filter(|_| now.wanted.persists) else {
+        return Ok(());
+    };
+    if is_killed_before_it_has_saved(pod) {
+        return Err(SAVES_SLOWLY);
+    }
+    let is_unprepared = !saves(pod) || config_file::unfinished_log(now, pod).is_some();
+    if is_unprepared || is_volume_leaving(now, pod) {
         return Err(INCOMPLETE);
     }
     Ok(())
@@ -282,6 +308,13 @@ fn the_source_holds(now: &Situation<'_>) -> Result<(), String> {
 /// Whether a pod's server is down, so that all it has is on a volume that stays.
 fn rests_on_its_volume(pod: &DataPod) -> bool {
     is_down(pod) && pod.facts.claim.is_some()
+}
+
+/// Whether the kubelet is likely to bring a crashed container back soon. After an OOM kill, a pod with other resources does better.
+fn restarts_soon(now: &Situation<'_>, pod: &DataPod) -> bool {
+    let is_soon = |at| now.seen.time.duration_until(at) <= BACK_OFF_PATIENCE;
+    let needs_memory = pod.facts.oom_killed_at.is_some() && now.seen.one_pod.is_resized;
+    !needs_memory && matches!(pod.facts.restart, Some(Restart::Due(at)) if at.is_none_or(is_soon))
 }
 
 /// Whether the group has one pod, and borrows a replica before that pod goes.

@@ -38,6 +38,8 @@ pub(crate) enum Task {
     Redirect(String, Box<Endpoint>),
     /// Ask the API server whether it would admit a pod.
     DryRun(Box<Trial>),
+    /// Ask the agent of a terminating master to keep serving until it has a replica.
+    DelayStop,
     /// Send a command to a server or Duke of a cluster.
     Cluster(Box<super::ClusterCommand>),
 }
@@ -71,6 +73,7 @@ impl Task {
             Self::Orphan(_) => "OrphanStatefulSet",
             Self::Redirect(..) => "RedirectSlice",
             Self::DryRun(_) => "DryRun",
+            Self::DelayStop => "DelayStop",
             Self::Cluster(command) => command.verb.name(),
         }
     }
@@ -84,6 +87,7 @@ impl Task {
             | Self::MarkSuperseded(_)
             | Self::Redirect(..)
             | Self::DryRun(_)
+            | Self::DelayStop
             | Self::Cluster(_) => None,
             Self::FinishResize(_) => Some("ResizedPod"),
             Self::ExpandClaim(_) | Self::GrowClaim(_) => Some("ExpandingVolume"),
@@ -95,7 +99,7 @@ impl Task {
 impl Maintenance {
     /// See [`Action::request`].
     pub(super) fn request(&self) -> Option<(String, String)> {
-        if matches!(self.task, Task::Cluster(_)) {
+        if matches!(self.task, Task::Cluster(_) | Task::DelayStop) {
             return None;
         }
         let target = format!("{} {}", self.task.name(), self.name);

@@ -27,6 +27,8 @@ use crate::api::{
 
 /// How long a data pod may take to stop unless the spec says otherwise, in seconds.
 const GRACE_PERIOD: i64 = 30;
+/// The same in a group of one pod, which borrows a replica in that time.
+const ONE_POD_GRACE_PERIOD: i64 = 300;
 /// Where a data server finds its configuration.
 pub const SERVER_CONFIG: &str = "/etc/pipeline/redis.conf";
 
@@ -104,10 +106,14 @@ pub fn resolve_spec(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved
     if let Some(tls) = tls {
         check_tls(tls, &names, &mut problems);
     }
+    let has_default_grace = data.termination_grace_period_seconds.is_none();
     let mut data = Data {
         speaks_tls: tls.is_some(),
         ..resolve_data(data, &common, defaults, &mut problems)
     };
+    if duke.replicas == 0 && has_default_grace {
+        data.grace_period = ONE_POD_GRACE_PERIOD;
+    }
     let durability = durability::resolve(*durability, &mut data, &mut problems);
     let mut resolved = Resolved {
         backup: None,

@@ -40,6 +40,8 @@ fn budget(
         let annotations = metadata.annotations.get_or_insert_default();
         annotations.insert(label::CLOSED_BECAUSE.to_owned(), why.to_owned());
     }
+    // Kubernetes would never evict an only pod that is not ready, because no budget is left for it.
+    let is_one_pod = resolved.duke.replicas == 0 && component == Component::Data;
     PodDisruptionBudget {
         metadata,
         spec: Some(PodDisruptionBudgetSpec {
@@ -48,6 +50,7 @@ fn budget(
                 match_labels: Some(label::selector(&resolved.name, component)),
                 ..LabelSelector::default()
             }),
+            unhealthy_pod_eviction_policy: is_one_pod.then(|| "AlwaysAllow".to_owned()),
             ..PodDisruptionBudgetSpec::default()
         }),
         ..PodDisruptionBudget::default()

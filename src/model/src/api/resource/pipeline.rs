@@ -328,7 +328,7 @@ pub struct DataSpec {
 
     /// Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
     /// When the operator replaces a group's only data pod, saving may take an hour. Defaults to
-    /// `30`.
+    /// `30`, or to `300` in a group of one pod, which borrows a replica in that time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rule::grace_period())]
     pub termination_grace_period_seconds: Option<i64>,
