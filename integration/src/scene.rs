@@ -359,6 +359,16 @@ impl Scene {
         Ok(())
     }
 
+    /// Requests a pod's eviction once, as a descheduler does.
+    ///
+    /// # Errors
+    /// When a PDB or the API server refuses it.
+    pub async fn evict_pod(&self, name: &str) -> Result<()> {
+        let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
+        pods.evict(name, &kube::api::EvictParams::default()).await?;
+        Ok(())
+    }
+
     /// The messages of all events about a Pipeline.
     ///
     /// # Errors

@@ -17,6 +17,7 @@ use crate::{
     support::{Group, SOME, figure, nothing_lost},
 };
 
+mod evictions;
 mod features;
 
 const FIRST: &str = "pipeline-demo-0";
@@ -60,22 +61,26 @@ struct Loaded<'a> {
 }
 
 impl<'a> Loaded<'a> {
+    async fn start(bed: &'a Bed, namespace: &str, spec: &Value) -> Result<Self> {
+        let group = Group::begin(bed, namespace, spec).await?;
+        alone(&group).await?;
+        group.fill(SOME).await?;
+        let writers = [
+            group.writes_by_service(50).await?,
+            group.writes_by_sentinel(50).await?,
+        ];
+        Ok(Self {
+            objects: objects(&group).await?,
+            group,
+            writers,
+        })
+    }
+
     /// One group without a volume, and one with a volume that is bound to its node.
     async fn both(bed: &'a Bed, name: &str) -> Result<Vec<Self>> {
         let start = async |has_volume: bool| {
             let namespace = format!("{name}-{}", if has_volume { "pvc" } else { "cache" });
-            let group = Group::begin(bed, &namespace, &spec(has_volume)).await?;
-            alone(&group).await?;
-            group.fill(SOME).await?;
-            let writers = [
-                group.writes_by_service(50).await?,
-                group.writes_by_sentinel(50).await?,
-            ];
-            anyhow::Ok(Self {
-                objects: objects(&group).await?,
-                group,
-                writers,
-            })
+            Self::start(bed, &namespace, &spec(has_volume)).await
         };
         try_join_all([false, true].map(start)).await
     }

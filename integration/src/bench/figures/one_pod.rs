@@ -31,15 +31,19 @@ enum Event {
     Drain,
     ContainerKilled,
     Deletion,
+    Eviction,
+    ForcedDeletion,
 }
 
 /// Each crash follows a new pod, so that it has no restart back-off.
-const EVENTS: [(&str, Event); 5] = [
+const EVENTS: [(&str, Event); 7] = [
     ("Update, ms", Event::Update),
     ("Server killed, ms", Event::ServerKilled),
     ("Node drained, ms", Event::Drain),
     ("Container killed, ms", Event::ContainerKilled),
     ("Pod deleted, ms", Event::Deletion),
+    ("Pod evicted, ms", Event::Eviction),
+    ("Pod deleted by force, ms", Event::ForcedDeletion),
 ];
 
 struct Deployment<'a> {
@@ -138,6 +142,11 @@ impl<'a> Deployment<'a> {
                 self.kubectl(&["uncordon", &pod.node]).await?;
             }
             Event::Deletion => self.scene.delete_pod(POD, false).await?,
+            Event::Eviction => {
+                let evict = async || self.scene.evict_pod(POD).await;
+                patiently("the eviction is granted", PATIENCE, evict).await?;
+            }
+            Event::ForcedDeletion => self.scene.delete_pod(POD, true).await?,
             Event::ServerKilled => self.cluster.kill_server(namespace, POD).await?,
             Event::ContainerKilled => self.cluster.container(namespace, POD).await?.kill()?,
         }

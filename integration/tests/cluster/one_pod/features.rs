@@ -91,7 +91,7 @@ async fn an_emptied_pod_is_restored_from_its_backup() -> Result<()> {
     let before = alone(&group).await?;
     group.fill(SOME).await?;
     plugin(&group, "backup demo").await?;
-    group.scene.delete_pod(FIRST, false).await?;
+    group.scene.delete_pod(FIRST, true).await?;
     patiently("a new pod has the keys", 2 * SETTLE, async || {
         let pod = alone(&group).await?;
         ensure!(pod.uid != before.uid, "the pod is still there");
