@@ -3,7 +3,7 @@
 //! A connection is dead if three attempts to connect to its pod get no answer, and it receives nothing meanwhile. The attempts come
 //! from the client's network namespace, so NetworkPolicies treat them as the client's. They go to the pod's metrics port first: a
 //! blocked server accepts no connection, and the kernel drops attempts once its queue is full. The connection's own port follows, in
-//! case a policy closes the other.
+//! case a policy closes the other. A refusal counts as an answer only there.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -71,7 +71,7 @@ pub(crate) fn sweep(namespaces: &[Namespace], targets: &Targets) -> Result<u64> 
                     namespace,
                     server,
                     connections,
-                    probe: Probe::default(),
+                    probe: Probe::new(server.port()),
                 }),
         );
     }

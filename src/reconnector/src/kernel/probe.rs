@@ -6,14 +6,25 @@ use rustix::io::Errno;
 use socket2::{Domain, Socket, Type};
 
 /// Attempts that run at the same time. They end when the probe is dropped.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Probe {
-    pending: Vec<Socket>,
-    /// The server accepted or refused an attempt, or the attempt failed for a reason that does not show a lost node.
+    /// The port that the client is connected to.
+    port: u16,
+    /// Each attempt, with the port that it goes to.
+    pending: Vec<(Socket, u16)>,
+    /// The pod accepted an attempt, or an attempt at `port` failed for a reason that does not show a lost node.
     may_be_alive: bool,
 }
 
 impl Probe {
+    pub(crate) fn new(port: u16) -> Self {
+        Self {
+            port,
+            pending: Vec::new(),
+            may_be_alive: false,
+        }
+    }
+
     /// Starts an attempt from the thread's current network namespace.
     pub(crate) fn attempt(&mut self, server: SocketAddr) -> io::Result<()> {
         let socket = Socket::new(
@@ -23,19 +34,28 @@ impl Probe {
         )?;
         match socket.connect(&server.into()) {
             Err(error) if Errno::from_io_error(&error) != Some(Errno::INPROGRESS) => {
-                self.may_be_alive |= !is_unreachable(&error);
+                self.may_be_alive |= self.is_answer(&error, server.port());
             }
-            Ok(()) | Err(_) => self.pending.push(socket),
+            Ok(()) | Err(_) => self.pending.push((socket, server.port())),
         }
         Ok(())
     }
 
     pub(crate) fn is_unanswered(&mut self) -> bool {
-        self.may_be_alive |= self.pending.iter().any(|socket| match socket.take_error() {
-            Ok(None) => socket.peer_addr().is_ok(),
-            Ok(Some(error)) | Err(error) => !is_unreachable(&error),
-        });
+        let is_answered = self
+            .pending
+            .iter()
+            .any(|(socket, port)| match socket.take_error() {
+                Ok(None) => socket.peer_addr().is_ok(),
+                Ok(Some(error)) | Err(error) => self.is_answer(&error, *port),
+            });
+        self.may_be_alive |= is_answered;
         !self.may_be_alive
+    }
+
+    /// The client's own node may refuse any other port, because kube-router rejects what an egress policy denies.
+    fn is_answer(&self, error: &io::Error, port: u16) -> bool {
+        port == self.port && !is_unreachable(error)
     }
 }
 
@@ -59,9 +79,9 @@ mod tests {
         (socket, address)
     }
 
-    /// Whether a probe gets an answer within so many checks.
-    fn is_answered(server: SocketAddr, checks: usize) -> bool {
-        let mut probe = Probe::default();
+    /// Whether an attempt at `server` gets an answer within so many checks, for a client that is connected to `port`.
+    fn is_answered(server: SocketAddr, port: u16, checks: usize) -> bool {
+        let mut probe = Probe::new(port);
         probe.attempt(server).unwrap();
         (0..checks).any(|_| {
             sleep(Duration::from_millis(10));
@@ -72,9 +92,17 @@ mod tests {
     #[test]
     fn a_server_that_refuses_or_never_accepts_has_answered() {
         let (socket, address) = bound();
-        assert!(is_answered(address, 1000));
+        assert!(is_answered(address, address.port(), 1000));
         socket.listen(8).unwrap();
-        assert!(is_answered(address, 1000));
+        assert!(is_answered(address, address.port(), 1000));
+    }
+
+    #[test]
+    fn another_port_than_the_clients_answers_only_by_accepting() {
+        let (socket, metrics) = bound();
+        assert!(!is_answered(metrics, 6379, 5));
+        socket.listen(8).unwrap();
+        assert!(is_answered(metrics, 6379, 1000));
     }
 
     #[test]
@@ -84,6 +112,6 @@ mod tests {
         // The kernel drops attempts while the queue is full.
         let _queued = TcpStream::connect(address).unwrap();
         sleep(Duration::from_millis(50));
-        assert!(!is_answered(address, 5));
+        assert!(!is_answered(address, address.port(), 5));
     }
 }
