@@ -21,11 +21,12 @@ pub(crate) fn prove() -> Result<()> {
     Namespace::of_node()?
         .run(|| Ok(()))
         .context("cannot enter a network namespace, which needs root with CAP_SYS_ADMIN")?;
-    conntrack::select(|_, _| false).context(
-        "cannot read the connection tracking table, which needs CAP_NET_ADMIN and a kernel with CONFIG_NF_CT_NETLINK",
-    )?;
     abort_own_connection().context(
         "cannot abort a connection, which needs CAP_NET_ADMIN and a kernel with CONFIG_INET_DIAG_DESTROY",
+    )?;
+    // The table can be large and a failed test is repeated, so this comes last.
+    conntrack::select(|_, _| false).map(drop).context(
+        "cannot read the connection tracking table, which needs CAP_NET_ADMIN and a kernel with CONFIG_NF_CT_NETLINK",
     )
 }
 

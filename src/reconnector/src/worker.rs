@@ -42,27 +42,29 @@ pub(crate) struct Worker {
 #[derive(Debug)]
 struct Progress {
     schedule: Schedule,
-    /// Whether the last round showed that the kernel and the privileges suffice.
+    /// Whether the self-test has passed. The kernel and the privileges do not change while the process runs.
     is_proven: bool,
     routing_checked: Option<Instant>,
     hides_pods: bool,
 }
 
-impl Worker {
-    /// Runs until the channel is closed.
-    pub(crate) fn run(&self, woken: &Receiver<()>) {
-        let mut progress = Progress {
+impl Progress {
+    fn new() -> Self {
+        Self {
             schedule: Schedule::new(Instant::now()),
             is_proven: false,
             routing_checked: None,
             hides_pods: false,
-        };
+        }
+    }
+}
+
+impl Worker {
+    /// Runs until the channel is closed.
+    pub(crate) fn run(&self, woken: &Receiver<()>) {
+        let mut progress = Progress::new();
         loop {
-            let outcome = self.work(&mut progress);
-            let pause = *outcome.as_ref().unwrap_or(&RETRY_PAUSE);
-            progress.is_proven = outcome.is_ok();
-            let hidden = progress.hides_pods.then(|| anyhow!(routing::HIDDEN));
-            self.health.report(outcome.err().or(hidden));
+            let pause = self.round(&mut progress);
             match woken.recv_timeout(pause) {
                 Ok(()) => progress.schedule.restart(Instant::now()),
                 Err(RecvTimeoutError::Timeout) => {}
@@ -71,10 +73,19 @@ impl Worker {
         }
     }
 
-    /// Returns the pause until the next call.
+    /// Works once and reports the outcome. Returns the pause until the next round.
+    fn round(&self, progress: &mut Progress) -> Duration {
+        let outcome = self.work(progress);
+        let pause = *outcome.as_ref().unwrap_or(&RETRY_PAUSE);
+        let hidden = progress.hides_pods.then(|| anyhow!(routing::HIDDEN));
+        self.health.report(outcome.err().or(hidden));
+        pause
+    }
+
     fn work(&self, progress: &mut Progress) -> Result<Duration> {
         if !progress.is_proven {
             kernel::prove()?;
+            progress.is_proven = true;
         }
         let (mut targets, mut local) = (Targets::default(), None);
         for watch in self.watches.iter() {
@@ -127,18 +138,34 @@ impl Worker {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_directory_without_namespaces_is_a_problem_only_on_a_node_with_pods() {
-        let directory = tempfile::tempdir().unwrap();
-        // A mount that has not propagated looks like this.
-        std::fs::write(directory.path().join("cni-1"), "").unwrap();
-        let worker = |directory| Worker {
+    fn worker(directory: PathBuf) -> Worker {
+        Worker {
             node: "node-1".to_owned(),
             directory,
             api_service: None,
             watches: [].into(),
             health: Arc::new(Health::new([].into())),
-        };
+        }
+    }
+
+    #[test]
+    fn a_failed_round_does_not_repeat_the_self_test() {
+        let parent = tempfile::tempdir().unwrap();
+        let worker = worker(parent.path().join("netns"));
+        let mut progress = Progress::new();
+        progress.is_proven = true;
+        assert_eq!(worker.round(&mut progress), RETRY_PAUSE);
+        assert!(progress.is_proven);
+        std::fs::create_dir(&worker.directory).unwrap();
+        assert_eq!(worker.round(&mut progress), IDLE_PAUSE);
+        assert_eq!(worker.health.page("/readyz").status.as_u16(), 200);
+    }
+
+    #[test]
+    fn a_directory_without_namespaces_is_a_problem_only_on_a_node_with_pods() {
+        let directory = tempfile::tempdir().unwrap();
+        // A mount that has not propagated looks like this.
+        std::fs::write(directory.path().join("cni-1"), "").unwrap();
         let empty = worker(directory.path().to_owned());
         assert!(empty.namespaces(None).unwrap().is_empty());
         let absent = worker(directory.path().join("absent"));
