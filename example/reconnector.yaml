@@ -111,5 +111,5 @@ spec:
         # Where containerd and CRI-O mount the network namespaces of pods. Docker uses /run/docker/netns.
         - name: netns
           hostPath:
-            path: /run/netns
+            path: /var/run/netns
             type: DirectoryOrCreate

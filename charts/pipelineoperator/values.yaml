@@ -38,7 +38,7 @@ reconnector:
   # The port on each node that serves /readyz and /metrics.
   port: 26390
   # Where the container runtime mounts the network namespaces of pods. Docker uses /run/docker/netns.
-  netnsDirectory: /run/netns
+  netnsDirectory: /var/run/netns
   resources:
     requests:
       cpu: 10m

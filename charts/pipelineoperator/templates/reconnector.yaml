@@ -136,7 +136,7 @@ spec:
       volumes:
         - name: netns
           hostPath:
-            path: {{ $values.netnsDirectory | default "/run/netns" | quote }}
+            path: {{ $values.netnsDirectory | default "/var/run/netns" | quote }}
             type: DirectoryOrCreate
 {{- if ((.Values.monitoring).podMonitors).enabled }}
 ---
