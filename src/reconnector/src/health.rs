@@ -18,6 +18,8 @@ pub(crate) struct Health {
     /// Why connections cannot be aborted on this node.
     problem: Mutex<Option<String>>,
     pub(crate) aborted: Counter,
+    /// The kubectl plugin reads it.
+    pub(crate) traced: Gauge,
     ready: Gauge,
     registry: Registry,
 }
@@ -30,10 +32,14 @@ impl Health {
         registry.register("aborted_connections", help, aborted.clone());
         let help = "1 while the reconnector can abort connections on its node";
         registry.register("ready", help, ready.clone());
+        let traced = Gauge::default();
+        let help = "1 if the last check traced a pod's connection through a Service to its server";
+        registry.register("service_traced", help, traced.clone());
         Self {
             watches,
             problem: Mutex::new(Some("the node has not been checked yet".to_owned())),
             aborted,
+            traced,
             ready,
             registry,
         }

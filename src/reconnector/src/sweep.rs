@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// The ports on which data pods and Dukes serve clients.
-const PORTS: [u16; 5] = [
+pub(crate) const PORTS: [u16; 5] = [
     REDIS_PORT,
     REDIS_TLS_PORT,
     GATE_PORT,

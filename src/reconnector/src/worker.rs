@@ -17,7 +17,7 @@ use crate::{
     health::Health,
     kernel::{self, namespace::Namespace},
     pods::Targets,
-    routing,
+    routing::{self, Routing},
     schedule::Schedule,
     sweep,
     watch::Watch,
@@ -26,6 +26,7 @@ use crate::{
 /// The time between checks while no pod is suspected.
 const IDLE_PAUSE: Duration = Duration::from_secs(30);
 const ROUTING_CHECK_PAUSE: Duration = Duration::from_mins(10);
+const UNCONFIRMED_PAUSE: Duration = Duration::from_mins(1);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
@@ -45,7 +46,7 @@ struct Progress {
     /// Whether the self-test has passed. The kernel and the privileges do not change while the process runs.
     is_proven: bool,
     routing_checked: Option<Instant>,
-    hides_pods: bool,
+    routing: Routing,
 }
 
 impl Progress {
@@ -54,7 +55,7 @@ impl Progress {
             schedule: Schedule::new(Instant::now()),
             is_proven: false,
             routing_checked: None,
-            hides_pods: false,
+            routing: Routing::Unconfirmed,
         }
     }
 }
@@ -77,7 +78,9 @@ impl Worker {
     fn round(&self, progress: &mut Progress) -> Duration {
         let outcome = self.work(progress);
         let pause = *outcome.as_ref().unwrap_or(&RETRY_PAUSE);
-        let hidden = progress.hides_pods.then(|| anyhow!(routing::HIDDEN));
+        let hidden = (progress.routing == Routing::Hidden).then(|| anyhow!(routing::HIDDEN));
+        let is_traced = progress.routing == Routing::Traced;
+        self.health.traced.set(is_traced.into());
         self.health.report(outcome.err().or(hidden));
         pause
     }
@@ -97,20 +100,28 @@ impl Worker {
             }
         }
         let mut namespaces = self.namespaces(local.as_deref())?;
-        let is_due = progress
+        let (pods, mut pause) = (namespaces.len(), IDLE_PAUSE);
+        if !targets.suspects.is_empty() {
+            namespaces.push(Namespace::of_node()?);
+            let aborted = sweep::sweep(&namespaces, &targets)?;
+            self.health.aborted.inc_by(aborted);
+            pause = progress.schedule.pause(aborted > 0, Instant::now());
+        }
+        // The check follows the sweep, so that its failure prevents no abort.
+        let period = match progress.routing {
+            Routing::Unconfirmed => UNCONFIRMED_PAUSE,
+            Routing::Traced | Routing::Hidden => ROUTING_CHECK_PAUSE,
+        };
+        if progress
             .routing_checked
-            .is_none_or(|it| it.elapsed() > ROUTING_CHECK_PAUSE);
-        if let Some(service) = self.api_service.filter(|_| is_due) {
-            progress.hides_pods = routing::hides_pods(&namespaces, service)?;
+            .is_none_or(|it| it.elapsed() >= period)
+        {
             progress.routing_checked = Some(Instant::now());
+            progress.routing = Routing::Unconfirmed;
+            progress.routing =
+                routing::check(&namespaces[..pods], self.api_service, &targets.members)?;
         }
-        if targets.suspects.is_empty() {
-            return Ok(IDLE_PAUSE);
-        }
-        namespaces.push(Namespace::of_node()?);
-        let aborted = sweep::sweep(&namespaces, &targets)?;
-        self.health.aborted.inc_by(aborted);
-        Ok(progress.schedule.pause(aborted > 0, Instant::now()))
+        Ok(pause)
     }
 
     /// The pods' namespaces. `local` names a pod that must have one.
@@ -159,6 +170,23 @@ mod tests {
         std::fs::create_dir(&worker.directory).unwrap();
         assert_eq!(worker.round(&mut progress), IDLE_PAUSE);
         assert_eq!(worker.health.page("/readyz").status.as_u16(), 200);
+    }
+
+    #[test]
+    fn a_node_without_evidence_is_ready_but_not_traced() {
+        let directory = tempfile::tempdir().unwrap();
+        let worker = worker(directory.path().to_owned());
+        let mut progress = Progress::new();
+        (progress.is_proven, progress.routing) = (true, Routing::Traced);
+        worker.round(&mut progress);
+        let page = worker.health.page("/metrics");
+        let metrics = String::from_utf8_lossy(&page.text);
+        for line in [
+            "\npipeline_reconnector_ready 1\n",
+            "\npipeline_reconnector_service_traced 0\n",
+        ] {
+            assert!(metrics.contains(line), "{metrics}");
+        }
     }
 
     #[test]

@@ -25,7 +25,7 @@ use crate::{
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Opens connections from the network namespace of a group's client pod.
+/// Opens connections from the network namespace of a pod, by default the group's client pod.
 struct Client<'a> {
     group: &'a Group<'a>,
     network: File,
@@ -34,7 +34,11 @@ struct Client<'a> {
 impl<'a> Client<'a> {
     async fn of(group: &'a Group<'a>) -> Result<Self> {
         group.scene.client_pod_on(Some(CLIENTS)).await?;
-        let container = group.bed.container(&group.scene, "client").await?;
+        Self::in_pod(group, "client").await
+    }
+
+    async fn in_pod(group: &'a Group<'a>, pod: &str) -> Result<Self> {
+        let container = group.bed.container(&group.scene, pod).await?;
         let network = File::open(format!("/proc/{}/ns/net", container.first.pid))?;
         Ok(Self { group, network })
     }
@@ -116,13 +120,12 @@ async fn the_reconnector_aborts_only_the_connections_to_a_groups_lost_pods() -> 
     reconnector::install(bed.cluster()).await?;
     let spec = json!({ "hardAntiAffinity": true, "durability": "Synchronous", "tls": { "plaintext": "Allowed" } });
     let outcome = async {
+        // Only the two operator pods use a Service so far. The reconnectors' own connections must not count.
+        let traced = traced_nodes(&bed).await?;
+        ensure!(traced < 3, "{traced} nodes report a traced connection");
         let group = Group::whole(&bed, "aborted", &spec).await?;
         group.says(&["Synchronous=True InForce"], SETTLE).await?;
-        let explained = group.plugin(&["explain", "demo"]).await?;
-        ensure!(
-            explained.contains("Covered: the reconnector is Ready on 3 of 3"),
-            "{explained}"
-        );
+        Box::pin(become_covered(&group)).await?;
         Box::pin(lose_node(&group, "node-2")).await?;
         Box::pin(spare_healthy_connections(&group)).await?;
         group.end().await
@@ -130,6 +133,42 @@ async fn the_reconnector_aborts_only_the_connections_to_a_groups_lost_pods() -> 
     let outcome = Box::pin(outcome).await;
     reconnector::remove(bed.cluster()).await?;
     outcome
+}
+
+/// The number of reconnectors that have traced a pod's connection through a Service.
+async fn traced_nodes(bed: &Bed) -> Result<usize> {
+    let (name, namespace) = DAEMON_SET;
+    let selector = format!("app.kubernetes.io/name={name}");
+    let list = ["get", "pods", "-n", namespace, "-l", &selector];
+    let names = "-o=jsonpath={.items[*].metadata.name}";
+    let pods = bed.kubectl(&[&list[..], &[names]].concat()).await?;
+    let mut traced = 0;
+    for pod in pods.split_whitespace() {
+        let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/proxy/metrics");
+        let metrics = bed.kubectl(&["get", "--raw", &path]).await?;
+        traced += usize::from(metrics.contains("\npipeline_reconnector_service_traced 1\n"));
+    }
+    Ok(traced)
+}
+
+/// Holds a connection through a Service from a pod on each node, until the plugin reports the coverage.
+async fn become_covered(group: &Group<'_>) -> Result<()> {
+    let mut streams = Vec::new();
+    for pod in group.data().await? {
+        let client = Client::in_pod(group, &pod.name).await?;
+        let dukes = client.service("duke-demo").await?;
+        streams.push(client.connect(&dukes, 26379, TIMEOUT)?);
+    }
+    patiently("every node is covered", SETTLE, async || {
+        all_answer(&streams)?;
+        let explained = group.plugin(&["explain", "demo"]).await?;
+        ensure!(
+            explained.contains("Covered: the reconnector is Ready on 3 of 3"),
+            "{explained}"
+        );
+        Ok(())
+    })
+    .await
 }
 
 /// Idle connections to every pod, directly and through the Services, and to a bystander on the lost node.
