@@ -1,8 +1,11 @@
 //! A cluster that is up: its machines, programs and images, and commands inside it.
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use kube::{
     Client, Config,
@@ -192,6 +195,35 @@ impl Cluster {
         self.launch(name, daemon)?;
         if name == "apiserver" {
             self.await_api().await?;
+        }
+        Ok(())
+    }
+
+    /// Restarts every kube-proxy in the mode `iptables` or `nftables`, and waits until it has replaced the other mode's rules.
+    ///
+    /// # Errors
+    /// When a kube-proxy exits, or its rules are not replaced within five minutes.
+    pub async fn set_proxy_mode(&self, mode: &str) -> Result<()> {
+        for number in 1..=self.nodes {
+            let (node, daemon) = (name::node(number), format!("proxy-{number}"));
+            self.stop_daemon(&daemon).await?;
+            let path = self.folder.join(&node).join("proxy.yaml");
+            let mut config: serde_json::Value = serde_json::from_slice(&fs::read(&path)?)?;
+            config["mode"] = mode.into();
+            fs::write(&path, config.to_string())?;
+            self.start_daemon(&daemon).await?;
+            self.look("kube-proxy has replaced its rules", async || {
+                let iptables = self.run_in_node(&node, &["iptables-save"]).await?;
+                let table = ["nft", "list", "table", "ip", "kube-proxy"];
+                let nftables = self.run_in_node(&node, &table).await.unwrap_or_default();
+                let found = (iptables.contains("-j DNAT"), nftables.contains("dnat"));
+                ensure!(
+                    found == (mode == "iptables", mode == "nftables"),
+                    "{node} has these rules:\n{iptables}{nftables}"
+                );
+                Ok(())
+            })
+            .await?;
         }
         Ok(())
     }

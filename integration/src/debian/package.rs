@@ -40,6 +40,10 @@ const NEEDED: &[Package] = &[
         files: &["/usr/sbin/nft"],
     },
     Package {
+        name: "iptables",
+        files: &["/usr/sbin/iptables-nft"],
+    },
+    Package {
         name: "iproute2",
         files: &["/usr/sbin/ip", "/sbin/ip", "/usr/bin/ip"],
     },

@@ -117,13 +117,29 @@ async fn once_the_service_offers_the_new_master_it_never_offers_the_lost_one() -
 #[tokio::test(flavor = "multi_thread")]
 async fn the_reconnector_aborts_only_the_connections_to_a_groups_lost_pods() -> Result<()> {
     let bed = Bed::alone().await?;
+    Box::pin(abort_only_dead_connections(&bed, "aborted")).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_reconnector_works_with_kube_proxy_in_iptables_mode() -> Result<()> {
+    let bed = Bed::alone().await?;
+    let outcome = async {
+        bed.cluster().set_proxy_mode("iptables").await?;
+        Box::pin(abort_only_dead_connections(&bed, "aborted-iptables")).await
+    };
+    let outcome = Box::pin(outcome).await;
+    let restored = bed.cluster().set_proxy_mode("nftables").await;
+    outcome.and(restored)
+}
+
+async fn abort_only_dead_connections(bed: &Bed, namespace: &str) -> Result<()> {
     reconnector::install(bed.cluster()).await?;
     let spec = json!({ "hardAntiAffinity": true, "durability": "Synchronous", "tls": { "plaintext": "Allowed" } });
     let outcome = async {
         // Only the two operator pods use a Service so far. The reconnectors' own connections must not count.
-        let traced = traced_nodes(&bed).await?;
+        let traced = traced_nodes(bed).await?;
         ensure!(traced < 3, "{traced} nodes report a traced connection");
-        let group = Group::whole(&bed, "aborted", &spec).await?;
+        let group = Group::whole(bed, namespace, &spec).await?;
         group.says(&["Synchronous=True InForce"], SETTLE).await?;
         Box::pin(become_covered(&group)).await?;
         Box::pin(lose_node(&group, "node-2")).await?;
