@@ -146,11 +146,13 @@ pub(crate) const fn layout(code: u8) -> (Option<u8>, &'static [Field]) {
     (translated, fields)
 }
 
-/// What follows `code` in a file of Valkey, which numbers its newer types independently. `None` for an unknown type.
+/// What follows `code` in a file of Valkey, which numbers its newer types and opcodes independently. `None` if unknown.
 pub(crate) const fn valkey_layout(code: u8) -> Option<&'static [Field]> {
     match code {
         EXPIRING_HASH => Some(&[Key, List(&[Text, Text, Bytes(8)])]),
-        23..=127 => None,
+        // A running slot import: the job's name, and the first and last slot of each range.
+        243 => Some(&[Text, List(&[TWO_LENGTHS])]),
+        23..=242 => None,
         _ => Some(layout(code).1),
     }
 }

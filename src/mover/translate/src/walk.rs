@@ -347,4 +347,16 @@ mod tests {
             assert_eq!(why, r#"key "a\x1bb" has the unsupported RDB type 99"#);
         }
     }
+
+    #[test]
+    fn a_slot_import_is_skipped_only_in_a_file_of_valkey() {
+        let file = |header: &[u8]| {
+            let rest = b"\x02\x00\x05\x40\x64\x7f\xff\xfe\x03\x00\x01k\x01v\xff";
+            [header, b"\xf3\x28", &[b'a'; 40], rest].concat()
+        };
+        let seen = keys(file(b"VALKEY080").as_slice(), Seen::default());
+        assert_eq!(seen.unwrap().0.last().unwrap(), "k 3 false");
+        let why = keys(file(b"REDIS0013").as_slice(), ()).unwrap_err();
+        assert_eq!(why, "it has the unsupported RDB opcode 243");
+    }
 }
