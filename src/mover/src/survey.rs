@@ -11,7 +11,7 @@ use bytes::Bytes;
 use jiff::SignedDuration;
 use pipeline_mover_api::Failure;
 use pipeline_mover_api::catalogue::Backup;
-use pipeline_mover_api::patterns::Patterns;
+use pipeline_mover_api::patterns::{Patterns, Weight as _};
 use pipeline_mover_api::session::Event;
 use pipeline_mover_api::usage::{Choice, Contents, LargeKey, Servers, Survey, Surveyed, Tally};
 use pipeline_mover_translate::walk::{Key, Visitor};
@@ -157,6 +157,7 @@ async fn read(
         .map_err(|why| anyhow!("cannot read {name}: {why}"))?;
     Ok(Contents {
         patterns: counter.patterns.heaviest(PATTERNS_MAX),
+        databases: counter.databases.into_iter().collect(),
         largest: counter.largest,
         ..Contents::default()
     })
@@ -168,6 +169,7 @@ struct Counter {
     value: Value,
     keys: Arc<AtomicU64>,
     patterns: Patterns<Tally>,
+    databases: BTreeMap<u64, Tally>,
     largest: Vec<LargeKey>,
 }
 
@@ -193,10 +195,12 @@ impl Visitor for Counter {
         let mut tally = Tally {
             keys: 1,
             persistent_bytes: if key.expires { 0 } else { bytes },
+            database: Some(key.database),
             ..Tally::default()
         };
         tally.bytes[kind] = bytes;
         self.patterns.add_key(&key.name, &tally);
+        self.databases.entry(key.database).or_default().add(&tally);
         self.keys.fetch_add(1, Ordering::Relaxed);
         if self
             .largest

@@ -76,6 +76,9 @@ pub struct Contents {
     pub time: Timestamp,
     /// All keys, by pattern.
     pub patterns: Vec<(Vec<u8>, Tally)>,
+    /// All keys, by database.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub databases: Vec<(u64, Tally)>,
     /// The largest keys, in descending order.
     pub largest: Vec<LargeKey>,
 }
@@ -90,10 +93,18 @@ pub struct Tally {
     pub bytes: [u64; TYPES.len()],
     /// The size of those without a TTL.
     pub persistent_bytes: u64,
+    /// Their database, if they are all in one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub database: Option<u64>,
 }
 
 impl Weight for Tally {
     fn add(&mut self, other: &Self) {
+        if self.keys == 0 {
+            self.database = other.database;
+        } else if other.keys > 0 && self.database != other.database {
+            self.database = None;
+        }
         self.keys += other.keys;
         self.persistent_bytes += other.persistent_bytes;
         for (sum, bytes) in self.bytes.iter_mut().zip(other.bytes) {

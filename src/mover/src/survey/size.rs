@@ -1,7 +1,7 @@
 //! Estimates what `MEMORY USAGE` reports for a key, from its strings in an RDB file. Pure.
 //!
 //! The constants are the sizes of the servers' structures on 64 bits with jemalloc. The process tests compare the result with
-//! real servers.
+//! real servers. For streams the result is the memory in use, because before Redis 8.2 that command overstates it several times.
 
 use pipeline_mover_translate::walk::Key;
 
@@ -144,8 +144,7 @@ impl Value {
             Encoding::SortedSet if server.embeds_keys() => allocated(40 + string(length)) + 5,
             Encoding::SortedSet => allocated(string(length)) + 46,
             Encoding::Hash if is_second => hash_entry(server, self.last, length),
-            Encoding::Stream if is_second && server.embeds_keys() => server.listpack(length) + 50,
-            Encoding::Stream if is_second => allocated(length) + 450,
+            Encoding::Stream if is_second => server.listpack(length) + 50,
             Encoding::String | Encoding::Hash | Encoding::Stream => 0,
             Encoding::Opaque => length,
         };
@@ -180,10 +179,10 @@ impl Value {
             Encoding::Hash => server.table(self.strings / 2),
             Encoding::Stream => {
                 let reserve = STREAM_NODE.saturating_sub(allocated(self.last));
-                let (reserve, pending) = match server {
-                    Server::Redis7_0 | Server::Redis7_2 => (reserve, 548),
-                    Server::Redis8_2 => (0, 142),
-                    Server::Valkey8_1 | Server::Valkey9_1 => (reserve, 77),
+                let (reserve, pending) = if server == Server::Redis8_2 {
+                    (0, 142)
+                } else {
+                    (reserve, 77)
                 };
                 150 + reserve + self.binary / PENDING_STORED * pending
             }

@@ -57,6 +57,21 @@ fn eval<T: redis::FromRedisValue>(server: &Server, script: &str, argument: &str)
         .unwrap()
 }
 
+/// Deletes the keys of a pattern, and returns how much memory that freed.
+fn freed(server: &Server, pattern: &str) -> u64 {
+    // The first call of a command would allocate its latency histogram.
+    server.run("CONFIG SET lazyfree-lazy-user-del no latency-tracking no");
+    let keys: Vec<String> = server.query(&format!("KEYS {pattern}")).unwrap();
+    let commands = format!(
+        "MULTI; INFO memory; DEL {}; INFO memory; EXEC",
+        keys.join(" ")
+    );
+    let (before, _, after): (redis::InfoDict, u64, redis::InfoDict) =
+        server.query(&commands).unwrap();
+    let [before, after] = [before, after].map(|it| it.get::<u64>("used_memory").unwrap());
+    before - after
+}
+
 fn servers(bed: &Bed) -> Servers {
     Servers {
         master: service::at(bed.master.port),
@@ -134,7 +149,12 @@ fn sizes_are_within_15_percent_of_memory_usage() {
         let (_, tally) = patterns.find(|it| it.0 == pattern.as_bytes()).unwrap();
         assert_eq!(tally.keys, u64::from(keys), "{pattern}");
         assert_eq!(tally.persistent_bytes == 0, command.contains("'EX'"));
-        let percent = 100 * tally.weight() / eval::<u64>(&bed.master, SUM, &pattern);
+        let mut expected = eval::<u64>(&bed.master, SUM, &pattern);
+        // Older servers report several times a stream's real size.
+        if command.contains("XADD") {
+            expected = expected.min(freed(&bed.master, &pattern));
+        }
+        let percent = 100 * tally.weight() / expected;
         println!("{pattern} {percent}%");
         misses.extend((!(85..115).contains(&percent)).then_some((pattern, percent)));
     }
@@ -163,6 +183,10 @@ fn a_snapshot_is_compared_with_a_backup() {
         assert_eq!(before.backup.as_ref(), Some(&backup.id));
         let keys = [&before, &now].map(|it| it.patterns.iter().map(|it| it.1.keys).sum::<u64>());
         assert_eq!(keys, [backup.keys, backup.keys + 1]);
+        let (_, tally) = now.databases.iter().find(|it| it.0 == 3).unwrap();
+        assert_eq!(tally.database, Some(3));
+        let counted: u64 = now.databases.iter().map(|it| it.1.keys).sum();
+        assert_eq!(counted, backup.keys + 1);
         let huge = &now.largest[0];
         assert_eq!(
             (&*huge.name, huge.database, TYPES[huge.kind]),

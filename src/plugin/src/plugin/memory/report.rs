@@ -25,6 +25,9 @@ pub(super) struct Report {
     source: Source,
     #[serde(skip_serializing_if = "Option::is_none")]
     since: Option<Source>,
+    /// Empty if all keys are in database 0.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    databases: Vec<Database>,
     patterns: Vec<Pattern>,
     largest_keys: Vec<LargeKey>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,10 +47,21 @@ struct Source {
 }
 
 #[derive(Serialize)]
+struct Database {
+    #[serde(rename = "database")]
+    number: u64,
+    keys: u64,
+    bytes: u64,
+}
+
+#[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Pattern {
     #[serde(rename = "pattern")]
     name: String,
+    /// Absent if its keys are in several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    database: Option<u64>,
     keys: u64,
     bytes: u64,
     bytes_without_ttl: u64,
@@ -145,6 +159,11 @@ impl Pattern {
         let by_type = TYPES.into_iter().zip(now.bytes);
         Self {
             name,
+            database: if now.keys > 0 {
+                now.database
+            } else {
+                before.database
+            },
             keys: now.keys,
             bytes: now.weight(),
             bytes_without_ttl: now.persistent_bytes,
@@ -228,6 +247,48 @@ impl Memory {
     }
 }
 
+/// Scales a shard's estimates down if they add up to more than its master uses. A compared backup gets the same factor.
+fn capped((shard, part): &Part) -> Part {
+    let (mut part, total) = (part.clone(), Source::of(&[&part.now]).bytes);
+    let used = part.memory.get("used_memory").copied();
+    if let Some(used) = used.filter(|used| *used < total) {
+        let scale = |bytes: &mut u64| {
+            let scaled = u128::from(*bytes) * u128::from(used) / u128::from(total);
+            *bytes = u64::try_from(scaled).unwrap_or(*bytes);
+        };
+        for contents in part.before.iter_mut().chain([&mut part.now]) {
+            let patterns = contents.patterns.iter_mut().map(|it| &mut it.1);
+            for tally in patterns.chain(contents.databases.iter_mut().map(|it| &mut it.1)) {
+                tally.bytes.iter_mut().for_each(scale);
+                scale(&mut tally.persistent_bytes);
+            }
+            for key in &mut contents.largest {
+                scale(&mut key.bytes);
+            }
+        }
+    }
+    (shard.clone(), part)
+}
+
+/// The largest first.
+fn databases(parts: &[Part]) -> Vec<Database> {
+    let mut sums = BTreeMap::<u64, Tally>::new();
+    for (number, tally) in parts.iter().flat_map(|(_, it)| &it.now.databases) {
+        sums.entry(*number).or_default().add(tally);
+    }
+    if sums.keys().all(|number| *number == 0) {
+        return Vec::new();
+    }
+    let database = |(number, tally): (u64, Tally)| Database {
+        number,
+        keys: tally.keys,
+        bytes: tally.weight(),
+    };
+    let mut all: Vec<_> = sums.into_iter().map(database).collect();
+    all.sort_by_key(|it| Reverse(it.bytes));
+    all
+}
+
 /// By growth, which without `--since` is the size.
 fn patterns(parts: &[Part], is_compared: bool) -> Vec<Pattern> {
     let (mut all, none) = (Patterns::default(), Tally::default());
@@ -267,6 +328,7 @@ fn signed(bytes: i64) -> String {
 
 impl Report {
     pub(super) fn of(name: &str, parts: &[Part]) -> Self {
+        let parts: &[Part] = &parts.iter().map(capped).collect::<Vec<_>>();
         let source = Source::of(&parts.iter().map(|(_, it)| &it.now).collect::<Vec<_>>());
         let earlier: Vec<_> = parts
             .iter()
@@ -295,6 +357,7 @@ impl Report {
         shards.sort_by_key(|it| Reverse(it.bytes));
         Self {
             name: name.to_owned(),
+            databases: databases(parts),
             patterns: patterns(parts, since.is_some()),
             source,
             since,
@@ -317,8 +380,18 @@ impl Report {
                 uneven(it.imbalance),
             ]
         });
+        let databases = self.databases.iter().take(limit).map(|it| {
+            let (share, bar) = (percent(it.bytes, total), bar(it.bytes, total));
+            [
+                it.number.to_string(),
+                grouped(it.keys),
+                size(it.bytes),
+                share,
+                bar,
+            ]
+        });
         let largest = &self.largest_keys[..self.largest_keys.len().min(limit.div_ceil(3))];
-        let has_databases = largest.iter().any(|it| it.database > 0);
+        let has_databases = !self.databases.is_empty() || largest.iter().any(|it| it.database > 0);
         let largest = largest.iter().map(|it| {
             [
                 it.key.clone(),
@@ -336,6 +409,11 @@ impl Report {
         let parts = [
             Some(self.headline()),
             chart(["SHARD", ">KEYS", ">SIZE", ">SHARE", "", ""], shards, width),
+            chart(
+                ["DATABASE", ">KEYS", ">SIZE", ">SHARE", ""],
+                databases,
+                width,
+            ),
             self.pattern_chart(limit, width),
             chart(
                 ["LARGEST KEYS", "SHARD", ">DB", "TYPE", ">SIZE", "TTL"],
@@ -395,6 +473,11 @@ impl Report {
         let rows = shown.into_iter().map(|it| {
             [
                 it.name.clone(),
+                match it.database {
+                    _ if self.databases.is_empty() => String::new(),
+                    Some(number) => number.to_string(),
+                    None => "mixed".to_owned(),
+                },
                 it.kind(),
                 grouped(it.keys),
                 size(it.bytes),
@@ -410,7 +493,9 @@ impl Report {
             ">SHARE"
         };
         chart(
-            ["PATTERN", "TYPE", ">KEYS", ">SIZE", ">NO TTL", last, ""],
+            [
+                "PATTERN", ">DB", "TYPE", ">KEYS", ">SIZE", ">NO TTL", last, "",
+            ],
             rows,
             width,
         )
@@ -532,5 +617,51 @@ mod tests {
         part.now.largest = vec![part.now.largest[0].clone(); 50];
         assert!(screen(&[(None, part)]).lines().count() <= 24);
         assert_eq!(screen(&[(None, Surveyed::default())]).lines().count(), 1);
+    }
+
+    #[test]
+    fn databases_are_named_once_a_key_is_outside_the_first() {
+        let rows: [(&[u8], _, _, _); 3] = [
+            (b"cart:*", 0, 900, 96),
+            (b"page:*", 0, 20, 3),
+            (b"page:*", 0, 10, 1),
+        ];
+        for (numbers, expected) in [([0, 0, 0], false), ([13, 0, 13], true)] {
+            let mut now = contents(None, &rows);
+            for ((_, tally), number) in now.patterns.iter_mut().zip(numbers) {
+                tally.database = Some(number);
+                now.databases.push((number, *tally));
+            }
+            let text = screen(&[(
+                None,
+                Surveyed {
+                    now,
+                    ..Surveyed::default()
+                },
+            )]);
+            let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+            for part in [
+                "DATABASE",
+                "13 910 97 MiB 97%",
+                "cart:* 13 string",
+                "page:* mixed string",
+            ] {
+                assert_eq!(words.contains(part), expected, "{part}: {text}");
+            }
+        }
+    }
+
+    #[test]
+    fn sizes_stay_within_the_used_memory_and_scaling_shows_no_growth() {
+        let now = contents(None, &[(b"jobs", 5, 1, 60), (b"cart:*", 4, 10, 20)]);
+        let part = Surveyed {
+            before: Some(now.clone()),
+            now,
+            memory: [("used_memory".to_owned(), 8 * MIB)].into(),
+        };
+        let report = Report::of("shop", &[(None, part)]);
+        assert_eq!(report.source.bytes, 8 * MIB);
+        assert_eq!(report.largest_keys[0].bytes, 6 * MIB);
+        assert!(report.patterns.iter().all(|it| it.added_bytes == Some(0)));
     }
 }
