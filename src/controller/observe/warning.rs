@@ -28,6 +28,15 @@ const PAUSE_MAX: Duration = Duration::from_mins(1);
 const SUBJECTS_MAX: usize = 4;
 /// How long the API server may take.
 const LIMIT: Duration = Duration::from_secs(2);
+/// The reasons of the events which show that an object has got past its earlier warnings.
+const PROGRESS: [&str; 6] = [
+    "SuccessfulCreate",
+    "SuccessfulAttachVolume",
+    "Pulling",
+    "Pulled",
+    "Created",
+    "Started",
+];
 
 /// What is known of one object's warnings.
 #[derive(Clone, Debug)]
@@ -82,9 +91,9 @@ pub async fn ask(
             Some(known) => Warning {
                 next: at + known.pause,
                 pause: known.pause.saturating_mul(2).min(PAUSE_MAX),
-                found: match last_warning(client, namespace, uid).await {
+                found: match events(client, namespace, uid).await {
+                    Some(events) => last_warning(&events),
                     None => known.found.clone(),
-                    found => found,
                 },
             },
         };
@@ -105,21 +114,35 @@ pub fn messages(subjects: &[(String, String)], known: &BTreeMap<String, Warning>
         .collect()
 }
 
-/// The last warning about an object.
-async fn last_warning(client: &Client, namespace: &str, uid: &str) -> Option<String> {
+/// The events about an object, if the API server responds.
+async fn events(client: &Client, namespace: &str, uid: &str) -> Option<Vec<Event>> {
     let events = Api::<Event>::namespaced(client.clone(), namespace);
     // Only scheduled pods are asked about, so the scheduler's warnings are out of date.
-    let fields = format!("involvedObject.uid={uid},type=Warning,reason!=FailedScheduling");
-    let parameters = ListParams::default().fields(&fields).limit(50);
+    let fields = format!("involvedObject.uid={uid},reason!=FailedScheduling");
+    let parameters = ListParams::default().fields(&fields).limit(500);
     let listed = tokio::time::timeout(LIMIT, events.list(&parameters)).await;
     match listed {
-        Ok(Ok(list)) => list.items.iter().max_by_key(|event| time(event)).map(text),
+        Ok(Ok(list)) => Some(list.items),
         Ok(Err(error)) => {
             debug!(%error, "failed to list events");
             None
         }
         Err(_elapsed) => None,
     }
+}
+
+/// The last warning, unless the object has made progress since. Times have whole seconds, and the warning wins a tie.
+fn last_warning(events: &[Event]) -> Option<String> {
+    let is_warning = |event: &Event| event.type_.as_deref() == Some("Warning");
+    let is_progress = |event: &Event| {
+        event
+            .reason
+            .as_deref()
+            .is_some_and(|it| PROGRESS.contains(&it))
+    };
+    let relevant = events.iter().filter(|it| is_warning(it) || is_progress(it));
+    let last = relevant.max_by_key(|it| (time(it), is_warning(it)))?;
+    is_warning(last).then(|| text(last))
 }
 
 fn time(event: &Event) -> Option<Timestamp> {
@@ -154,14 +177,18 @@ mod tests {
                 let (request, reply) = server.next_request().await.unwrap();
                 let query = request.uri().query().unwrap();
                 let is_selected = !query.contains(&format!("reason%21%3D{reason}"));
-                let event = json!({ "metadata": {}, "involvedObject": {}, "reason": reason });
+                let event = json!({ "metadata": {}, "involvedObject": {}, "type": "Warning", "reason": reason });
                 let items = Vec::from_iter(is_selected.then_some(event));
                 let list = json!({ "metadata": {}, "items": items }).to_string();
                 reply.send_response(Response::new(Body::from(list.into_bytes())));
             };
             let client = Client::new(service, "tea");
-            let (found, ()) = tokio::join!(last_warning(&client, "tea", "uid"), list_events);
-            assert_eq!(found.is_some(), is_reported, "{reason}");
+            let (found, ()) = tokio::join!(events(&client, "tea", "uid"), list_events);
+            assert_eq!(
+                last_warning(&found.unwrap()).is_some(),
+                is_reported,
+                "{reason}"
+            );
         }
     }
 
@@ -180,5 +207,31 @@ mod tests {
         };
         assert!(time(&old) < time(&new));
         assert!(time(&Event::default()) < time(&old));
+    }
+
+    #[test]
+    fn a_warning_ends_with_later_progress() {
+        let event = |kind: &str, reason: &str, second| Event {
+            type_: Some(kind.to_owned()),
+            reason: Some(reason.to_owned()),
+            last_timestamp: Some(Time(Timestamp::from_second(second).unwrap())),
+            ..Event::default()
+        };
+        for (reason, second, is_reported) in [
+            ("SuccessfulCreate", 9, true),
+            ("SuccessfulCreate", 10, true),
+            ("SuccessfulCreate", 11, false),
+            ("SuccessfulDelete", 11, true),
+        ] {
+            let events = [
+                event("Warning", "FailedCreate", 10),
+                event("Normal", reason, second),
+            ];
+            assert_eq!(
+                last_warning(&events).is_some(),
+                is_reported,
+                "{reason} {second}"
+            );
+        }
     }
 }
