@@ -25,6 +25,7 @@ use crate::{
 };
 
 mod admissions;
+mod exhaustion;
 mod fill;
 mod refused_logins;
 mod replication;
@@ -294,6 +295,8 @@ pub struct Memory {
     pub(crate) replication: replication::Replication,
     /// The logins that the master has refused.
     pub(crate) refused_logins: refused_logins::RefusedLogins,
+    /// The servers that are at `maxmemory` or `maxclients`.
+    pub(crate) exhaustion: exhaustion::Exhaustion,
     /// How fast the master's memory fills, in a group that may grow.
     pub(crate) fill: fill::Fill,
     /// The zones of the nodes that the pods run on.

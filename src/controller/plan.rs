@@ -392,6 +392,7 @@ fn stages<E>(
         backup: &backup,
         waiting_for,
     };
+    memory.exhaustion.update(now.seen);
     let mut status = status::status(now, &decisions, memory);
     let added = added_status(now, &config, &writes, &growth, &mut status);
     status::failover::remember(now, memory);

@@ -32,10 +32,11 @@ pub(crate) enum Kind {
     StuckRestart,
     SyncFailed,
     UnreadableFormat,
+    WriteFailed,
 }
 
 impl Kind {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 12] = [
         Self::ClientDisconnected,
         Self::DataSetAside,
         Self::DiskFull,
@@ -47,6 +48,7 @@ impl Kind {
         Self::StuckRestart,
         Self::SyncFailed,
         Self::UnreadableFormat,
+        Self::WriteFailed,
     ];
 
     fn labels(self) -> Labels {

@@ -39,6 +39,7 @@ struct Episode {
     generation: Option<i64>,
     /// The master's count of full syncs once each of the pods has had one.
     expected_syncs: u64,
+    since: Instant,
     last_seen: Instant,
 }
 
@@ -86,6 +87,7 @@ impl Replication {
                     .chain(lagging)
                     .collect(),
                 generation,
+                since: now,
                 last_seen: now,
             }),
         };
@@ -104,6 +106,11 @@ impl Replication {
     /// Bytes of replication stream per second.
     pub(crate) fn write_rate(&self) -> u64 {
         self.write_rate
+    }
+
+    /// When the present count of failures began.
+    pub(crate) fn failing_since(&self) -> Option<Instant> {
+        self.episode.as_ref().map(|it| it.since)
     }
 
     /// How many full syncs had to be repeated.

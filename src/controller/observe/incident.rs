@@ -29,6 +29,10 @@ pub(crate) enum Incident {
     UnreadableFormat,
     /// The data directory had no space left.
     DiskFull,
+    /// A snapshot or the AOF could not be written for another reason.
+    WriteFailed,
+    /// This replica abandoned a sync.
+    SyncFailed,
     /// The master refused this replica's connection.
     MasterAtMaxClients,
     /// The kernel killed the server or its fork.
@@ -64,6 +68,8 @@ pub(crate) struct Disk {
 struct Entry {
     kind: Incident,
     age_seconds: u64,
+    #[serde(default)]
+    detail: String,
 }
 
 #[derive(Clone, Debug)]
@@ -119,6 +125,20 @@ impl Incidents {
     /// The space in a pod's data directory, as its agent last reported it.
     pub(crate) fn disk(&self, pod: &DataPod) -> Option<Disk> {
         self.0.get(&pod.facts.uid)?.answer.as_ref()?.1.disk
+    }
+
+    /// The latest incident of these kinds in a pod, with the agent's description, unless it is older than `max_age`.
+    pub(crate) fn latest(
+        &self,
+        pod: &DataPod,
+        kinds: &[Incident],
+        max_age: Duration,
+        now: Instant,
+    ) -> Option<(Incident, &str)> {
+        let (_, page) = self.0.get(&pod.facts.uid)?.answer.as_ref()?;
+        let entries = page.incidents.iter().filter(|it| kinds.contains(&it.kind));
+        let entry = entries.min_by_key(|it| it.age_seconds)?;
+        (self.age(pod, entry.kind, now)? < max_age).then_some((entry.kind, entry.detail.as_str()))
     }
 
     /// How long before `now` the latest incident of a kind happened in a pod.

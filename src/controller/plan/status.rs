@@ -190,12 +190,12 @@ fn verdicts(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> 
         accepted(),
         objects(decisions.troubles),
         credentials::verdict(now, decisions.users, decisions.rotation).into(),
-        master::with_back_off(now, master::available(now, decisions)),
+        master::with_back_off(now, master::available(now, decisions, memory)),
         master::agreement(now),
         sync::explain(replicas::in_sync(now), now, memory),
         configuration(now, decisions.settings),
-        pods::updated(now, decisions),
-        resources::available(now, decisions.sizing),
+        pods::updated(now, decisions, memory),
+        resources::available(now, decisions.sizing, memory),
         spread::verdict(now).into(),
     ];
     let optional = [

@@ -54,6 +54,34 @@ const DISK_FULL: &[&str] = &[
     "Short write while writing to the AOF",
 ];
 
+/// What marks a message about a snapshot or the AOF.
+const WRITES: &[&str] = &[
+    "saving",
+    "save in background",
+    "temp DB file",
+    "AOF",
+    "append only",
+    "append-only",
+];
+
+/// The other errors of such a write, as glibc and musl word them. A detail quotes this list, and never the log.
+const WRITE_ERRORS: &[&str] = &[
+    "Permission denied",
+    "Operation not permitted",
+    "Read-only file system",
+    "Input/output error",
+    "I/O error",
+    "Stale file handle",
+    "Structure needs cleaning",
+    "Is a directory",
+    "File too large",
+    "Too many open files",
+    "No file descriptors available",
+    "Cannot allocate memory",
+    "Out of memory",
+    "Resource temporarily unavailable",
+];
+
 pub(super) const REJECTED_LOGIN: &str = "the master rejected the replica's password";
 
 /// The messages with which a replica abandons a sync, by cause.
@@ -114,6 +142,11 @@ impl Diagnosis {
                 Kind::DiskFull,
                 "a write to the data directory failed for lack of space",
             )
+        } else if let Some(error) = write_error(line) {
+            incident(
+                Kind::WriteFailed,
+                &format!("a snapshot or AOF write failed with \"{error}\""),
+            )
         } else if line.contains("-ERR max number of clients") {
             incident(
                 Kind::MasterAtMaxClients,
@@ -147,6 +180,16 @@ impl Diagnosis {
         };
         self.fault = self.fault.max(found);
     }
+}
+
+/// The error with which a snapshot or a write to the AOF failed.
+fn write_error(line: &str) -> Option<&'static str> {
+    let (what, error) = line.rsplit_once(": ")?;
+    let is_write = WRITES.iter().any(|it| what.contains(it)) && !what.contains("reading");
+    WRITE_ERRORS
+        .iter()
+        .copied()
+        .find(|it| is_write && error.starts_with(it))
 }
 
 /// Describes an output buffer overrun, if the client is a replica.
@@ -241,6 +284,44 @@ mod tests {
                 diagnosis.read(line);
             }
             assert_eq!(diagnosis.fault, fault, "{log}");
+        }
+    }
+
+    #[test]
+    fn a_failed_write_is_reported_with_its_error() {
+        for (what, error, is_write) in [
+            (
+                "Failed opening the temp RDB file temp-9.rdb (in server root dir /data) for saving",
+                "Permission denied",
+                true,
+            ),
+            (
+                "Error writing to the AOF file",
+                "Read-only file system",
+                true,
+            ),
+            (
+                "Can't save in background: fork",
+                "Cannot allocate memory",
+                true,
+            ),
+            (
+                "Unrecoverable error reading the append only file a.aof",
+                "I/O error",
+                false,
+            ),
+            (
+                "Accepting client connection: accept",
+                "Too many open files",
+                false,
+            ),
+        ] {
+            let detail = format!("a snapshot or AOF write failed with \"{error}\"");
+            let expected = is_write.then_some(Finding::Incident(Kind::WriteFailed, detail));
+            assert_eq!(
+                Diagnosis::default().read(&format!("{what}: {error}\n")),
+                expected
+            );
         }
     }
 }

@@ -1,10 +1,12 @@
 //! Data directories that are full, almost full, or on a PVC that is being deleted. Pure.
 
+use std::time::Duration;
+
 use crate::{
     api::resource::Reason,
     controller::{
         memory::Memory,
-        observe::DataPod,
+        observe::{DataPod, incident::Incident},
         plan::{config::sizing::mebibytes, pods::storage, remedy, situation::Situation},
     },
 };
@@ -13,13 +15,23 @@ use crate::{
 const AMPLE: u64 = 1 << 30;
 /// The free share of a node's disk below which a kubelet evicts pods by default, if that disk also holds the images.
 const EVICTION_PERCENT: u64 = 15;
+/// An older error does not explain why a server cannot write now. Servers retry within seconds.
+const RELEVANT: Duration = Duration::from_mins(5);
 
-/// The servers that cannot write their data, with the remedy.
-pub(super) fn full(now: &Situation<'_>) -> Option<String> {
-    let (pods, remedy) = with_remedy(now, |pod| now.cannot_write(pod))?;
-    Some(format!(
-        "{pods} cannot write its data to disk and may reject writes. Its log has the error; if the disk is full, {remedy}"
-    ))
+/// The servers that cannot write their data, with the error and the remedy. Those with the first one's error are named.
+pub(super) fn full(now: &Situation<'_>, memory: &Memory) -> Option<String> {
+    let error = |pod: &DataPod| {
+        let kinds = [Incident::DiskFull, Incident::WriteFailed];
+        memory.incidents.latest(pod, &kinds, RELEVANT, now.seen.at)
+    };
+    let first = error(now.seen.data.iter().find(|pod| now.cannot_write(pod))?);
+    let (pods, remedy) = with_remedy(now, |pod| now.cannot_write(pod) && error(pod) == first)?;
+    let what = format!("{pods} cannot write its data to disk and may reject writes");
+    Some(match first {
+        Some((Incident::DiskFull, detail)) => format!("{what}: {detail}; {remedy}"),
+        Some((_, detail)) => format!("{what}: {detail}; check its log, its volume and its node"),
+        None => format!("{what}. Its log has the error; if the disk is full, {remedy}"),
+    })
 }
 
 /// The servers that will soon fail to write their data, with the remedy.

@@ -6,18 +6,25 @@ use crate::{
         Phase,
         resource::{ConditionStatus, ConditionType, Reason, Verdict},
     },
-    controller::plan::{
-        master::{
-            manual_failover, roles,
-            seeding::{self, Seeding},
+    controller::{
+        memory::Memory,
+        plan::{
+            master::{
+                manual_failover, roles,
+                seeding::{self, Seeding},
+            },
+            situation::Situation,
         },
-        situation::Situation,
     },
     redis_client::node::Role,
 };
 
 /// The condition `MasterAvailable`.
-pub(super) fn available(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
+pub(super) fn available(
+    now: &Situation<'_>,
+    decisions: &Decisions<'_>,
+    memory: &Memory,
+) -> Verdict {
     let no = |reason, message: String| {
         Verdict::new(ConditionType::MasterAvailable, false, reason, message)
     };
@@ -26,7 +33,7 @@ pub(super) fn available(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdi
     }
     match decisions.seeding {
         Seeding::Waiting(why) => {
-            let why = match pods::trouble(now, decisions.deployment) {
+            let why = match pods::trouble(now, decisions.deployment, memory) {
                 Some(trouble) => format!("{why}; {trouble}"),
                 None => why.clone(),
             };

@@ -13,7 +13,8 @@ use crate::{
         resource::{ConditionType, Reason, Verdict},
     },
     controller::{
-        observe::{MainContainer, PodFacts},
+        memory::Memory,
+        observe::{Hindrance, MainContainer, PodFacts},
         plan::{master::membership, one_pod, pods::roll::Roll, situation::Situation},
     },
     kubernetes::kind::Kind,
@@ -25,13 +26,13 @@ const OVERDUE: SignedDuration = SignedDuration::from_mins(1);
 const PROVISIONING: SignedDuration = SignedDuration::from_secs(30);
 
 /// The verdict.
-pub(super) fn updated(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict {
+pub(super) fn updated(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> Verdict {
     if let Some((reason, why)) = &decisions.sizing.blocker {
         return Verdict::new(ConditionType::Updated, false, *reason, why);
     }
-    let trouble = trouble(now, decisions.deployment);
+    let trouble = trouble(now, decisions.deployment, memory);
     let operation = decisions.operation.cloned();
-    let verdict = match operation.or_else(|| unfinished(now, decisions)) {
+    let verdict = match operation.or_else(|| unfinished(now, decisions, memory)) {
         None => as_wanted(now.wanted.names.pipeline(), decisions.behind),
         Some((reason, why)) => {
             let (reason, why) = match trouble {
@@ -46,7 +47,11 @@ pub(super) fn updated(now: &Situation<'_>, decisions: &Decisions<'_>) -> Verdict
 }
 
 /// What is not as wanted yet.
-fn unfinished(now: &Situation<'_>, decisions: &Decisions<'_>) -> Option<(Reason, String)> {
+fn unfinished(
+    now: &Situation<'_>,
+    decisions: &Decisions<'_>,
+    memory: &Memory,
+) -> Option<(Reason, String)> {
     match decisions.roll {
         Roll::Step(step) => return Some((Reason::RollingUpdate, step.why.clone())),
         Roll::Waiting(why) => return Some((Reason::RollingUpdate, why.clone())),
@@ -68,10 +73,15 @@ fn unfinished(now: &Situation<'_>, decisions: &Decisions<'_>) -> Option<(Reason,
         let why = "the Dukes are being scaled".to_owned();
         return Some((Reason::Scaling, why));
     }
-    if let Some(why) = disk::full(now) {
+    if let Some(why) = disk::full(now, memory) {
         return Some((Reason::PodsStuck, why));
     }
-    let waiting = pods(now).find(|facts| !facts.ready)?;
+    // The counts above are met without terminating pods, which turn unready as they stop.
+    let is_stopping = |facts: &PodFacts| {
+        let is_lost = facts.hindrance == Some(Hindrance::SilentKubelet);
+        facts.terminating && !is_lost && !facts.is_overdue(now.seen.time)
+    };
+    let waiting = pods(now).find(|facts| !facts.ready && !is_stopping(facts))?;
     let is_server = now.servers().any(|(pod, _)| pod.facts.uid == waiting.uid);
     let usual = if is_server && now.is_following() {
         "its server is not in sync with the source"
@@ -90,7 +100,11 @@ fn pods<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a PodFacts> {
 }
 
 /// What keeps a pod from being made, from starting or from running on, if anything is known to.
-pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> Option<String> {
+pub(super) fn trouble(
+    now: &Situation<'_>,
+    deployment: Option<&Deployment>,
+    memory: &Memory,
+) -> Option<String> {
     let of_pod = |facts: &PodFacts| {
         // A large server may be killed at the end of its grace period, while it saves.
         let has_left = facts.terminating && facts.main == MainContainer::Stopped;
@@ -102,7 +116,7 @@ pub(super) fn trouble(now: &Situation<'_>, deployment: Option<&Deployment>) -> O
     let overdue = || pods(now).find_map(|facts| overdue(now, facts));
     no_storage_class(now)
         .or(warnings)
-        .or_else(|| disk::full(now))
+        .or_else(|| disk::full(now, memory))
         .or_else(overdue)
         .or_else(|| pods(now).find_map(of_pod))
         .or_else(|| {

@@ -26,11 +26,11 @@ const HEADROOM_PERCENT: u64 = 75;
 type Finding = Option<(Reason, String)>;
 
 /// Whether the servers have memory, connections and disk space left.
-pub(super) fn available(now: &Situation<'_>, sizing: &Sizing) -> Verdict {
-    let finding = disk::full(now)
+pub(super) fn available(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Verdict {
+    let finding = disk::full(now, memory)
         .map(|message| (Reason::DiskFull, message))
-        .or_else(|| connections(now))
-        .or_else(|| memory_full(now, sizing));
+        .or_else(|| connections(now, memory))
+        .or_else(|| memory_full(now, sizing, memory));
     let fine = "no server is out of memory, connections or disk space";
     of_finding(ConditionType::ResourcesAvailable, finding, fine)
 }
@@ -82,10 +82,10 @@ fn threshold(now: &Situation<'_>, reason: Reason) -> u64 {
     if is_reported { 90 } else { 98 }
 }
 
-fn connections(now: &Situation<'_>) -> Finding {
+fn connections(now: &Situation<'_>, memory: &Memory) -> Finding {
     let reason = Reason::ConnectionsExhausted;
     let pod = now.seen.data.iter().find(|pod| match &pod.answer {
-        Answer::Given(report) => report.usage.uses_connections(threshold(now, reason)),
+        Answer::Given(_) => memory.exhaustion.lacks_connections(pod),
         Answer::Missing(error) => error.is_max_clients(),
         Answer::NotAsked => false,
     })?;
@@ -103,13 +103,12 @@ fn connections(now: &Situation<'_>) -> Finding {
     Some((reason, message))
 }
 
-fn memory_full(now: &Situation<'_>, sizing: &Sizing) -> Finding {
+fn memory_full(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Finding {
     let (reason, master) = (Reason::MemoryFull, now.master?);
     let usage = &master.answer.given()?.usage;
     let cannot_evict = usage.policy == "noeviction"
         || (!usage.evicts_any_key() && usage.exceeded_milliseconds > 1_000);
-    let is_full = usage.counted >= usage.max_memory / 100 * threshold(now, reason);
-    (usage.max_memory > 0 && is_full && cannot_evict).then(|| {
+    (memory.exhaustion.lacks_memory(master) && cannot_evict).then(|| {
         let more = if sizing.derives_max_memory() {
             remedy::more_memory(now.wanted)
         } else {
@@ -207,8 +206,8 @@ fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {
     let Some(limit) = master.facts.memory_limit else {
         let (reason, reserved) = (Reason::AboveRequest, now.wanted.sizing.as_ref()?.reserved?);
         let message = format!(
-            "the data has outgrown the memory request of {}, so nodes that run short of memory may evict all copies at once; \
-             set a memory request and limit of 2.5 times the data size in spec.pipeline.resources",
+            "the data is near or above the memory request of {}, so nodes that run short of memory may evict all copies at \
+             once; set a memory request and limit of 2.5 times the data size in spec.pipeline.resources",
             mebibytes(reserved)
         );
         let is_above = usage.dataset >= reserved / 100 * threshold(now, reason);

@@ -18,6 +18,8 @@ use crate::{
 
 /// An older incident does not explain a failing sync.
 const RELEVANT: Duration = Duration::from_mins(15);
+/// How long before the operator sees a replica out of sync the cause may have been logged.
+const LEAD: Duration = Duration::from_secs(10);
 
 /// How far a pod is with a full sync or with loading its files.
 pub(super) fn progress(now: &Situation<'_>, pod: &DataPod) -> Option<SyncProgress> {
@@ -104,12 +106,24 @@ fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memo
             "the master has reached maxclients; close idle connections or raise maxclients",
         ),
     ];
+    let lasted = Memory::lasted(memory.replication.failing_since(), now.seen.at);
+    let max_age = RELEVANT.min(lasted + LEAD);
     let suspects = suspects.into_iter();
-    let recent =
-        suspects.filter_map(|(age, cause)| Some((age.filter(|it| *it < RELEVANT)?, cause)));
+    let recent = suspects.filter_map(|(age, cause)| Some((age.filter(|it| *it < max_age)?, cause)));
     let latest = recent.min_by_key(|(age, _)| *age);
     let known = latest.map(|(_, cause)| cause.to_owned());
-    known.or_else(|| now.why_unreadable(replica)).unwrap_or_else(|| {
+    let logged = || {
+        let kinds = [Incident::SyncFailed, Incident::WriteFailed];
+        let (_, detail) = memory
+            .incidents
+            .latest(replica, &kinds, max_age, now.seen.at)?;
+        Some(format!(
+            "{detail}; check its log and that of {}",
+            master.facts.name
+        ))
+    };
+    let known = known.or_else(|| now.why_unreadable(replica));
+    known.or_else(logged).unwrap_or_else(|| {
         format!(
             "check its log and that of {} for an output buffer overrun, a full disk or a timeout",
             master.facts.name

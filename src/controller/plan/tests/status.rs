@@ -1,6 +1,6 @@
 //! What the status says, case by case.
 
-use super::scene::{Scene, blank, follower, last_master, master, node, syncing};
+use super::scene::{Scene, blank, duke_pod, follower, last_master, master, node, syncing};
 use crate::{
     api::{
         Node, Phase,
@@ -166,6 +166,21 @@ fn a_node_that_is_gone_is_named_with_the_remedy() {
     let (reason, message) = condition(&mut scene, ConditionType::Updated);
     assert_eq!(reason, "PodsStuck");
     assert!(message.contains("kubectl taint node node-1"), "{message}");
+}
+
+#[test]
+fn a_surplus_duke_that_stops_takes_ready_away_only_once_it_is_overdue() {
+    for (seconds_left, is_ready) in [(20, true), (-90, false)] {
+        let mut scene = Scene::settled(3, 3);
+        let mut surplus = duke_pod(3);
+        surplus.answer = Answer::NotAsked;
+        let gone_by = scene.seen.time + jiff::SignedDuration::from_secs(seconds_left);
+        let facts = &mut surplus.facts;
+        (facts.terminating, facts.ready, facts.gone_by) = (true, false, Some(gone_by));
+        scene.seen.dukes.push(surplus);
+        let (word, reason) = phase(&mut scene);
+        assert_eq!(word == Phase::Ready, is_ready, "{reason}");
+    }
 }
 
 #[test]

@@ -108,7 +108,8 @@ fn setting(scene: &mut Scene, directive: &str) -> String {
 }
 
 fn incident(scene: &mut Scene, ordinal: u16, kind: &str) {
-    let page = json!({ "incidents": [{ "kind": kind, "count": 1, "ageSeconds": 1 }] });
+    let detail = format!("detail of {kind}");
+    let page = json!({ "incidents": [{ "kind": kind, "ageSeconds": 1, "detail": detail }] });
     let (pod, page) = (scene.pod(ordinal).clone(), serde_json::from_value(page));
     scene
         .memory
@@ -430,6 +431,7 @@ fn failing_syncs_back_off_and_name_their_cause_until_one_succeeds() {
         (0, "ForkStopped", "out of memory"),
         (2, "DiskFull", "no space"),
         (2, "UnreadableFormat", "RDB format"),
+        (2, "SyncFailed", "detail of SyncFailed"),
         (2, "SomethingNew", "check its log"),
     ] {
         let mut scene = managed();

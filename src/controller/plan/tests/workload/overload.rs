@@ -221,3 +221,54 @@ fn no_data_loss_is_offered_while_the_last_copy_is_being_saved() {
         assert_eq!(scene.said(ConditionType::MasterAvailable).0, expected);
     }
 }
+
+#[test]
+fn a_server_below_its_limits_recovers_half_a_minute_after_the_last_refusal() {
+    let mut scene = managed();
+    server(&mut scene, 0).usage.max_connections = 100;
+    for (seconds, used, refused, connections, expected) in [
+        (0, 512, 1, 0, "MemoryFull"),
+        (20, 476, 2, 0, "MemoryFull"),
+        (20, 476, 2, 0, "MemoryFull"),
+        (10, 476, 2, 0, "AsWanted"),
+        (5, 476, 2, 100, "ConnectionsExhausted"),
+        (20, 476, 2, 93, "ConnectionsExhausted"),
+        (10, 476, 2, 93, "AsWanted"),
+    ] {
+        scene.wait(Duration::from_secs(seconds));
+        let usage = &mut server(&mut scene, 0).usage;
+        (usage.counted, usage.refused_writes, usage.connections) =
+            (used * MIB, refused, connections);
+        reconcile(&mut scene);
+        let (reason, ..) = scene.said(ConditionType::ResourcesAvailable);
+        assert_eq!(reason, expected, "{seconds} {used} {connections}");
+    }
+}
+
+#[test]
+fn a_failed_write_is_quoted_while_its_error_is_recent() {
+    for (kind, advises_space) in [("DiskFull", true), ("WriteFailed", false)] {
+        let mut scene = managed();
+        server(&mut scene, 1).unwritten = Unwritten::Log;
+        incident(&mut scene, 1, kind);
+        let (_, message, _) = scene.said(ConditionType::ResourcesAvailable);
+        assert!(message.contains(&format!("detail of {kind}")), "{message}");
+        assert_eq!(message.contains("free space"), advises_space, "{message}");
+        scene.wait(Duration::from_mins(5));
+        let (_, message, _) = scene.said(ConditionType::ResourcesAvailable);
+        assert!(message.contains("Its log has the error"), "{message}");
+    }
+}
+
+#[test]
+fn an_incident_from_before_the_failing_syncs_is_not_their_cause() {
+    let mut scene = managed();
+    incident(&mut scene, 2, "DiskFull");
+    scene.wait(Duration::from_mins(1));
+    scene.data(2, syncing(0));
+    reconcile(&mut scene);
+    server(&mut scene, 0).usage.full_syncs = 9;
+    let (reason, message, _) = scene.said(ConditionType::ReplicasInSync);
+    assert_eq!(reason, "SyncFailing");
+    assert!(!message.contains("no space"), "{message}");
+}

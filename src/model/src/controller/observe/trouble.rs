@@ -33,8 +33,18 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
     let init = status.init_container_statuses.iter().flatten();
     let containers = status.container_statuses.iter().flatten();
     init.chain(containers)
-        .filter(|container| !container.ready)
+        .filter(|container| !container.ready && !has_recovered(pod, container))
         .find_map(of_container)
+}
+
+/// Whether a running container has been ready since it started, so that its last termination explains nothing.
+fn has_recovered(pod: &Pod, container: &ContainerStatus) -> bool {
+    let running = container.state.as_ref().and_then(|it| it.running.as_ref());
+    let started = running.and_then(|it| it.started_at.as_ref());
+    let unready = condition(pod, "ContainersReady").and_then(|it| it.last_transition_time.as_ref());
+    started
+        .zip(unready)
+        .is_some_and(|(started, unready)| started.0 < unready.0)
 }
 
 /// Since when the scheduler has waited for a pod's claim: for it to be seen, or to be given a volume.
@@ -265,6 +275,19 @@ mod tests {
             let pod = json!({ "metadata": {}, "status": { "conditions": [condition] } });
             let found = claim_awaited_since(&serde_json::from_value(pod).unwrap());
             assert_eq!(found, is_claim.then_some(since), "{reason}");
+        }
+    }
+
+    #[test]
+    fn a_crash_explains_nothing_once_the_container_has_been_ready_again() {
+        let running = json!({ "running": { "startedAt": "2026-11-28T10:00:00Z" } });
+        let mut status = container(&running, &json!({ "terminated": { "exitCode": 137 } }));
+        for (unready, is_quoted) in [
+            ("2026-11-28T10:00:00Z", true),
+            ("2026-11-28T11:00:00Z", false),
+        ] {
+            status["conditions"] = json!([{ "type": "ContainersReady", "status": "False", "lastTransitionTime": unready }]);
+            assert_eq!(trouble(&status).is_some(), is_quoted, "{unready}");
         }
     }
 }

@@ -29,6 +29,8 @@ pub struct Usage {
     pub exceeded_milliseconds: u64,
     /// Keys that this process has evicted.
     pub evicted_keys: u64,
+    /// Commands that this process has refused with `OOM`.
+    pub refused_writes: u64,
     /// Open connections, including those of replicas.
     pub connections: u64,
     /// `maxclients`.
@@ -64,6 +66,7 @@ impl Usage {
             policy: info.text("maxmemory_policy").to_owned(),
             exceeded_milliseconds: info.number("current_eviction_exceeded_time"),
             evicted_keys: info.number("evicted_keys"),
+            refused_writes: errors(info, "OOM"),
             connections: info.number("connected_clients") + info.number("connected_slaves"),
             max_connections: info.number("maxclients"),
             disconnected_clients: info.number("evicted_clients")
@@ -95,14 +98,17 @@ impl Usage {
     }
 }
 
+/// The number of error replies with this code.
+fn errors(info: &Info, code: &str) -> u64 {
+    let count = info
+        .text(&format!("errorstat_{code}"))
+        .strip_prefix("count=");
+    count.and_then(|it| it.parse().ok()).unwrap_or(0)
+}
+
 /// A replica sends `PING` before it logs in, and then a `PSYNC` that is either counted as a sync or refused.
 fn refused_logins(info: &Info) -> u64 {
-    let errors = |code: &str| {
-        let count = info
-            .text(&format!("errorstat_{code}"))
-            .strip_prefix("count=");
-        count.and_then(|it| it.parse::<u64>().ok()).unwrap_or(0)
-    };
+    let errors = |code: &str| errors(info, code);
     let greetings =
         info.number("sync_full") + info.number("sync_partial_ok") + errors("NOMASTERLINK");
     errors("NOAUTH").saturating_sub(greetings) + errors("WRONGPASS")
@@ -116,11 +122,12 @@ mod tests {
     fn replication_buffers_are_not_data_and_replicas_are_connections() {
         let usage = Usage::of(&Info::parse(
             "used_memory:1000\nmem_not_counted_for_evict:100\nmem_total_replication_buffers:300\n\
-             connected_clients:8\nconnected_slaves:2\nmaxclients:10\nevicted_keys:3\n\
+             connected_clients:8\nconnected_slaves:2\nmaxclients:10\nevicted_keys:3\nerrorstat_OOM:count=4\n\
              rdb_bgsave_in_progress:1\ncurrent_fork_perc:47.50\n",
         ));
         assert_eq!((usage.counted, usage.dataset), (900, 700));
         assert_eq!(usage.evicted_keys, 3);
+        assert_eq!(usage.refused_writes, 4);
         assert!(usage.uses_connections(100));
         assert_eq!(
             (usage.fork_percent, usage.loading_percent),
