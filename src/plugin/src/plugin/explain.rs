@@ -151,6 +151,8 @@ fn pod(line: &PodLine, now: Timestamp) -> Option<String> {
         "the Duke is waiting for the election state"
     } else if line.sync.is_some() {
         &line.state
+    } else if line.is_in_sync {
+        "the server has the current data, but a readiness probe fails; see the conditions and the pod's events"
     } else {
         "the server is waiting to be promoted or to sync with the master"
     };
@@ -259,6 +261,19 @@ mod tests {
             leaves,
         ]);
         insta::assert_snapshot!(shown(&status, &pods));
+    }
+
+    #[test]
+    fn an_unready_replica_that_is_in_sync_does_not_wait_to_sync() {
+        let node = crate::api::Node {
+            pod: "pipeline-oolong-1".to_owned(),
+            in_sync: true,
+            ..crate::api::Node::default()
+        };
+        let running = json!({ "phase": "Running" });
+        let pods = json!([pod(&node.pod, "pipeline", "False", &running)]);
+        let text = shown(&json!({ "nodes": [node] }), &pods);
+        assert!(text.contains("has the current data"), "{text}");
     }
 
     #[test]

@@ -147,6 +147,9 @@ pub(super) struct PodLine {
     /// Present while its server receives or loads data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) sync: Option<SyncProgress>,
+    /// Whether the operator sees its server as the master, or in sync with it.
+    #[serde(skip)]
+    pub(super) is_in_sync: bool,
     #[serde(skip)]
     pub(super) facts: PodFacts,
     /// Since when it has been ready, or not.
@@ -443,6 +446,7 @@ impl PodLine {
             node: facts.node.clone(),
             state: state(&facts, is_duke, node),
             sync: node.and_then(|node| node.sync.clone()),
+            is_in_sync: node.is_some_and(|node| node.in_sync),
             since: since.or(created),
             facts,
         })
@@ -481,6 +485,7 @@ fn state(facts: &PodFacts, is_duke: bool, node: Option<&Node>) -> String {
     let known = match facts.ready {
         _ if is_duke || is_master => return String::new(),
         true => "in sync",
+        false if node.is_some_and(|node| node.in_sync) => "in sync, but not ready",
         false => "not in sync",
     };
     let lag = node.and_then(|node| node.lag_bytes).unwrap_or(0);
