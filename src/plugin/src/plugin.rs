@@ -44,6 +44,7 @@ mod command_line;
 mod completion;
 mod coverage;
 mod drill;
+mod edit;
 mod error;
 mod explain;
 mod fleet;

@@ -151,6 +151,39 @@ async fn what_the_plugin_prints_stays_as_it_is() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_manifest_applies_without_conflicts_after_the_plugins_changes() -> Result<()> {
+    let bed = Bed::get().await?;
+    let group = Group::of(&bed, bed.scene("plugin-apply").await?);
+    let (namespace, folder) = (group.scene.namespace.as_str(), tempfile::tempdir()?);
+    let file = folder.path().join("demo.json").display().to_string();
+    let apply = async |spec: Value| {
+        let manifest = json!({ "apiVersion": "kubernetes.lol/v1", "kind": "Pipeline", "metadata": { "name": "demo" }, "spec": spec });
+        std::fs::write(&file, manifest.to_string())?;
+        let output = "-o=jsonpath={.spec.paused}";
+        let words = [
+            "-n",
+            namespace,
+            "apply",
+            "--server-side",
+            "-f",
+            &file,
+            output,
+        ];
+        bed.kubectl(&words).await
+    };
+    let mut spec = json!({ "pipeline": { "replicas": 1 }, "duke": { "replicas": 0 } });
+    apply(spec.clone()).await?;
+    group.plugin(&["pause", "demo"]).await?;
+    ensure!(apply(spec.clone()).await?.trim() == "true");
+    spec["paused"] = json!(false);
+    ensure!(apply(spec).await?.trim() == "false");
+    let refusal = format!("{:?}", group.plugin(&["pause", "demo"]).await);
+    ensure!(refusal.contains("is set in the manifest"), "{refusal}");
+    group.scene.ready("demo", SETTLE).await?;
+    group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_person_looks_at_a_group_moves_its_master_and_has_it_restarted() -> Result<()> {
     let bed = Bed::get().await?;
     let group = Group::whole(&bed, "plugin", &json!({})).await?;

@@ -1,15 +1,15 @@
 //! Pausing, hibernation and manual failover.
 
 use anyhow::{Context as _, bail, ensure};
-use kube::api::{Patch, PatchParams};
+use kube::ResourceExt as _;
 use serde_json::json;
 
-use super::{cluster::Cluster, order::MANAGER, say};
+use super::{cluster::Cluster, edit, say};
 use crate::api::{label, resource::Pipeline};
 
 pub(super) async fn set_paused(cluster: &Cluster, name: &str, paused: bool) -> anyhow::Result<()> {
-    cluster.get(name).await?;
-    set(cluster, name, "paused", paused).await?;
+    let seen = Box::new(cluster.get(name).await?);
+    set(cluster, &seen, "paused", paused).await?;
     say(&if paused {
         format!(
             "Paused pipeline/{name}. Failover continues. To resume, run: kubectl pipeline resume {name}\n"
@@ -24,11 +24,12 @@ pub(super) async fn set_hibernated(
     name: &str,
     hibernated: bool,
 ) -> anyhow::Result<()> {
+    let seen = Box::new(cluster.get(name).await?);
     ensure!(
-        cluster.get(name).await?.spec.paused != Some(true),
+        seen.spec.paused != Some(true),
         "pipeline/{name} is paused; first run: kubectl pipeline resume {name}"
     );
-    set(cluster, name, "hibernated", hibernated).await?;
+    set(cluster, &seen, "hibernated", hibernated).await?;
     let verb = if hibernated { "Hibernating" } else { "Waking" };
     say(&format!(
         "{verb} pipeline/{name}. Follow it with: kubectl pipeline watch {name}\n"
@@ -36,15 +37,13 @@ pub(super) async fn set_hibernated(
 }
 
 /// Removes the field rather than writing `false`, so that the Pipeline matches its manifest again.
-async fn set(cluster: &Cluster, name: &str, field: &str, value: bool) -> anyhow::Result<()> {
-    let parameters = PatchParams {
-        field_manager: Some(MANAGER.to_owned()),
-        ..PatchParams::default()
-    };
-    // An older CRD would otherwise drop the field silently.
-    let parameters = parameters.validation_strict();
-    let patch = Patch::Merge(json!({ "spec": { (field): value.then_some(true) } }));
-    match cluster.pipelines.patch(name, &parameters, &patch).await {
+async fn set(cluster: &Cluster, seen: &Pipeline, field: &str, value: bool) -> anyhow::Result<()> {
+    let name = seen.name_any();
+    if (json!(seen.spec)[field] == true) != value {
+        edit::ensure_not_applied(&seen.metadata, &["spec", field])?;
+    }
+    let patch = json!({ "spec": { (field): value.then_some(true) } });
+    match Box::pin(edit::patch(&cluster.pipelines, &name, patch)).await {
         Err(kube::Error::Api(refusal)) => bail!("{}", refusal.message),
         written => written
             .map(drop)

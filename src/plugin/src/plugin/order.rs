@@ -12,7 +12,12 @@ use kube::{
 };
 use serde_json::json;
 
-use super::{cluster::Cluster, error::describe, screen::Candidate};
+use super::{
+    cluster::Cluster,
+    edit::{self, MANAGER},
+    error::describe,
+    screen::Candidate,
+};
 use crate::{
     api::{
         label,
@@ -24,8 +29,6 @@ use crate::{
     render::user::rotation::WITH_CLIENTS,
 };
 
-/// Who wrote the annotations.
-pub(super) const MANAGER: &str = "pipeline-plugin";
 /// The operator answers sooner, if there is one.
 const ANSWER_PATIENCE: Duration = Duration::from_mins(1);
 /// Whoever writes the Pipeline's status at the same moment makes an attempt fail.
@@ -37,7 +40,8 @@ pub(super) async fn restart(pipelines: &Api<Pipeline>, name: &str) -> anyhow::Re
     let now = Timestamp::now().round(Unit::Second)?;
     let patch =
         json!({ "metadata": { "annotations": { (label::RESTARTED_AT): now.to_string() } } });
-    annotate(pipelines, name, &patch).await
+    // A manifest that reverts the annotation to an earlier time restarts nothing.
+    annotate_lastingly(pipelines, name, patch).await
 }
 
 /// Has all passwords of the group's own users changed, and that of `clients` with them if it was made for them.
@@ -52,8 +56,23 @@ pub(super) async fn rotate_passwords(
     } else {
         now.to_string()
     };
+    let seen = pipelines.get_metadata(name).await;
+    let seen = seen.with_context(|| format!("reading pipeline/{name}"))?;
+    let path = ["metadata", "annotations", label::ROTATE_PASSWORDS];
+    edit::ensure_not_applied(&seen.metadata, &path)?;
     let patch = json!({ "metadata": { "annotations": { (label::ROTATE_PASSWORDS): order } } });
-    annotate(pipelines, name, &patch).await
+    annotate_lastingly(pipelines, name, patch).await
+}
+
+async fn annotate_lastingly(
+    pipelines: &Api<Pipeline>,
+    name: &str,
+    patch: serde_json::Value,
+) -> anyhow::Result<()> {
+    let written = Box::pin(edit::patch(pipelines, name, patch)).await;
+    written
+        .map(drop)
+        .with_context(|| format!("annotating pipeline/{name}"))
 }
 
 /// What a person has to know before choosing whose data is kept.
@@ -209,6 +228,7 @@ async fn take_back(
     annotate(pipelines, name, &patch).await.map(|()| true)
 }
 
+/// For an annotation that the operator removes, together with its field manager.
 async fn annotate(
     pipelines: &Api<Pipeline>,
     name: &str,

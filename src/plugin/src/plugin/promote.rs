@@ -9,16 +9,13 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use kube::{
-    ResourceExt as _,
-    api::{Patch, PatchParams},
-};
+use kube::ResourceExt as _;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use self::progress::{Progress, Steps};
 use super::{
-    agree, arguments::promote::PromoteArguments, ask, cluster::Cluster, order::MANAGER,
+    agree, arguments::promote::PromoteArguments, ask, cluster::Cluster, edit,
     remedy::spent_standby as spent, say, terminal,
 };
 use crate::api::{Promote, resource::Pipeline};
@@ -67,6 +64,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
                 "The request stays in effect if you interrupt this command. To withdraw it: kubectl pipeline promote {name} --cancel\n"
             ))?;
         } else if standby.promote == Promote::Never {
+            edit::ensure_not_applied(&pipeline.metadata, &["spec", "standby", "promote"])?;
             say(&progress::check(groups, &warnings, arguments.yes)?)?;
             accept_missing_commands(groups, &arguments).await?;
             request(cluster, &pipeline, Promote::WhenFenced).await?;
@@ -170,11 +168,8 @@ async fn request(
 
 async fn patch(cluster: &Cluster, pipeline: &Pipeline, spec: Value) -> anyhow::Result<Pipeline> {
     let name = pipeline.name_any();
-    let patch = Patch::Merge(json!({ "metadata": { "uid": pipeline.uid() }, "spec": spec }));
-    let patched = cluster
-        .pipelines
-        .patch(&name, &PatchParams::apply(MANAGER), &patch)
-        .await;
+    let patch = json!({ "metadata": { "uid": pipeline.uid() }, "spec": spec });
+    let patched = Box::pin(edit::patch(&cluster.pipelines, &name, patch)).await;
     let patched = patched.with_context(|| format!("patching pipeline/{name}"))?;
     Ok(patched.effective())
 }

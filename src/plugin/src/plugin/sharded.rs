@@ -2,18 +2,16 @@
 
 use anyhow::{Context as _, bail, ensure};
 use jiff::{Timestamp, Unit};
-use kube::{
-    ResourceExt as _,
-    api::{ListParams, Patch, PatchParams},
-};
+use kube::{ResourceExt as _, api::ListParams};
 use serde_json::{Value, json};
 
 use super::{
     arguments::{Command, LogArguments},
     cluster::Cluster,
     command_line::Added,
+    edit,
     kubectl::logs,
-    order::{self, MANAGER},
+    order,
     progress::note,
     promote,
     report::Report,
@@ -135,14 +133,7 @@ impl Sharded {
 
     async fn patch(&self, cluster: &Cluster, patch: Value, done: &str) -> anyhow::Result<()> {
         let name = self.name();
-        let parameters = PatchParams {
-            field_manager: Some(MANAGER.to_owned()),
-            ..PatchParams::default()
-        };
-        match api(cluster)
-            .patch(&name, &parameters, &Patch::Merge(patch))
-            .await
-        {
+        match Box::pin(edit::patch(&api(cluster), &name, patch)).await {
             Err(kube::Error::Api(refusal)) => bail!("{}", refusal.message),
             written => written
                 .map(drop)
@@ -166,6 +157,9 @@ impl Sharded {
             field == "paused" || self.parent.spec.template.paused != Some(true),
             "shardedpipeline/{name} is paused; first run: kubectl pipeline resume {name}"
         );
+        if (json!(self.parent.spec.template)[field] == true) != value {
+            edit::ensure_not_applied(&self.parent.metadata, &["spec", "template", field])?;
+        }
         let patch = json!({ "spec": { "template": { (field): value.then_some(true) } } });
         self.patch(cluster, patch, done).await
     }

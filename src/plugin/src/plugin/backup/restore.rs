@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use jiff::{Timestamp, Zoned};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
-use kube::{ResourceExt as _, api::PostParams};
+use kube::{ResourceExt as _, api::ObjectMeta};
 use pipeline_mover_api::{Failure, catalogue::Catalogue, restore::Target};
 use tokio::time::sleep;
 
@@ -21,6 +21,7 @@ use crate::{
         arguments::{Format, backup::RestoreArguments},
         cluster::Cluster,
         command_line::RestoreOptions,
+        edit,
         error::describe,
         progress::{POLL, Progress, START_MAX, note},
         protection, say,
@@ -78,9 +79,10 @@ pub(super) async fn run(
     } else {
         let created = cluster
             .pipelines
-            .create(&PostParams::default(), &derived.new)
+            .create(&edit::post_parameters(), &derived.new)
             .await;
-        created.with_context(|| format!("creating pipeline/{name}"))?;
+        let created = Box::new(created.with_context(|| format!("creating pipeline/{name}"))?);
+        edit::release(&cluster.pipelines, &*created).await;
         say(&format!("Created pipeline/{name}\n"))?;
     }
     for line in &derived.notes {
@@ -155,12 +157,14 @@ async fn correct(cluster: &Cluster, new: &Pipeline, is_from_file: bool) -> anyho
         if !amend(&mut existing, new, is_from_file) {
             return Ok(());
         }
+        ensure_target_not_applied(&existing.metadata, &["spec"])?;
         match cluster
             .pipelines
-            .replace(&name, &PostParams::default(), &existing)
+            .replace(&name, &edit::post_parameters(), &existing)
             .await
         {
-            Ok(_) => {
+            Ok(written) => {
+                edit::release(&cluster.pipelines, &written).await;
                 return say(&format!(
                     "Updated the unfinished restore of pipeline/{name}\n"
                 ));
@@ -170,6 +174,16 @@ async fn correct(cluster: &Cluster, new: &Pipeline, is_from_file: bool) -> anyho
         }
     }
     bail!("pipeline/{name} keeps changing; run the command again")
+}
+
+/// `root` is the path of the spec or template.
+fn ensure_target_not_applied(metadata: &ObjectMeta, root: &[&str]) -> anyhow::Result<()> {
+    for field in ["backup", "time", "before", "rdb"] {
+        let mut path = root.to_vec();
+        path.extend(["bootstrap", field]);
+        edit::ensure_not_applied(metadata, &path)?;
+    }
+    Ok(())
 }
 
 /// Returns whether `existing` changed.

@@ -13,7 +13,7 @@ use crate::{
     api::{AdditionalService, ServiceTarget, label, resource::Pipeline},
     controller::resolve::{Defaults, resolve_spec},
     kubernetes::request::Api,
-    plugin::{cluster::Cluster, order::MANAGER, say},
+    plugin::{cluster::Cluster, edit::MANAGER, say},
     render,
 };
 

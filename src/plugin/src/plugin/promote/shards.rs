@@ -22,13 +22,14 @@ use crate::{
         resource::{Pipeline, ShardedPipeline},
         sharded::ShardedStandby,
     },
-    plugin::{arguments::promote::PromoteArguments, cluster::Cluster, error::describe, say},
+    plugin::{arguments::promote::PromoteArguments, cluster::Cluster, edit, error::describe, say},
 };
 
 /// How long the source may reject writes before the command gives up a promotion that has not begun.
 const FENCED_MAX: Duration = Duration::from_secs(30);
 /// The source is not fenced while a shard is further behind, because writes would pause until it has caught up.
 const LAG_SECONDS_MAX: i64 = 1;
+const PROMOTE: [&str; 4] = ["spec", "template", "standby", "promote"];
 
 /// The state of a requested promotion.
 #[derive(Debug, Eq, PartialEq)]
@@ -79,6 +80,7 @@ pub(in crate::plugin) async fn run(
             let promote = first.map_or(Promote::Force, |_| Promote::WhenFenced);
             request(cluster, parent, promote).await?;
         } else if spec.promote == Promote::Never {
+            edit::ensure_not_applied(&parent.metadata, &PROMOTE)?;
             say(&check(parent, shards, &warnings, arguments.yes)?)?;
             accept_missing_commands(shards, arguments).await?;
             request(cluster, parent, Promote::WhenFenced).await?;

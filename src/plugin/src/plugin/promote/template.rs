@@ -1,13 +1,13 @@
 //! Changes the template of a sharded standby.
 
 use anyhow::Context as _;
-use kube::api::{ObjectMeta, Patch, PatchParams};
+use kube::api::ObjectMeta;
 use serde_json::{Value, json};
 
 use crate::{
     api::resource::ShardedPipeline,
     kubernetes::request::Api,
-    plugin::{cluster::Cluster, order::MANAGER},
+    plugin::{cluster::Cluster, edit},
 };
 
 pub(super) fn api(cluster: &Cluster) -> Api<ShardedPipeline> {
@@ -22,8 +22,6 @@ pub(super) async fn patch(
 ) -> anyhow::Result<ShardedPipeline> {
     let name = parent.name.as_deref().unwrap_or_default();
     let patch = json!({ "metadata": { "uid": parent.uid }, "spec": { "template": change } });
-    let patched = api(cluster)
-        .patch(name, &PatchParams::apply(MANAGER), &Patch::Merge(patch))
-        .await;
+    let patched = Box::pin(edit::patch(&api(cluster), name, patch)).await;
     patched.with_context(|| format!("patching shardedpipeline/{name}"))
 }

@@ -2,15 +2,15 @@
 
 use anyhow::{Context as _, anyhow, ensure};
 use jiff::{Timestamp, Zoned};
-use kube::{
-    ResourceExt as _,
-    api::{ListParams, Patch, PatchParams, PostParams},
-};
+use kube::{ResourceExt as _, api::ListParams};
 use pipeline_mover_api::restore::Target;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::{CHECK_START_MAX, Derived, derive, judge, require_target_after_loss, wait};
+use super::{
+    CHECK_START_MAX, Derived, derive, ensure_target_not_applied, judge, require_target_after_loss,
+    wait,
+};
 use crate::{
     api::{
         image, label, names::Names, resource::ShardedPipeline, shard_backup::RestoreStage,
@@ -21,6 +21,7 @@ use crate::{
         backup::{catalogue, preflight, sharded::require_backups},
         cluster::Cluster,
         command_line::RestoreOptions,
+        edit,
         progress::{POLL, Progress, START_MAX, note},
         say,
         sharded::{Sharded, api, as_pipeline},
@@ -57,20 +58,23 @@ pub(in crate::plugin::backup) async fn run(
     if !options.yes {
         Box::pin(check(cluster, source, &derived, options)).await?;
     }
-    if existing.is_some() {
+    if let Some(existing) = &existing {
+        if existing.spec.template.bootstrap != new.spec.template.bootstrap {
+            ensure_target_not_applied(&existing.metadata, &["spec", "template"])?;
+        }
         let bootstrap = new.spec.template.bootstrap.clone().unwrap_or_default();
         let target = json!({"backup": bootstrap.backup, "time": bootstrap.time, "before": bootstrap.before, "rdb": null});
-        let patch = Patch::Merge(json!({"spec": {"template": {"bootstrap": target}}}));
-        let patched = api(cluster)
-            .patch(&name, &PatchParams::default(), &patch)
-            .await;
+        let patch = json!({"spec": {"template": {"bootstrap": target}}});
+        let patched = Box::pin(edit::patch(&api(cluster), &name, patch)).await;
         patched.with_context(|| format!("updating shardedpipeline/{name}"))?;
         say(&format!(
             "Updated the unfinished restore of shardedpipeline/{name}\n"
         ))?;
     } else {
-        let created = api(cluster).create(&PostParams::default(), &new).await;
-        created.with_context(|| format!("creating shardedpipeline/{name}"))?;
+        let created = api(cluster).create(&edit::post_parameters(), &new).await;
+        let created =
+            Box::new(created.with_context(|| format!("creating shardedpipeline/{name}"))?);
+        edit::release(&api(cluster), &*created).await;
         say(&format!("Created shardedpipeline/{name}\n"))?;
     }
     notes();
