@@ -204,7 +204,8 @@ async fn a_pipeline_moves_into_three_shards_without_losing_a_write() -> Result<(
     let source = json!({
         "address": "pipeline-plain:6379", "replicaAddress": "pipeline-plain-replicas:6379", "secretName": "dr",
     });
-    let spec = standby_spec("clients", &source);
+    let mut spec = standby_spec("clients", &source);
+    spec["template"]["auth"] = promotion::spec(2, 1)["auth"].take();
     let login = ["--no-auth-warning", "-a", PASSWORD];
     diagnosed(&bed, &demo.scene, async {
         let master = step("create a Pipeline", async {

@@ -22,6 +22,7 @@ use crate::api::{Promote, resource::Pipeline};
 
 mod fence;
 mod force;
+mod logins;
 mod obstacles;
 mod progress;
 mod service;
@@ -50,8 +51,9 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
     service::check(cluster, &pipeline, &arguments.services, false).await?;
     if !progress::has_begun(&pipeline) {
         let extended = service::extended(&pipeline, &arguments.services);
-        let warnings = obstacles::check(&extended, arguments.force)?;
         let groups = slice::from_ref(&pipeline);
+        let logins = logins::check(cluster, &pipeline, groups).await;
+        let warnings = obstacles::check(&extended, logins, arguments.force)?;
         say(&progress::missing_commands(groups))?;
         if arguments.force {
             let warnings = warnings.iter().map(|it| ["Warning: ", it, "\n"].concat());

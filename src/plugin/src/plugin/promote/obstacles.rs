@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 
+use super::logins::Findings;
 use crate::{
     api::{
         Discovery, MASTER_NAME, Plaintext, ServiceTarget, SourceSpec,
@@ -18,18 +19,31 @@ use crate::{
 ///
 /// # Errors
 /// With every obstacle and its remedy. With `force`, these are warnings too.
-pub(super) fn check(pipeline: &Pipeline, force: bool) -> anyhow::Result<Vec<String>> {
-    find(pipeline, force, false)
+pub(super) fn check(
+    pipeline: &Pipeline,
+    logins: Findings,
+    force: bool,
+) -> anyhow::Result<Vec<String>> {
+    find(pipeline, logins, force, false)
 }
 
 /// Like [`check`], for the template of a `ShardedPipeline`. Its clients do not ask the Dukes for the master.
-pub(super) fn check_template(pipeline: &Pipeline, force: bool) -> anyhow::Result<Vec<String>> {
-    find(pipeline, force, true)
+pub(super) fn check_template(
+    pipeline: &Pipeline,
+    logins: Findings,
+    force: bool,
+) -> anyhow::Result<Vec<String>> {
+    find(pipeline, logins, force, true)
 }
 
-fn find(pipeline: &Pipeline, force: bool, is_template: bool) -> anyhow::Result<Vec<String>> {
+fn find(
+    pipeline: &Pipeline,
+    logins: Findings,
+    force: bool,
+    is_template: bool,
+) -> anyhow::Result<Vec<String>> {
     let mut refusals = own(pipeline).unwrap_or_else(|error| vec![describe(error)]);
-    let mut warnings = Vec::new();
+    let mut warnings = logins.doubts;
     let spec = &pipeline.spec;
     if let Some(source) = spec.standby.as_ref().map(|it| &it.source) {
         let services = &spec.services.additional;
@@ -39,11 +53,12 @@ fn find(pipeline: &Pipeline, force: bool, is_template: bool) -> anyhow::Result<V
         let of_dukes = if is_template {
             Vec::new()
         } else {
-            discovery(spec, source)
+            [discovery(spec, source), logins.dukes].concat()
         };
         for (found, is_certain) in [
             (of_dukes, keeps_discovery),
             (login(spec, source), !services.is_empty()),
+            (logins.servers, !services.is_empty()),
         ] {
             if is_certain {
                 &mut refusals
@@ -161,7 +176,7 @@ mod tests {
     use super::*;
 
     fn checked(spec: Value, keeps_service: bool) -> anyhow::Result<Vec<String>> {
-        check(&standby(spec, keeps_service), false)
+        check(&standby(spec, keeps_service), Findings::default(), false)
     }
 
     fn standby(mut spec: Value, keeps_service: bool) -> Pipeline {
@@ -184,17 +199,21 @@ mod tests {
             (json!({ "duke": { "replicas": 2 } }), "spec.duke.replicas"),
         ] {
             let pipeline = standby(spec, true);
-            assert!(check(&pipeline, false).is_err());
-            assert!(check(&pipeline, true).unwrap().concat().contains(remedy));
+            assert!(check(&pipeline, Findings::default(), false).is_err());
+            let warnings = check(&pipeline, Findings::default(), true).unwrap();
+            assert!(warnings.concat().contains(remedy));
         }
     }
 
     #[test]
     fn a_template_needs_no_master_name_and_has_its_own_paths() {
         let unnamed = standby(json!({ "duke": {} }), false);
-        assert_eq!(check_template(&unnamed, false).unwrap(), [""; 0]);
+        let warnings = check_template(&unnamed, Findings::default(), false);
+        assert_eq!(warnings.unwrap(), [""; 0]);
         let fenced = standby(json!({ "readOnly": true }), false);
-        let error = check_template(&fenced, false).unwrap_err().to_string();
+        let error = check_template(&fenced, Findings::default(), false)
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("remove spec.template.readOnly"), "{error}");
     }
 
@@ -212,6 +231,22 @@ mod tests {
             let error = checked(spec, false).unwrap_err().to_string();
             assert!(error.contains(remedy), "{error}");
         }
+    }
+
+    #[test]
+    fn a_rejected_login_is_refused_if_applications_keep_their_service() {
+        let rejected = || Findings {
+            servers: vec!["set spec.auth.secret".to_owned()],
+            ..Findings::default()
+        };
+        let refusal = check_template(&standby(json!({}), true), rejected(), false).unwrap_err();
+        assert!(
+            refusal
+                .to_string()
+                .ends_with("set spec.template.auth.secret")
+        );
+        let warnings = check(&standby(json!({}), false), rejected(), false);
+        assert_eq!(warnings.unwrap(), ["set spec.auth.secret"]);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use super::{
-    POLL_INTERVAL, READ_TIMEOUT, accept_missing_commands, confirm, fence, force, obstacles,
+    POLL_INTERVAL, READ_TIMEOUT, accept_missing_commands, confirm, fence, force, logins, obstacles,
     progress::{self, FENCE, Steps},
     service, template,
 };
@@ -69,8 +69,7 @@ pub(in crate::plugin) async fn run(
     );
     service::check(cluster, view, &arguments.services, true).await?;
     if !has_begun(parent) {
-        let extended = service::extended(view, &arguments.services);
-        let warnings = obstacles::check_template(&extended, arguments.force)?;
+        let warnings = check_template(cluster, view, shards, arguments).await?;
         say(&progress::missing_commands(shards))?;
         let healthy = force::healthy(shards);
         let fences = arguments.force && spec.promote != Promote::Force && has_all(parent, shards);
@@ -117,6 +116,18 @@ pub(in crate::plugin) async fn run(
     view.spec = promoted.effective().spec.template;
     service::take_over(cluster, &view, &arguments.services, true).await?;
     say(&progress::next_steps(&view))
+}
+
+/// Returns the warnings.
+async fn check_template(
+    cluster: &Cluster,
+    view: &Pipeline,
+    shards: &[Pipeline],
+    arguments: &PromoteArguments,
+) -> anyhow::Result<Vec<String>> {
+    let logins = logins::check(cluster, view, shards).await;
+    let extended = service::extended(view, &arguments.services);
+    obstacles::check_template(&extended, logins, arguments.force)
 }
 
 /// Turns the request into `Force`, unless another command has withdrawn it meanwhile.
