@@ -202,6 +202,8 @@ pub struct RenderInput {
     pub users: BTreeMap<String, ApplicationUser>,
     /// The logins that users' binding Secrets may publish now, by Secret.
     pub(crate) logins: BTreeMap<String, UserLogin>,
+    /// What binding Secrets keep from their live version.
+    pub(crate) published: crate::render::binding::Published,
     /// What the group's own passwords are to be written for, if they are being changed.
     pub next_passwords: Option<NextStage>,
     /// Whether the data pods are scaled to zero. Their Services and files stay.
@@ -514,6 +516,7 @@ fn render_input(
         tls: settings::encryption::decide(now),
         users: config.users.in_file.clone(),
         logins: credentials::binding::logins(now),
+        published: credentials::binding::kept(now),
         next_passwords: config.rotation.next(),
         link: master.follow.link(now),
         is_starting: shard::is_starting(now),

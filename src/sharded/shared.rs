@@ -231,7 +231,8 @@ impl Renderer<'_> {
         };
         let password = source.data.as_ref()?.get(client::PASSWORD);
         let bundle = read(first.tls_secret()).and_then(|secret| tls::Bundle::read(&secret));
-        let mut secret = binding::secret(resolved, password.map(|it| &*it.0), bundle.as_ref());
+        let published = binding::Published::read(&source);
+        let mut secret = published.secret(resolved, password.map(|it| &*it.0), bundle.as_ref());
         binding::for_cluster(&mut secret, resolved);
         Some(self.owned(secret))
     }

@@ -38,8 +38,8 @@ impl Routing {
 
 impl DesiredState {
     /// What applications are told, if that is known: of a group that is to be encrypted not before it has a certificate.
-    fn binding(&self, bundle: Option<&Bundle>) -> Option<Binding<'_>> {
-        if !self.resolved.binding || self.awaits_certificate(bundle) {
+    fn binding<'a>(&'a self, input: &'a RenderInput) -> Option<Binding<'a>> {
+        if !self.resolved.binding || self.awaits_certificate(input.tls.as_ref()) {
             return None;
         }
         let password = match &self.login {
@@ -47,7 +47,10 @@ impl DesiredState {
             Login::Password(password) => Some(password.as_slice()),
             Login::Unknown => return None,
         };
-        Some(Binding { password })
+        Some(Binding {
+            password,
+            published: &input.published,
+        })
     }
 
     fn awaits_certificate(&self, bundle: Option<&Bundle>) -> bool {
@@ -65,7 +68,8 @@ impl DesiredState {
             .logins
             .iter()
             .filter(|_| !self.awaits_certificate(tls));
-        let logins = logins.map(|(name, login)| login.secret(resolved, name, tls));
+        let logins =
+            logins.map(|(name, login)| login.secret(resolved, name, tls, &input.published));
         generated.chain(logins).map(Object::from).collect()
     }
 }
@@ -85,7 +89,7 @@ impl Render for DesiredState {
             clients: &self.clients,
             users: &input.users,
             password_history: history.as_deref().map(|json| (HISTORY_JSON, json)),
-            binding: self.binding(tls),
+            binding: self.binding(input),
             files: &input.files,
             placeholder: input.placeholder,
             announced: input.announced.as_ref(),

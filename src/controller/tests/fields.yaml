@@ -22,6 +22,8 @@ auth.users.0.permissions:
   values: [+get, +set]
   isInvisible: true
 auth.users.0.replication: { isInvisible: true }
+# Acts while the servers listen on both ports. render/binding.rs covers that.
+binding.tls: { isInvisible: true }
 bindings:
   with:
     auth:

@@ -234,6 +234,7 @@ pub struct State<'a> {
 #[doc(hidden)]
 pub struct Binding<'a> {
     pub password: Option<&'a [u8]>,
+    pub published: &'a binding::Published,
 }
 
 /// Renders all objects of a Pipeline whose clients may log in as given, or as one of the users of applications.
@@ -337,7 +338,7 @@ fn without_gate(resolved: &Resolved, state: &State<'_>) -> Objects {
         }),
         binding: state
             .binding
-            .map(|it| hash::stamp(binding::secret(resolved, it.password, state.tls))),
+            .map(|it| hash::stamp(it.published.secret(resolved, it.password, state.tls))),
         pod_monitor: monitoring::pod_monitor(resolved).map(hash::stamp),
         prometheus_rule: monitoring::prometheus_rule(resolved).map(hash::stamp),
     }

@@ -53,6 +53,10 @@ pub struct Resolved {
     pub binding: bool,
     /// Further keys of that Secret, with texts in which `$(KEY)` stands for one of its own.
     pub binding_template: BTreeMap<String, String>,
+    /// Whether binding Secrets name the TLS port while both ports are open. `None` keeps their port.
+    pub binding_tls: Option<bool>,
+    /// The DNS domain of the cluster, if the spec names it.
+    pub cluster_domain: Option<String>,
     /// What Prometheus' operator is told.
     pub monitoring: MonitoringSpec,
     /// Who may connect to the pods; nothing if the network is left as it is.

@@ -129,6 +129,12 @@ pub fn resolve_spec(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved
         users: user::resolve(auth.as_ref(), &mut problems),
         binding: binding.enabled,
         binding_template: binding::resolve(binding, &mut problems),
+        binding_tls: match tls.as_ref().map(|it| it.plaintext) {
+            Some(api::Plaintext::Allowed) => binding.tls,
+            Some(api::Plaintext::Denied) => Some(true),
+            None => Some(false),
+        },
+        cluster_domain: networking.cluster_domain.clone(),
         monitoring: monitoring.clone(),
         external: external::resolve(pipeline, &mut problems),
         network: network::resolve(networking, defaults, &mut problems),

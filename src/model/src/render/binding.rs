@@ -11,13 +11,16 @@ use super::{
     client, metadata,
     tls::{Bundle, text},
 };
-use crate::api::{
-    DUKE_PORT, MASTER_NAME, REDIS_PORT, REDIS_TLS_PORT,
-    access::CLIENT_USER,
-    external::{External, Target},
-    label::Component,
-    names::Names,
-    resolved::Resolved,
+use crate::{
+    api::{
+        DUKE_PORT, MASTER_NAME, REDIS_PORT, REDIS_TLS_PORT,
+        access::CLIENT_USER,
+        external::{External, Target},
+        label::Component,
+        names::Names,
+        resolved::Resolved,
+    },
+    certificate::missing_names,
 };
 
 #[doc(hidden)]
@@ -71,32 +74,101 @@ pub fn expand<'t>(text: &'t str, values: &BTreeMap<&str, Vec<u8>>) -> Result<Vec
     Ok(expanded)
 }
 
-/// The Secret for applications that log in with `password`, or need none. The key `password` is then empty, because a pod
-/// that refers to a missing key cannot start.
-///
-/// It names the encrypted port as soon as every server listens there, so that applications can be moved over before
-/// the other one is closed.
+/// What a group's binding Secrets keep from their live version, so that an application can restart at any moment.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[doc(hidden)]
+pub struct Published {
+    /// Whether they name the plaintext port. They keep it while it is open, unless `spec.binding.tls` is set.
+    pub is_plaintext: bool,
+    /// Whether their hosts still lack the cluster domain, which a server's certificate may not cover yet.
+    pub has_short_hosts: bool,
+    /// The key stays after TLS is disabled, because a pod that refers to a missing key cannot start.
+    pub certificates: Option<String>,
+}
+
+impl Published {
+    /// Reads a live binding Secret.
+    #[must_use]
+    pub fn read(secret: &Secret) -> Self {
+        let host = text(secret, "host").unwrap_or_default();
+        Self {
+            is_plaintext: text(secret, "ssl").is_some_and(|it| it == "false"),
+            has_short_hosts: host.rsplit('.').next() == Some("svc"),
+            certificates: text(secret, "certificates"),
+        }
+    }
+
+    /// The Secret for applications that log in with `password`, or need none. The key `password` is then empty.
+    #[must_use]
+    pub fn secret(
+        &self,
+        resolved: &Resolved,
+        password: Option<&[u8]>,
+        tls: Option<&Bundle>,
+    ) -> Secret {
+        let password = password.filter(|it| !it.is_empty());
+        with_login(
+            resolved,
+            &resolved.names,
+            (CLIENT_USER, password),
+            tls,
+            self,
+        )
+    }
+
+    fn names_tls_port(&self, resolved: &Resolved, bundle: &Bundle) -> bool {
+        match bundle.encryption {
+            Encryption::Offered => false,
+            Encryption::Links => resolved.binding_tls.unwrap_or(!self.is_plaintext),
+            Encryption::Required => true,
+        }
+    }
+
+    /// What follows the name of `service`. With `tls`, it has the cluster domain only if the certificate covers that host.
+    fn domain(&self, resolved: &Resolved, service: &str, tls: Option<&Bundle>) -> String {
+        let short = format!("{}.svc", resolved.namespace);
+        let full = resolved.cluster_domain.as_ref();
+        let full = full.map(|cluster| format!("{short}.{cluster}"));
+        let is_usable = |domain: &String| {
+            let hosts = [format!("{service}.{domain}")];
+            tls.is_none_or(|it| {
+                !self.has_short_hosts && missing_names(&it.certificate, &hosts).is_empty()
+            })
+        };
+        full.filter(is_usable).unwrap_or(short)
+    }
+}
+
+/// The Secret of a group that has published none yet.
 #[must_use]
 pub fn secret(resolved: &Resolved, password: Option<&[u8]>, tls: Option<&Bundle>) -> Secret {
-    let password = password.filter(|it| !it.is_empty());
-    with_login(resolved, &resolved.names, CLIENT_USER, password, tls)
+    Published::default().secret(resolved, password, tls)
 }
 
 /// The Secret for any user, and for the Services of `names`.
 fn with_login(
     resolved: &Resolved,
     names: &Names,
-    user: &str,
-    password: Option<&[u8]>,
-    tls: Option<&Bundle>,
+    (user, password): (&str, Option<&[u8]>),
+    bundle: Option<&Bundle>,
+    published: &Published,
 ) -> Secret {
-    let tls = tls.filter(|bundle| bundle.encryption != Encryption::Offered);
+    let tls = bundle.filter(|it| published.names_tls_port(resolved, it));
     let (scheme, port) = match tls {
         Some(_) => ("rediss", REDIS_TLS_PORT),
         None => ("redis", REDIS_PORT),
     };
-    let host = |service: String| format!("{service}.{}.svc", resolved.namespace);
-    let (servers, dukes) = (host(names.data()), host(names.duke()));
+    // A shard has the certificate of its parent, whose Secret follows that of the first shard.
+    let parent = resolved.shard.as_ref().map(|it| Names::new(&it.parent));
+    let certified = parent.as_ref().unwrap_or(names);
+    let [servers, dukes] = [Names::data, Names::duke].map(|service| {
+        let domain = published.domain(resolved, &service(certified), tls);
+        format!("{}.{domain}", service(names))
+    });
+    // A template that appends the cluster domain itself must not get it twice.
+    let cluster = resolved.cluster_domain.as_ref();
+    let appended = cluster.filter(|it| servers.ends_with(&format!(".svc.{it}")));
+    let appended = appended.map(|it| format!("$(host).{it}"));
     let login = password.map_or_else(String::new, |password| {
         // The other characters of user names need no escaping.
         let user = user.replace(':', "%3A").replace('@', "%40");
@@ -122,14 +194,15 @@ fn with_login(
         );
     }
     data.insert(client::PASSWORD, password.unwrap_or_default().to_vec());
-    if password.is_some() {
-        data.insert(client::USERNAME, user.into());
+    data.insert(client::USERNAME, user.into());
+    let certificates = bundle.map(|it| it.authorities.concat());
+    if let Some(certificates) = certificates.or_else(|| published.certificates.clone()) {
+        data.insert("certificates", certificates.into_bytes());
     }
-    if let Some(bundle) = tls {
-        data.insert("certificates", bundle.authorities.concat().into_bytes());
-    }
-    let further = resolved.binding_template.iter();
-    let further = further.filter_map(|(key, text)| Some((key.as_str(), expand(text, &data).ok()?)));
+    let further = resolved.binding_template.iter().filter_map(|(key, text)| {
+        let text = text.replace(appended.as_deref().unwrap_or("$(host)"), "$(host)");
+        Some((key.as_str(), expand(&text, &data).ok()?))
+    });
     data.extend(further.collect::<Vec<_>>());
     let bytes = |(key, value): (&str, Vec<u8>)| (key.to_owned(), ByteString(value));
     Secret {
@@ -194,12 +267,13 @@ fn external_texts(external: &External, prefix: &str, is_tls: bool) -> Vec<(&'sta
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use jiff::Timestamp;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::{
         api::{ClientAuth, resource::Pipeline},
-        certificate::Certificate,
+        certificate::{Authority, Certificate},
         controller::resolve::{Defaults, resolve_spec},
     };
 
@@ -231,7 +305,8 @@ mod tests {
         assert_eq!(open["uri"], "redis://pipeline-oolong.tea.svc:6379");
         assert_eq!(open["sentinel.nodes"], "duke-oolong.tea.svc:26379");
         assert_eq!(open["password"], "");
-        assert!(!open.contains_key("username") && !open.contains_key("certificates"));
+        assert_eq!(open["username"], "default");
+        assert!(!open.contains_key("certificates"));
         // A ShardedPipeline takes the password from its first shard's binding.
         assert_eq!(told(Some(b""), None), open);
 
@@ -258,22 +333,73 @@ mod tests {
         assert!(all.keys().eq(KEYS), "{:?}", all.keys());
     }
 
-    #[test]
-    fn only_a_template_adds_the_cluster_domain() {
-        let spec = json!({
-            "networking": { "clusterDomain": "corp.example" },
-            "binding": { "template": { "HOST": "$(host).corp.example" } },
-        });
+    fn resolved(spec: Value) -> Resolved {
         let mut pipeline = Pipeline::new("oolong", serde_json::from_value(spec).unwrap());
         pipeline.metadata.namespace = Some("tea".to_owned());
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
-        let secret = secret(&resolved, None, None);
-        for (key, expected) in [
-            ("uri", "redis://pipeline-oolong.tea.svc:6379"),
-            ("sentinel.nodes", "duke-oolong.tea.svc:26379"),
-            ("HOST", "pipeline-oolong.tea.svc.corp.example"),
+        resolve_spec(&pipeline, &Defaults::default()).unwrap()
+    }
+
+    fn bundle(host: &str, encryption: Encryption) -> Bundle {
+        let now = Timestamp::now();
+        let authority = Authority::new("oolong", now).unwrap();
+        Bundle {
+            certificate: authority.issue("oolong", &[host.to_owned()], now).unwrap(),
+            authorities: vec![authority.certificate],
+            client_auth: ClientAuth::None,
+            encryption,
+        }
+    }
+
+    #[test]
+    fn a_host_has_the_cluster_domain_unless_a_certificate_lacks_it() {
+        let resolved = resolved(json!({
+            "networking": { "clusterDomain": "corp.example" },
+            "binding": { "template": { "HOST": "$(host).corp.example" } },
+        }));
+        let (short, full) = (
+            "pipeline-oolong.tea.svc",
+            "pipeline-oolong.tea.svc.corp.example",
+        );
+        for (certified, has_short_hosts, expected) in [
+            (None, true, full),
+            (Some(full), false, full),
+            (Some(full), true, short),
+            (Some(short), false, short),
         ] {
-            assert_eq!(text(&secret, key).unwrap(), expected);
+            let published = Published {
+                has_short_hosts,
+                ..Published::default()
+            };
+            let tls = certified.map(|it| bundle(it, Encryption::Required));
+            let secret = published.secret(&resolved, None, tls.as_ref());
+            assert_eq!(text(&secret, "host").unwrap(), expected);
+            assert_eq!(text(&secret, "HOST").unwrap(), full);
+            assert_eq!(Published::read(&secret).has_short_hosts, expected == short);
+        }
+        let dukes = text(&secret(&resolved, None, None), "sentinel.nodes");
+        assert_eq!(dukes.unwrap(), "duke-oolong.tea.svc.corp.example:26379");
+    }
+
+    #[test]
+    fn the_port_changes_only_on_request_or_before_it_closes() {
+        let allowed = |tls: Option<bool>| json!({ "tls": { "plaintext": "Allowed" }, "binding": { "tls": tls } });
+        let mut live = secret(&resolved(json!({})), None, None);
+        for (spec, encryption, port) in [
+            (allowed(None), Some(Encryption::Offered), "6379"),
+            (allowed(Some(true)), Some(Encryption::Offered), "6379"),
+            (allowed(None), Some(Encryption::Links), "6379"),
+            (allowed(Some(true)), Some(Encryption::Links), "6380"),
+            (allowed(None), Some(Encryption::Links), "6380"),
+            (allowed(Some(false)), Some(Encryption::Links), "6379"),
+            (json!({ "tls": {} }), Some(Encryption::Links), "6380"),
+            (allowed(Some(false)), Some(Encryption::Required), "6380"),
+            (json!({}), Some(Encryption::Links), "6379"),
+            (json!({}), None, "6379"),
+        ] {
+            let tls = encryption.map(|it| bundle("pipeline-oolong", it));
+            live = Published::read(&live).secret(&resolved(spec.clone()), None, tls.as_ref());
+            assert_eq!(text(&live, "port").unwrap(), port, "{spec} {encryption:?}");
+            assert!(text(&live, "certificates").is_some(), "{spec}");
         }
     }
 

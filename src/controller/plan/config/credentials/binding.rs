@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::core::v1::Secret;
+
 use crate::{
     api::{
         access::{ClientAccess, Logins},
@@ -12,10 +14,13 @@ use crate::{
     },
     controller::{
         observe::{DataPod, Observation},
-        plan::{Requirements, situation::Situation},
+        plan::{Requirements, config::settings::encryption, situation::Situation},
     },
     kubernetes::kind::{Kind, ObjectId},
-    render::{binding::user::UserLogin, client},
+    render::{
+        binding::{Published, user::UserLogin},
+        client,
+    },
 };
 
 /// The login of each Secret that can be written.
@@ -59,13 +64,36 @@ pub(crate) fn is_pending(wanted: &Requirements, seen: &Observation) -> bool {
     })
 }
 
+/// What all binding Secrets keep from the first one that exists.
+pub(crate) fn kept(now: &Situation<'_>) -> Published {
+    let own = now.wanted.names.binding_secret();
+    let mut names = [&own].into_iter().chain(now.wanted.bindings.logins.keys());
+    let found = names.find_map(|name| live(now.seen, name));
+    let found = found.map(Published::read).unwrap_or_default();
+    let is_replacing = now.wanted.encryption.as_ref().is_some_and(|wish| {
+        let both = wish.offer.as_ref().ok().zip(wish.present.as_ref());
+        both.is_some_and(|(offer, present)| offer.certificate != present.certificate)
+    });
+    let is_loading = is_replacing || encryption::with_former_files(now).next().is_some();
+    Published {
+        has_short_hosts: found.has_short_hosts && is_loading,
+        ..found
+    }
+}
+
 fn published(seen: &Observation, secret: &str) -> Option<UserLogin> {
+    UserLogin::read(live(seen, secret)?)
+}
+
+fn live<'a>(seen: &'a Observation, secret: &str) -> Option<&'a Secret> {
     let id = ObjectId {
         kind: Kind::Secret,
         name: secret.to_owned(),
     };
-    let live = seen.live.get(&id).or_else(|| seen.lost.get(&id))?;
-    UserLogin::read(live.downcast()?)
+    seen.live
+        .get(&id)
+        .or_else(|| seen.lost.get(&id))?
+        .downcast()
 }
 
 fn is_published(seen: &Observation, secret: &str, login: &UserLogin) -> bool {

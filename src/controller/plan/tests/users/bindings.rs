@@ -19,7 +19,7 @@ use crate::{
         resolve::{Defaults, resolve_spec},
     },
     kubernetes::{decode::Decode as _, kind::Object},
-    render::binding::user::UserLogin,
+    render::binding::{Published, user::UserLogin},
 };
 
 const RIGHTS: &str = "+@read";
@@ -40,7 +40,7 @@ fn rotating(updated: u16) -> Scene {
     let mut scene = settled(&old);
     let pipeline = Pipeline::decode_value(&json!({ "metadata": { "name": "tea" }, "spec": {} }));
     let resolved = resolve_spec(&pipeline.unwrap(), &Defaults::default()).unwrap();
-    let live = Object::from(login("old").secret(&resolved, "app", None));
+    let live = Object::from(login("old").secret(&resolved, "app", None, &Published::default()));
     scene.seen.live.insert(live.id(), live);
     want(&mut scene, "reader", Some(&new), Some(&new));
     scene.wanted.bindings.logins = [("app".to_owned(), Some(login("new")))].into();
@@ -53,6 +53,18 @@ fn rotating(updated: u16) -> Scene {
 fn published(scene: &Scene) -> String {
     let mut logins = binding::logins(&Situation::of(&scene.wanted, &scene.seen));
     String::from_utf8(logins.remove("app").unwrap().password).unwrap()
+}
+
+#[test]
+fn a_users_secret_keeps_its_plaintext_port_also_without_an_owner() {
+    let mut scene = rotating(3);
+    let is_plaintext =
+        |it: &Scene| binding::kept(&Situation::of(&it.wanted, &it.seen)).is_plaintext;
+    assert!(is_plaintext(&scene));
+    scene.seen.lost = std::mem::take(&mut scene.seen.live);
+    assert!(is_plaintext(&scene));
+    scene.seen.lost.clear();
+    assert!(!is_plaintext(&scene));
 }
 
 #[test]

@@ -19,6 +19,11 @@ pub struct BindingSpec {
     /// Secret, or to an empty string if the group has no such value.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub template: BTreeMap<String, String>,
+
+    /// Whether binding Secrets name the TLS port while `spec.tls.plaintext` is `Allowed`. By default they keep
+    /// their port, which in a new group is the TLS port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls: Option<bool>,
 }
 
 impl Default for BindingSpec {
@@ -26,6 +31,7 @@ impl Default for BindingSpec {
         Self {
             enabled: yes(),
             template: BTreeMap::new(),
+            tls: None,
         }
     }
 }

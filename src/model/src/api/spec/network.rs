@@ -22,7 +22,7 @@ pub struct NetworkingSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub external: Option<ExternalSpec>,
 
-    /// The cluster's DNS domain. If set, announced hostnames end in it, but the hosts in binding Secrets do not.
+    /// The cluster's DNS domain. If set, announced hostnames and the hosts in binding Secrets end in it.
     /// Generated certificates include both it and `cluster.local`.
     #[schemars(
         length(max = 100),

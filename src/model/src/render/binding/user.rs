@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::ResourceExt as _;
 
-use super::{for_cluster, with_login};
+use super::{Published, for_cluster, with_login};
 use crate::{
     api::{
         Discovery,
@@ -65,10 +65,17 @@ impl UserLogin {
 
     /// The binding Secret `name`. A shard's has the addresses of its `ShardedPipeline`.
     #[must_use]
-    pub fn secret(&self, resolved: &Resolved, name: &str, tls: Option<&Bundle>) -> Secret {
+    pub fn secret(
+        &self,
+        resolved: &Resolved,
+        name: &str,
+        tls: Option<&Bundle>,
+        published: &Published,
+    ) -> Secret {
         let parent = resolved.shard.as_ref().map(|it| Names::new(&it.parent));
         let names = parent.as_ref().unwrap_or(&resolved.names);
-        let mut secret = with_login(resolved, names, &self.user, Some(&self.password), tls);
+        let login = (self.user.as_str(), Some(self.password.as_slice()));
+        let mut secret = with_login(resolved, names, login, tls, published);
         if parent.is_some() {
             for_cluster(&mut secret, resolved);
         } else if resolved.discovery == Discovery::Password {
@@ -141,7 +148,7 @@ mod tests {
             external.endpoints = serde_json::from_value(endpoints).unwrap();
         }
         let login = UserLogin::new(&resolved.users[0], "password", b"p w");
-        let secret = login.secret(&resolved, "app-redis", None);
+        let secret = login.secret(&resolved, "app-redis", None, &Published::default());
         assert_eq!(UserLogin::read(&secret), Some(login));
         secret
     }
