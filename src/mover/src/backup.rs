@@ -42,7 +42,7 @@ pub(crate) async fn run(
         kept_data: options.kept_data.as_deref(),
         shard: options.shard_index,
     };
-    let destination = unless_stopped(stop, claimant.open()).await?;
+    let destination = unless_stopped(stop, claimant.open_when_abandoned()).await?;
     let store = &destination.store;
     // Pruning reads them again, and reports a failure.
     let known = unless_stopped(stop, Manifests::read(store)).await;

@@ -1,11 +1,16 @@
 //! Where a Pipeline writes: its prefix, or a fork below it if the prefix holds another group's data.
 
+use std::time::Duration;
+
 use pipeline_mover_api::{self as api, Failure, Owner, fork, shard};
+use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use crate::manifest::Manifests;
 use crate::store::Store;
 use crate::{owner, shards};
+
+const TAKEOVER_POLL: Duration = Duration::from_secs(5);
 
 /// A Pipeline that is about to write to its store.
 #[derive(Clone, Copy)]
@@ -56,6 +61,22 @@ impl<'a> Claimant<'a> {
             config,
             fork,
         })
+    }
+
+    /// Like [`Self::open`], but a group that was recreated right after a backup waits for its takeover. A failed Job would
+    /// be repeated only minutes later.
+    pub(crate) async fn open_when_abandoned(self) -> Result<Destination<'a>, Failure> {
+        let deadline = Instant::now() + owner::ABANDONED_AFTER.unsigned_abs() + TAKEOVER_POLL;
+        loop {
+            let may_wait = self.kept_data.is_some() && Instant::now() < deadline;
+            match Box::pin(self.open()).await {
+                Err(failure) if may_wait && owner::is_deferred(&failure) => {
+                    warn!("{}", failure.message)
+                }
+                result => return result,
+            }
+            sleep(TAKEOVER_POLL).await;
+        }
     }
 
     /// The forks of all shards lie side by side, so that they form the store of a sharded Pipeline.

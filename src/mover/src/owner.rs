@@ -12,7 +12,9 @@ use crate::store::{Store, damaged};
 
 pub(crate) const KEY: &str = "owner.json";
 /// A running archiver stores a segment about once a minute, even for an idle group.
-const ABANDONED_AFTER: SignedDuration = SignedDuration::from_secs(90);
+pub(crate) const ABANDONED_AFTER: SignedDuration = SignedDuration::from_secs(90);
+const STILL_WRITES: &str =
+    ", which still writes there. This Pipeline takes over 90 seconds after those writes end";
 const PREDECESSORS_MAX: usize = 100;
 
 #[derive(Deserialize, Serialize)]
@@ -177,10 +179,7 @@ pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> 
     };
     let last_write = last_write(store).await?;
     if last_write.is_some_and(|time| Timestamp::now().duration_since(time) < ABANDONED_AFTER) {
-        return Err(owned_by(
-            &owner,
-            ", which still writes there. This Pipeline takes over 90 seconds after those writes end",
-        ));
+        return Err(owned_by(&owner, STILL_WRITES));
     }
     info!(from = owner.uid, "taking the store over");
     predecessors.insert(0, owner.uid);
@@ -193,6 +192,11 @@ pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> 
         checked: false,
     };
     store.replace_json(KEY, &record).await
+}
+
+/// Whether [`inherit`] failed only because the former owner has written recently.
+pub(crate) fn is_deferred(failure: &Failure) -> bool {
+    failure.message.contains(STILL_WRITES)
 }
 
 /// When the owner last stored something, unless its archiver has recorded the end of the group.
@@ -282,7 +286,7 @@ mod tests {
         tail.marks = vec![tail.run.to];
         append(&store, &tail).await;
         let failure = inherit(&store, &owner("shop", "2")).await.unwrap_err();
-        assert!(failure.message.contains("still writes"), "{failure}");
+        assert!(is_deferred(&failure), "{failure}");
         append(&store, &tail.sealed(Seal::Unconfirmed)).await;
         assert_eq!(inherit(&store, &owner("shop", "2")).await, Ok(()));
     }

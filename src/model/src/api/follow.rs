@@ -10,6 +10,9 @@ use super::{
 /// The value of `accept-data-loss` that lets a restore or a standby overwrite existing data.
 pub const REPLACE: &str = "replace";
 
+/// The `source` in `status.restore` of a group without `restoreWhenEmpty` that began with the data on its volumes.
+pub const RETAINED: &str = "retained PVCs";
+
 /// Why edits of a promoted `spec.standby` have no effect, and the remedy.
 pub const SPENT_STANDBY: &str = "spec.standby is ignored because the group was promoted; remove it, and to follow a source \
                                  again, add it in a second change";

@@ -34,7 +34,7 @@ const DEADLINE_SECONDS: i64 = 6 * 3600;
 const DEFAULT_GRACE_SECONDS: i64 = 30;
 
 /// The objects for `spec.backup`, stamped.
-pub(super) fn objects(resolved: &Resolved) -> Vec<Object> {
+pub(crate) fn objects(resolved: &Resolved) -> Vec<Object> {
     objects_of(resolved, true)
 }
 
@@ -194,8 +194,9 @@ fn archiver(resolved: &Resolved, backup: &Backup, interval_seconds: u16, runs: b
     let mut extended = Extended::new(&config, options);
     let mover = Mover::new(resolved, Task::Archive, &backup.pods).with_store(&backup.store);
     let link = resolved.follow.backup.as_ref();
-    // Setting `restoreWhenEmpty` replaces an archiver that is too old to outlast the servers.
-    let mover = if link.is_some_and(|it| it.restores_when_empty) {
+    // Setting `restoreWhenEmpty` replaces an archiver that is too old to outlast the servers. One that started before the data
+    // on retained PVCs was found is replaced too.
+    let mover = if link.is_some_and(|it| it.restores_when_empty || it.inherits) {
         mover.with_config(&extended)
     } else {
         mover.with_config(&config)

@@ -32,7 +32,7 @@ pub fn outdated(uid: &str) -> Failure {
     let folder = folder(uid);
     let message = format!(
         "{OUTDATED}, so backups go to the folder {folder}. To restore the store's data, delete the Pipeline and its PVCs, \
-         and create it again. To keep the current data, append /{folder} to the store's url or path"
+         and create it again with restoreWhenEmpty. To keep the current data, append /{folder} to the store's url or path"
     );
     Failure::new(Cause::StoreOwnedByOther, message)
 }

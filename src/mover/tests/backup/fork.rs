@@ -51,12 +51,16 @@ fn start_archiver(bed: &Bed, kept_data: &str) -> Archiver {
 /// Takes a backup that ended long enough ago for a takeover.
 fn back_up_earlier(bed: &Bed) -> String {
     let id = bed.back_up().id;
+    set_completed(bed, &id, "2020-01-01T00:00:00Z");
+    id
+}
+
+fn set_completed(bed: &Bed, id: &str, time: &str) {
     let path = bed.object(&format!("base/{id}/manifest.json"));
     let mut manifest: serde_json::Value =
         serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
-    manifest["completed"] = "2020-01-01T00:00:00Z".into();
+    manifest["completed"] = time.into();
     fs::write(path, manifest.to_string()).unwrap();
-    id
 }
 
 fn ids(bed: &Bed) -> Vec<String> {
@@ -98,6 +102,19 @@ fn a_displaced_group_continues_in_a_fork_and_neither_loses_a_backup() {
     let next = first.back_up().id;
     assert_eq!(ids(&first), [completed.backup.id, next]);
     first.assert_restores_latest();
+}
+
+#[test]
+fn a_group_that_is_recreated_right_after_a_backup_continues_in_its_prefix() {
+    let mut bed = Bed::new("");
+    let first = bed.back_up();
+    // The takeover is due three seconds from now.
+    let completed = jiff::Timestamp::now() - jiff::SignedDuration::from_secs(87);
+    set_completed(&bed, &first.id, &completed.to_string());
+    bed.config.owner.uid = "2".to_owned();
+    let next = back_up(&bed, Some(&first.position.history));
+    assert_eq!(next.prune_failure, None);
+    assert_eq!(ids(&bed), [first.id, next.backup.id]);
 }
 
 #[test]

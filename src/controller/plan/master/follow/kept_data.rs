@@ -1,14 +1,17 @@
-//! Records which data a new group found on its volumes in place of a restore. Pure.
+//! Records which data a new group found on its volumes. Pure.
 //!
-//! The movers compare it with the store before they first write there. So the group serves without waiting for the store, and
-//! outdated volumes do not supersede newer backups.
+//! The movers compare it with the store before they first write there. So the group serves without waiting for the store, a
+//! recreated group continues its backups, and outdated or unrelated volumes do not supersede them.
 
 use std::collections::BTreeMap;
 
 use jiff::SignedDuration;
 
 use crate::{
-    api::{directive::takes_last_snapshot, mover::Task, resource::ConditionType},
+    api::{
+        FollowStage, FollowStatus, directive::takes_last_snapshot, follow::RETAINED, mover::Task,
+        resource::ConditionType,
+    },
     controller::{
         observe::{DataPod, LineageEnd},
         plan::{master::seeding::Seeding, situation::Situation, step::Action},
@@ -23,19 +26,29 @@ const WHOLE: u64 = u64::MAX;
 
 /// Adds the data's replication IDs to the status that the group's first bootstrap writes.
 pub(super) fn record(now: &Situation<'_>, mut seeding: Seeding) -> Seeding {
-    let link = now.wanted.follow.backup.as_ref();
-    let (true, Seeding::Steps(steps)) = (link.is_some_and(|it| it.awaits_kept_data), &mut seeding)
-    else {
+    let request = &now.wanted.follow;
+    let (Some(link), Seeding::Steps(steps)) = (&request.backup, &mut seeding) else {
         return seeding;
     };
+    let is_new = request.origin.is_none() && now.seen.status.last_master.is_none();
     for step in steps {
-        if let Action::RecordSeed { status, .. } = &mut step.action
-            && let Some(restore) = &mut status.restore
-        {
+        let Action::RecordSeed { status, .. } = &mut step.action else {
+            continue;
+        };
+        let stage = status.restore.as_ref().map(|it| it.stage);
+        if let (true, Some(restore)) = (link.awaits_kept_data, &mut status.restore) {
             if let Some(pod) = former_archiver(now) {
                 return Seeding::Waiting(format!("waiting for {pod} to stop"));
             }
             restore.history = describe(now);
+        } else if is_new && stage.is_none_or(|it| it == FollowStage::Pending) {
+            // A running archiver is harmless here, because it may not take the store over.
+            status.restore = describe(now).map(|history| FollowStatus {
+                stage: FollowStage::Promoted,
+                source: Some(RETAINED.to_owned()),
+                history: Some(history),
+                ..FollowStatus::default()
+            });
         }
     }
     seeding

@@ -171,6 +171,21 @@ fn the_data_on_the_volumes_is_recorded_with_the_bootstrap() {
 }
 
 #[test]
+fn a_group_without_restore_when_empty_records_retained_data_but_no_empty_start() {
+    for (has_data, expected) in [(true, Some("c:90")), (false, None)] {
+        let mut scene = Scene::fresh(3, 3);
+        scene.wanted.follow.backup = Some(link(false));
+        if has_data {
+            scene.data(1, restarted("c", 90, 5));
+        }
+        assert_eq!(only("Promote", pass(&mut scene)).len(), 1);
+        pass(&mut scene);
+        let recorded = scene.seen.status.restore.and_then(|it| it.history);
+        assert_eq!(recorded.as_deref(), expected);
+    }
+}
+
+#[test]
 fn an_archiver_that_would_not_compare_the_data_delays_the_bootstrap_only_briefly() {
     let mut scene = group_with_data(loaded(5), "");
     scene.seen.movers[0].task = Task::Archive;

@@ -24,8 +24,8 @@ pub struct FollowStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_contact: Option<Time>,
 
-    /// Replication ID of a standby's data. A source that does not continue it is refused. If `restoreWhenEmpty` found
-    /// data on the volumes, that data's replication IDs.
+    /// Replication ID of a standby's data. A source that does not continue it is refused. If a new group with backups
+    /// found data on its volumes, that data's replication IDs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<String>,
 

@@ -8,7 +8,7 @@ use pipeline_mover_api::{link::FENCE_REPLICAS, restore::Target};
 use super::{Problems, mover};
 use crate::api::{
     BootstrapSpec, FollowStage, SourceSpec, StoreSpec, directive,
-    follow::{BackupLink, Origin, OwnStore, REPLACE, Request},
+    follow::{BackupLink, Origin, OwnStore, REPLACE, RETAINED, Request},
     label,
     resolved::{Data, Resolved},
     resource::Pipeline,
@@ -86,12 +86,14 @@ pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &m
 
 fn backup_link(pipeline: &Pipeline, resolved: &Resolved, has_restore: bool) -> Option<BackupLink> {
     let (backup, status) = (pipeline.spec.backup.as_ref()?, pipeline.status.as_ref());
+    let progress = status.and_then(|it| it.restore.as_ref());
+    let has_resumed = progress.is_some_and(|it| it.source.as_deref() == Some(RETAINED));
     Some(BackupLink {
         store: location(&backup.store),
         namespace: resolved.namespace.clone(),
         restores_when_empty: backup.restore_when_empty,
-        inherits: backup.restore_when_empty && has_restore,
-        kept_data: status.and_then(|it| it.restore.as_ref()?.history.clone()),
+        inherits: has_resumed || (backup.restore_when_empty && has_restore),
+        kept_data: progress.and_then(|it| it.history.clone()),
         awaits_kept_data: backup.restore_when_empty && has_skipped_restore(pipeline),
     })
 }
@@ -398,6 +400,23 @@ mod tests {
         }
         let removed = resolved(&json!({}), &stage("Following", true)).unwrap_err();
         assert!(removed.contains("spec.backup"), "{removed}");
+    }
+
+    #[test]
+    fn the_movers_of_a_resumed_group_restart_to_compare_its_data_with_the_store() {
+        let spec = json!({"backup": {"store": {"claimName": "own"}, "continuous": {}}});
+        let status =
+            json!({"restore": {"stage": "Promoted", "source": RETAINED, "history": "a:7"}});
+        let [new, resumed] = [Value::Null, status].map(|it| resolved(&spec, &it).unwrap());
+        let link = resumed.follow.backup.as_ref().unwrap();
+        assert!(link.inherits && link.kept_data.as_deref() == Some("a:7"));
+        let [new, resumed] = [new, resumed].map(|it| {
+            let mut objects = crate::render::backup::objects(&it);
+            let archiver = objects.pop().unwrap();
+            let archiver = archiver.downcast::<k8s_openapi::api::apps::v1::Deployment>();
+            archiver.unwrap().annotations()[label::MADE_FOR].clone()
+        });
+        assert_ne!(new, resumed);
     }
 
     #[test]
