@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// The value of [`MANAGED_BY`] of everything that this operator makes.
 pub const MANAGER: &str = "pipeline-operator";
+/// The Pipeline's name, except on pods; see [`pod_name`].
+pub const NAME: &str = "app.kubernetes.io/name";
 /// The Pipeline an object belongs to, by its name.
 pub const PIPELINE: &str = "kubernetes.lol/pipeline";
 /// The sharded Pipeline that an object or pod belongs to, by its name.
@@ -64,6 +66,8 @@ pub const DEFAULTS: &str = "kubernetes.lol/defaults";
 /// Annotation of a Pipeline, and then of its pods: when the user asked for their restart. The same
 /// that `kubectl rollout restart` writes.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+/// Annotation of a Pipeline or sharded Pipeline from the chart: the paths of the Helm values that set its spec, separated by spaces.
+pub const CHART_VALUES: &str = "kubernetes.lol/chart-values";
 /// Annotation of a disruption budget that allows nothing: why.
 pub const CLOSED_BECAUSE: &str = "kubernetes.lol/closed-because";
 /// Annotation of a Pipeline, set by a human and removed by the operator: the data pod that becomes
@@ -146,19 +150,25 @@ pub fn role_selector(pipeline: &str, component: Component, role: &str) -> BTreeM
     labels
 }
 
-/// All labels of an owned object or pod.
+/// All labels of an owned object. A pod has these with [`pod_name`].
 #[must_use]
 pub fn all(pipeline: &str, component: Component) -> BTreeMap<String, String> {
     let mut labels = selector(pipeline, component);
     for (key, value) in [
         ("app.kubernetes.io/component", component.as_str()),
         (MANAGED_BY, MANAGER),
-        ("app.kubernetes.io/name", pipeline),
+        (NAME, pipeline),
         ("app.kubernetes.io/part-of", "pipeline"),
     ] {
         labels.insert(key.to_owned(), value.to_owned());
     }
     labels
+}
+
+/// The label [`NAME`] of a group's pods. An application's Service selects by this key, and may have the group's name as its value.
+#[must_use]
+pub fn pod_name(pipeline: &str) -> (String, String) {
+    (NAME.to_owned(), format!("pipeline-{pipeline}"))
 }
 
 /// A selector as the API's query text, `a=b,c=d`.

@@ -262,7 +262,11 @@ impl<'a> Mover<'a> {
 
     /// The template, with the user's `podTemplate` merged over it.
     pub(super) fn template(self) -> PodTemplateSpec {
+        let name = label::pod_name(&self.resolved.name);
         let mut template = self.requested_template();
+        // Running movers are not restarted for what is added here.
+        let metadata = template.metadata.get_or_insert_default();
+        metadata.labels.get_or_insert_default().extend([name]);
         leave_lost_nodes(template.spec.get_or_insert_default());
         template
     }

@@ -13,7 +13,7 @@ use crate::api::rule;
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Metadata {
-    /// Additional labels. The operator's own labels cannot be set.
+    /// Additional labels. The operator's values win for its `app.kubernetes.io/` keys, and its other labels cannot be set.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
 

@@ -21,9 +21,15 @@ const RESERVED: [&str; 6] = [
 
 const SYNTAX: &str = "at most 63 letters, digits and -_. that start and end with a letter or digit";
 
+/// Drops the recommended labels that the operator sets itself, because charts put them on everything.
 pub(super) fn resolve(field: &str, metadata: &Metadata, problems: &mut Problems) -> Metadata {
+    let (ours, mut metadata) = (label::all("", Component::Data), metadata.clone());
+    let is_recommended = |key: &str| key.starts_with("app.kubernetes.io/");
+    metadata
+        .labels
+        .retain(|key, _| !(is_recommended(key) && ours.contains_key(key)));
     check(field, &metadata.labels, &metadata.annotations, problems);
-    metadata.clone()
+    metadata
 }
 
 pub(super) fn check(

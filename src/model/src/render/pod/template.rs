@@ -29,6 +29,7 @@ pub(in crate::render) fn template(
             .get_or_insert_with(|| super::select(&resolved.name, component));
     }
     let mut labels = label::all(&resolved.name, component);
+    labels.extend([label::pod_name(&resolved.name)]);
     if component == Component::Duke {
         // The Service selects a new Duke even while no operator runs.
         labels.insert(label::ROLE.to_owned(), label::ROLE_DUKE.to_owned());

@@ -111,6 +111,39 @@ fn mistakes_are_refused_with_the_reason() {
 }
 
 #[test]
+fn common_labels_are_accepted_and_no_pod_gets_the_name_of_an_application() {
+    let resolved = resolved(yaml(
+        "
+backup: {store: {claimName: c}, continuous: {}}
+inheritedMetadata:
+  labels:
+    helm.sh/chart: shop-1.4.0
+    app.kubernetes.io/name: shop
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: storefront
+    team: checkout",
+    ));
+    let group = objects(
+        &resolved,
+        &passwords(),
+        &clients(&resolved),
+        &BTreeMap::new(),
+    );
+    let [data, dukes] = [json!(group.stateful_set), json!(group.deployment)];
+    let movers = backup::objects(&resolved);
+    let cron_job = movers[0].downcast::<k8s_openapi::api::batch::v1::CronJob>();
+    let job = json!(backup::job(cron_job.unwrap()));
+    let archiver = json!(movers.last().unwrap().downcast::<Deployment>());
+    for workload in [data, dukes, job, archiver] {
+        let labels = &workload["spec"]["template"]["metadata"]["labels"];
+        assert_eq!(labels[label::NAME], "pipeline-shop");
+        assert_eq!(labels[label::MANAGED_BY], label::MANAGER);
+        assert_eq!(labels["team"], "checkout");
+    }
+}
+
+#[test]
 fn modules_exporter_options_and_storage_size_reach_the_workload() {
     let resolved = resolved(json!({ "pipeline": {
         "modules": { "bundled": true, "load": [{ "path": "/m.so", "args": ["a \"b\"", ""] }] },

@@ -22,7 +22,7 @@ use pipeline_mover_api::{
 use crate::{
     api::{
         REDIS_PORT, REDIS_TLS_PORT, image,
-        label::Component,
+        label::{self, Component},
         mover::{COMPONENT, TASK, Task, UNDO_TASK},
         quantity,
         resource::Pipeline,
@@ -235,8 +235,9 @@ fn like_data_pod(
     };
     let data = master.spec.clone().unwrap_or_default();
     let inherited = &pipeline.spec.inherited_metadata;
-    let mut labels = Task::Backup.labels(&pipeline.name_any());
-    labels.extend(inherited.labels.clone());
+    let mut labels = inherited.labels.clone();
+    labels.extend(Task::Backup.labels(&pipeline.name_any()));
+    labels.extend([label::pod_name(&pipeline.name_any())]);
     let template = PodTemplateSpec {
         metadata: Some(ObjectMeta {
             labels: Some(labels),
