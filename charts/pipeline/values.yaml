@@ -30,7 +30,7 @@ password:
 # The group's name. Defaults to the release's name, followed by the chart's alias if it has one. It cannot change.
 fullnameOverride: ""
 
-# For the Pipeline or ShardedPipeline itself, not for its pods.
+# For the Pipeline or ShardedPipeline itself, not for its pods. Those get spec.inheritedMetadata.
 labels: {}
 annotations: {}
 

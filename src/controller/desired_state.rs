@@ -404,6 +404,7 @@ pub(super) fn wanted(
         bindings: Bindings::default(),
         follow: resolved.follow.clone(),
         shard: resolved.shard.clone(),
+        chart_values: chart_values(pipeline),
         activity: Activity::default(),
         external: external::wanted(resolved),
         external_delay: external::delay(pipeline),
@@ -411,6 +412,11 @@ pub(super) fn wanted(
         one_pod: (dukes == 0).then(|| super::plan::OnePod::of(pipeline)),
         encryption,
     }
+}
+
+fn chart_values(pipeline: &Pipeline) -> String {
+    let values = pipeline.annotations().get(label::CHART_VALUES);
+    values.cloned().unwrap_or_default()
 }
 
 /// The operator at servers, and how those are reached that speak TLS.
@@ -481,6 +487,7 @@ fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requireme
             .shard
             .clone()
             .map(|spec| Shard { spec: *spec }),
+        chart_values: chart_values(pipeline),
         activity: Activity::default(),
         external: Vec::new(),
         external_delay: external::delay(pipeline),

@@ -138,6 +138,8 @@ pub struct Requirements {
     pub(crate) follow: crate::api::follow::Request,
     /// Its place in a cluster, if it is a shard.
     pub(crate) shard: Option<crate::api::shard::Shard>,
+    /// The Helm values that set the spec. Empty unless the group comes from the chart.
+    pub(crate) chart_values: String,
     /// What the operator may change by itself, and what it has to offer.
     pub(crate) maintenance: maintenance::Request,
     /// The parts of the spec that probably do not do what the user meant.
@@ -442,7 +444,7 @@ fn claim_steps(now: &Situation<'_>) -> Vec<Step> {
     steps
 }
 
-/// Plans the added status fields, sets the condition `Maintained`, and then adapts a shard's messages.
+/// Plans the added status fields, sets the condition `Maintained`, and then adapts the messages.
 fn added_status(
     now: &Situation<'_>,
     config: &Config,
@@ -451,7 +453,7 @@ fn added_status(
     status: &mut PipelineStatus,
 ) -> AddedStatus {
     let maintenance = maintenance::plan(now, !writes.behind.is_empty(), growth, status);
-    remedy::adapt_to_shard(now.wanted, status);
+    remedy::adapt(now.wanted, status);
     AddedStatus {
         maintenance,
         discovery: config.hostnames.record.clone(),

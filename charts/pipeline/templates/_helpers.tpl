@@ -23,6 +23,7 @@ Changing this rule would rename existing groups.
 {{/* The Service of the master, or the seed of a cluster. */}}
 {{- define "pipeline.host" -}}
 pipeline-{{ include "pipeline.name" . }}.{{ .Release.Namespace }}.svc
+{{- with ((.Values.spec).networking).clusterDomain }}.{{ . }}{{ end -}}
 {{- end -}}
 
 {{- define "pipeline.port" -}}

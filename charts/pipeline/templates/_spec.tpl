@@ -13,6 +13,22 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
+{{/*
+The paths of the values that set the spec, so that the operator's remedies can name them. Those that spec overrides are left out.
+*/}}
+{{- define "pipeline.valuePaths" -}}
+{{- $own := .Values.spec | default dict -}}
+{{- $servers := $own.pipeline | default dict -}}
+{{- $storage := $servers.storage | default dict -}}
+{{- $names := list "spec" "shards" -}}
+{{- if not (or (hasKey $servers "replicas") (hasKey ($own.duke | default dict) "replicas") (eq .Values.size "sharded")) }}{{ $names = append $names "size" }}{{ end -}}
+{{- if not (($servers.resources).limits).memory }}{{ $names = append $names "memory" }}{{ end -}}
+{{- if not (pick $storage "size" "storageClassName" "emptyDir" "persistentVolumeClaim") }}{{ $names = concat $names (list "volume.enabled" "volume.size" "volume.storageClassName") }}{{ end -}}
+{{- if not ($own.auth).secret }}{{ $names = concat $names (list "password.enabled" "password.existingSecret") }}{{ end -}}
+{{- $aliases := .Template.BasePath | trimSuffix "/templates" | splitList "/charts/" | rest -}}
+{{- range $index, $name := $names }}{{ if $index }} {{ end }}{{ append $aliases $name | join "." }}{{ end -}}
+{{- end -}}
+
 {{/* Takes a list of a value's name and the value, and returns the size in MiB. */}}
 {{- define "pipeline.mebibytes" -}}
 {{- $size := last . -}}
@@ -28,6 +44,16 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if hasKey $own . -}}
 {{- fail (printf "spec.%s: spec takes the fields of a Pipeline, also for shards. Set size, shards and spreadMasters next to it" .) -}}
 {{- end -}}
+{{- end -}}
+
+{{- /* Helm reads the numbers in a values file as floats. */ -}}
+{{- $directives := dig "pipeline" "config" dict $own -}}
+{{- range $name, $value := $directives -}}
+{{- if kindIs "float64" $value -}}
+{{- if ge $value 9007199254740992.0 }}{{ fail (printf "spec.pipeline.config.%s is too large for Helm to read exactly; put it in quotes" $name) }}{{ end -}}
+{{- $value = int64 $value -}}
+{{- end -}}
+{{- $_ := set $directives $name (toString $value) -}}
 {{- end -}}
 
 {{- $isSingle := eq .Values.size "single" -}}

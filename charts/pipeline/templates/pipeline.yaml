@@ -13,6 +13,12 @@ That list has no kinds, and includes apps/v1beta1, which no supported cluster se
 {{- if and $cluster (eq $kind "Pipeline") -}}
 {{- fail "shards and spreadMasters need size: sharded" -}}
 {{- end -}}
+
+{{- /* Argo CD could otherwise prune the group before the guard in identity.yaml fails the sync. */ -}}
+{{- $annotations := .Values.annotations | default dict | deepCopy -}}
+{{- $key := "argocd.argoproj.io/sync-options" -}}
+{{- $_ := set $annotations $key (append (get $annotations $key | nospace | splitList ",") "PruneLast=true" | compact | uniq | join ",") -}}
+{{- $_ := set $annotations "kubernetes.lol/chart-values" (include "pipeline.valuePaths" .) -}}
 apiVersion: kubernetes.lol/v1
 kind: {{ $kind }}
 metadata:
@@ -20,10 +26,8 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- mergeOverwrite (include "pipeline.labels" . | fromYaml) (.Values.labels | default dict) | toYaml | nindent 4 }}
-  {{- with .Values.annotations }}
   annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- toYaml $annotations | nindent 4 }}
 spec:
   {{- if eq $kind "Pipeline" }}
   {{- include "pipeline.spec" . | nindent 2 }}

@@ -33,7 +33,7 @@ pub fn halt(
     let now = Situation::of(&wanted, seen);
     shard::remember(&now, memory);
     let mut status = status::halted(&now, why, memory);
-    remedy::adapt_to_shard(&wanted, &mut status);
+    remedy::adapt(&wanted, &mut status);
     let kept = renderer.render_kept(&Kept {
         // What the only pod of a group keeps is in its spec.
         budget: (wanted.data > 1).then(|| disruption::may_be_evicted(&now)),

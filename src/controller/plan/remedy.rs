@@ -1,6 +1,6 @@
-//! Words the remedies that depend on a group's other settings, and adapts a shard's messages to its parent. Pure.
+//! Words the remedies that depend on a group's other settings, and adapts messages to the manifest that the user edits. Pure.
 //!
-//! Messages name a Pipeline's fields and commands. [`adapt_to_shard`] rewrites them when the status is complete.
+//! Messages name a Pipeline's fields and commands. [`adapt`] rewrites them for a shard or a Helm release when the status is complete.
 
 use super::Requirements;
 use crate::api::{PipelineStatus, maintenance::growth::GrowTo};
@@ -31,6 +31,31 @@ const TEMPLATE_FIELDS: [&str; 24] = [
     "standby",
     "tls",
     "tolerations",
+];
+
+/// How messages name a field, the chart's value that sets it, and what that value must be.
+const CHART_VALUES: [(&str, &str, &str); 9] = [
+    ("spec.pipeline.resources.limits.memory", "memory", ""),
+    (
+        "the volume's size in spec.pipeline.storage",
+        "volume.size",
+        "",
+    ),
+    (
+        "spec.pipeline.storage.storageClassName",
+        "volume.storageClassName",
+        "",
+    ),
+    (
+        "spec.pipeline.storage to {emptyDir: {}}",
+        "volume.enabled",
+        " to false",
+    ),
+    ("spec.pipeline.replicas to 2", "size", " to replicated"),
+    ("spec.pipeline.replicas to 3", "size", " to replicated"),
+    ("spec.noPassword to true", "password.enabled", " to false"),
+    ("spec.auth.secret:", "password.existingSecret", ":"),
+    ("spec.shards", "shards", ""),
 ];
 
 /// A size that `spec.maintenance.growTo` can raise.
@@ -121,8 +146,8 @@ pub(super) fn more_headroom(wanted: &Requirements) -> String {
     more_memory(wanted) + lower
 }
 
-/// Rewrites the fields of a Pipeline to those of a sharded Pipeline. Repeating it changes nothing.
-pub(crate) fn in_template(message: &str) -> String {
+/// Replaces `spec.` before each of the group's own fields.
+fn with_prefix(message: &str, prefix: &str) -> String {
     let mut parts = message.split("spec.");
     let mut text = parts.next().unwrap_or_default().to_owned();
     for rest in parts {
@@ -132,22 +157,52 @@ pub(crate) fn in_template(message: &str) -> String {
         let is_own = TEMPLATE_FIELDS.contains(&field)
             && !text.ends_with('.')
             && !after.starts_with(" on a source");
-        text.extend([if is_own { "spec.template." } else { "spec." }, rest]);
+        text.extend([if is_own { prefix } else { "spec." }, rest]);
     }
     text
 }
 
-/// Directs a shard's advice to its parent, which would revert a change of the shard.
-pub(super) fn adapt_to_shard(wanted: &Requirements, status: &mut PipelineStatus) {
+/// Rewrites the fields of a Pipeline to those of a sharded Pipeline. Repeating it changes nothing.
+pub(crate) fn in_template(message: &str) -> String {
+    with_prefix(message, "spec.template.")
+}
+
+/// Rewrites the fields of either kind to Helm values, given the annotation [`crate::api::label::CHART_VALUES`]. Repeating it
+/// changes nothing.
+pub(crate) fn in_values(message: &str, values: &str) -> String {
+    let paths: Vec<&str> = values.split_whitespace().collect();
+    let Some(alias) = paths.iter().find_map(|it| it.strip_suffix("spec")) else {
+        return message.to_owned();
+    };
+    let mut text = message.to_owned();
+    for field in TEMPLATE_FIELDS {
+        text = text.replace(&format!("spec.template.{field}"), &format!("spec.{field}"));
+    }
+    for (field, value, setting) in CHART_VALUES {
+        let path = format!("{alias}{value}");
+        if paths.contains(&path.as_str()) {
+            text = text.replace(field, &format!("the Helm value {path}{setting}"));
+        }
+    }
+    with_prefix(&text, &format!("{alias}spec."))
+}
+
+/// Directs advice to a shard's parent or to the Helm values, either of which would revert a change of the Pipeline.
+pub(super) fn adapted(wanted: &Requirements, message: &str) -> String {
     let Some(shard) = &wanted.shard else {
-        return;
+        return in_values(message, &wanted.chart_values);
     };
     let [own, parents] =
         [wanted.names.pipeline(), &shard.parent].map(|it| format!("kubectl pipeline restart {it}"));
+    in_template(message).replace(&own, &parents)
+}
+
+/// Applies [`adapted`] to every message.
+pub(super) fn adapt(wanted: &Requirements, status: &mut PipelineStatus) {
     let conditions = status.conditions.iter_mut().map(|it| &mut it.message);
     let others = status.phase_reason.iter_mut();
     for message in conditions.chain(others).chain(&mut status.waiting_for) {
-        *message = in_template(message).replace(&own, &parents);
+        *message = adapted(wanted, message);
     }
 }
 
@@ -179,6 +234,47 @@ mod tests {
             "correct the spec.",
         ] {
             assert_eq!(in_template(message), message);
+            assert_eq!(in_values(message, "redis.spec redis.memory"), message);
+        }
+    }
+
+    #[test]
+    fn a_release_is_advised_to_change_the_value_that_is_in_effect() {
+        let all = "redis.spec redis.memory redis.size redis.shards redis.volume.size";
+        let [memory, storage] =
+            [Growable::Memory, Growable::Storage].map(|it| it.raise(None, None));
+        let in_shards = in_template(&memory);
+        let [memory, storage, in_shards] = [&memory, &storage, &in_shards].map(String::as_str);
+        for (message, values, expected) in [
+            (memory, all, "raise the Helm value redis.memory"),
+            (in_shards, all, "raise the Helm value redis.memory"),
+            (memory, "spec memory", "raise the Helm value memory"),
+            (
+                memory,
+                "redis.spec",
+                "raise redis.spec.pipeline.resources.limits.memory",
+            ),
+            (memory, "", memory),
+            (in_shards, "", in_shards),
+            (storage, all, "raise the Helm value redis.volume.size"),
+            (
+                "raise spec.shards",
+                all,
+                "raise the Helm value redis.shards",
+            ),
+            (
+                "set spec.pipeline.replicas to 2",
+                all,
+                "set the Helm value redis.size to replicated",
+            ),
+            (
+                "remove spec.template.paused",
+                all,
+                "remove redis.spec.paused",
+            ),
+        ] {
+            assert_eq!(in_values(message, values), expected);
+            assert_eq!(in_values(expected, values), expected);
         }
     }
 }

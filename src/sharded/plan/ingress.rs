@@ -32,6 +32,7 @@ fn is_always_open(seen: &Observation) -> bool {
 fn restriction(seen: &Observation, index: u16) -> Option<&NetworkPolicy> {
     let mut labels = seen.pod_labels.clone();
     labels.extend(label::all(&seen.shard_name(index), Component::Data));
+    labels.extend([label::pod_name(&seen.shard_name(index))]);
     labels.insert(label::SHARD.to_owned(), index.to_string());
     let pods = [label::ROLE_MASTER, label::ROLE_REPLICA].map(|role| {
         let mut labels = labels.clone();

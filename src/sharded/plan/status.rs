@@ -21,7 +21,10 @@ use crate::{
         shard_backup::ShardedRestore,
         sharded::ShardedPipelineStatus,
     },
-    controller::{plan::credentials::refused, resolve::warning},
+    controller::{
+        plan::{credentials::refused, remedy::in_values},
+        resolve::warning,
+    },
     sharded::{
         backup, external,
         observation::{Observation, is_ready},
@@ -95,6 +98,12 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
         .into_iter()
         .flatten(),
     );
+    if let Some(values) = seen.parent.annotations().get(label::CHART_VALUES) {
+        let messages = verdicts.iter_mut().map(|it| &mut it.message);
+        for message in messages.chain(&mut status.phase_reason) {
+            *message = in_values(message, values);
+        }
+    }
     let conditions = &mut status.conditions;
     plan.notices
         .extend(verdicts.iter().filter_map(|it| notice(it, conditions)));

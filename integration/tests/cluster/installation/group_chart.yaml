@@ -39,6 +39,20 @@
   fields: {/spec/auth: {}, /spec/noPassword: null, /spec/pipeline/storage: {size: 2Gi}}
 - values: {size: sharded, volume: {enabled: false}, password: {enabled: false}}
   fields: {/spec/template/noPassword: true, /spec/template/pipeline/storage: {emptyDir: {}}}
+- values: {spec: {pipeline: {config: {databases: 4, maxmemory: 104857600, proto-max-bulk-len: 8589934592}}}}
+  fields:
+    /spec/pipeline/config/databases: "4"
+    /spec/pipeline/config/maxmemory: "104857600"
+    /spec/pipeline/config/proto-max-bulk-len: "8589934592"
+- values:
+    labels: &common {app.kubernetes.io/name: shop, app.kubernetes.io/managed-by: Helm, app.kubernetes.io/part-of: store, team: a}
+    annotations: {argocd.argoproj.io/sync-options: Delete=false}
+    spec: {inheritedMetadata: {labels: *common}, pipeline: {resources: {limits: {memory: 512Mi}}, storage: {size: 2Gi}}}
+  fields:
+    /metadata/labels/team: a
+    /metadata/annotations:
+      argocd.argoproj.io/sync-options: Delete=false,PruneLast=true
+      kubernetes.lol/chart-values: redis.spec redis.shards redis.size redis.password.enabled redis.password.existingSecret
 
 # Any release name gives a name that both kinds accept. A changed result would rename existing groups.
 - release: a-very.long-release-name-that-has-fifty-three-chars-x
@@ -48,6 +62,7 @@
   fields: {/metadata/name: sessions}
 
 - {values: {size: 3}, refusal: "'single', 'replicated', 'sharded'"}
+- {values: {spec: {pipeline: {config: {maxmemory: 9007199254740993}}}}, refusal: put it in quotes}
 - {values: {shards: 3}, refusal: "need size: sharded"}
 - {values: {memory: 256m}, refusal: write a size in Mi or Gi}
 - {values: {memory: 1.5Gi}, refusal: volume.size (1Gi) is smaller than memory}

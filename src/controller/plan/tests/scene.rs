@@ -173,6 +173,7 @@ impl Scene {
             bindings: Bindings::default(),
             follow: api::follow::Request::default(),
             shard: None,
+            chart_values: String::new(),
             activity: Activity::default(),
             external: Vec::new(),
             external_delay: None,

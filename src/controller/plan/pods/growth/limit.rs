@@ -19,7 +19,7 @@ use crate::{
         plan::{
             mode::{Activity, Change},
             pods::{resize, storage::spelled, successor},
-            remedy::in_template,
+            remedy::adapted,
             situation::Situation,
             step::{Step, maintenance::Task},
         },
@@ -237,7 +237,7 @@ fn reported_obstacle(now: &Situation<'_>, target: Size) -> Option<String> {
     let reported = ConditionType::Maintained.find(&now.seen.status.conditions)?;
     let why = reported.message.strip_prefix(&blocked_prefix(target))?;
     let why = why.strip_suffix(EVICTS).unwrap_or(why);
-    (in_template(why) != in_template(PAUSED)).then(|| why.to_owned())
+    (adapted(now.wanted, why) != adapted(now.wanted, PAUSED)).then(|| why.to_owned())
 }
 
 fn step(pod: &DataPod, task: Task, why: &str) -> Step {
