@@ -11,6 +11,8 @@ use tempfile::TempDir;
 
 use crate::bed::{Bed, SETTLE};
 
+mod life_cycle;
+
 const CHART: &str = "charts/pipeline";
 const PARENT: &str = "example/application";
 
@@ -109,7 +111,7 @@ async fn an_application_installs_with_one_pod_and_grows_to_three() -> Result<()>
     ensure!(release.ask("GET order").await? == "paid");
 
     let invalid = format!("{grown},redis.spec.pipeline.resources.limits.memory=256m");
-    let reason = "status: Failed, message: spec.pipeline.resources";
+    let reason = "status: Failed, message: redis.spec.pipeline.resources";
     release.is_refused(&invalid, reason).await?;
     release.deploy(&grown).await?;
 
@@ -153,7 +155,7 @@ async fn helm_waits_for_shards_and_reports_their_invalid_spec() -> Result<()> {
     let small =
         "size=sharded,shards=1,volume.enabled=false,spec.pipeline.replicas=2,spec.duke.replicas=1";
     let invalid = format!("{small},spec.pipeline.resources.limits.memory=256m");
-    let reason = "status: Failed, message: spec.template.pipeline.resources";
+    let reason = "status: Failed, message: spec.pipeline.resources";
     release.is_refused(&invalid, reason).await?;
 
     release.deploy(small).await?;
@@ -213,6 +215,13 @@ async fn values_render_a_valid_group_or_a_clear_error() -> Result<()> {
     let bed = Bed::get().await?;
     let release = Release::new(&bed, "chart-values", PARENT).await?;
     release.helm(&["lint", "--strict", CHART, PARENT]).await?;
+    let domain =
+        json!({ "redis": { "spec": { "networking": { "clusterDomain": "corp.example" } } } });
+    let manifests = release.render("shop", &domain).await?;
+    ensure!(
+        manifests.contains("pipeline-shop-redis.chart-values.svc.corp.example"),
+        "{manifests}"
+    );
     let rows: Vec<Row> = serde_saphyr::from_str(include_str!("group_chart.yaml"))?;
     for row in rows {
         let values = json!({ "global": { "team": "a" }, "redis": row.values });
