@@ -28,7 +28,9 @@ pipeline-{{ include "pipeline.name" . }}.{{ .Release.Namespace }}.svc
 
 {{- define "pipeline.port" -}}
 {{- $_ := include "pipeline.name" . -}}
-{{- hasKey (.Values.spec | default dict) "tls" | ternary 6380 6379 -}}
+{{- $spec := .Values.spec | default dict -}}
+{{- $keepsPlaintext := and (eq (($spec.tls).plaintext | toString) "Allowed") (eq (($spec.binding).tls | toString) "false") -}}
+{{- and (hasKey $spec "tls") (not $keepsPlaintext) | ternary 6380 6379 -}}
 {{- end -}}
 
 {{- define "pipeline.address" -}}
