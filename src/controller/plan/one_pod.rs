@@ -167,7 +167,10 @@ fn need(now: &Situation<'_>) -> Option<String> {
         return Some(format!("{} is being deleted", pod.facts.name));
     }
     let first = seen.first_pod().filter(|pod| !pod.facts.terminating);
-    let Some(first) = first.filter(|pod| pod.facts.ready || is_master(pod)) else {
+    // The borrowed pod outlasts a crash of the first one, because it shows whether a new template starts.
+    let is_restarting = |pod: &DataPod| pod.facts.restart.is_some() && now.live_data() > Some(1);
+    let is_up = |pod: &&DataPod| pod.facts.ready || is_master(pod) || is_restarting(pod);
+    let Some(first) = first.filter(is_up) else {
         // A replica that has no copy yet cannot get one now, and may occupy the first pod's place.
         return has_copy.then(|| format!("{} is not back yet", names.pod(0)));
     };
