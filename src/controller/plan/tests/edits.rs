@@ -17,6 +17,8 @@ use crate::{
 
 mod cluster;
 mod controllers;
+mod differential;
+mod faults;
 mod group;
 mod growth;
 mod load;
@@ -249,8 +251,15 @@ fn run(world: &mut World, edits: &Edits, seed: u64) -> Result<&'static str, Stri
 
 /// How a seed ended, and its trace if it failed.
 fn outcome(seed: u64, edits: &Edits) -> (String, Option<String>) {
+    outcome_of(|world| run(world, edits, seed))
+}
+
+/// The same for any run in a new world.
+fn outcome_of(
+    test: impl FnOnce(&mut World) -> Result<&'static str, String>,
+) -> (String, Option<String>) {
     let mut world = World::new();
-    let ran = panic::catch_unwind(panic::AssertUnwindSafe(|| run(&mut world, edits, seed)));
+    let ran = panic::catch_unwind(panic::AssertUnwindSafe(|| test(&mut world)));
     match ran.unwrap_or_else(|_| Err("panicked".to_owned())) {
         Ok(outcome) => (outcome.to_owned(), None),
         Err(why) => {
@@ -264,24 +273,24 @@ fn outcome(seed: u64, edits: &Edits) -> (String, Option<String>) {
     }
 }
 
-#[test]
-fn every_edit_can_be_taken_back() {
-    let edits = &Edits::load();
+/// Runs the seeds in `EDIT_SEEDS`, or else the default ones, on all cores.
+fn check_seeds(
+    default: impl Iterator<Item = u64>,
+    test: impl Fn(u64) -> (String, Option<String>) + Sync,
+) {
+    let test = &test;
     let seeds: Vec<u64> = if let Ok(range) = env::var("EDIT_SEEDS") {
         let (first, end) = range.split_once("..").expect("a range such as 0..100");
         (first.parse::<u64>().unwrap()..end.parse().unwrap()).collect()
     } else {
-        (0..SEEDS).chain(edits.seeds.iter().copied()).collect()
+        default.collect()
     };
     let threads = thread::available_parallelism().map_or(1, NonZero::get);
     let mut by_cause: BTreeMap<String, Vec<(u64, Option<String>)>> = BTreeMap::new();
     thread::scope(|scope| {
         let spawn = |offset| {
             let own = seeds.iter().copied().skip(offset).step_by(threads);
-            scope.spawn(move || {
-                own.map(|seed| (seed, outcome(seed, edits)))
-                    .collect::<Vec<_>>()
-            })
+            scope.spawn(move || own.map(|seed| (seed, test(seed))).collect::<Vec<_>>())
         };
         let workers: Vec<_> = (0..threads).map(spawn).collect();
         for (seed, (cause, trace)) in workers.into_iter().flat_map(|it| it.join().unwrap()) {
@@ -301,4 +310,11 @@ fn every_edit_can_be_taken_back() {
         }
     }
     assert!(failures.is_empty(), "{failures}");
+}
+
+#[test]
+fn every_edit_can_be_taken_back() {
+    let edits = Edits::load();
+    let seeds = (0..SEEDS).chain(edits.seeds.iter().copied());
+    check_seeds(seeds, |seed| outcome(seed, &edits));
 }

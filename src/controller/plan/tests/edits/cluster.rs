@@ -92,6 +92,7 @@ pub(super) struct Cluster {
     quotas: BTreeMap<&'static str, u64>,
     /// The memory requests of a data pod and of a Duke when the quotas were set.
     requests: [u64; 2],
+    pub(super) faults: super::faults::Faults,
     pub(super) group: super::group::Group,
     pub(super) one_pod: super::one_pod::Agent,
     pub(super) cordoned: BTreeSet<String>,
@@ -309,7 +310,7 @@ impl Cluster {
         NODE_MEMORY - others.map(|it| requested(&it.applied)).sum::<u64>()
     }
 
-    fn neighbours(&self, node: &str) -> impl Iterator<Item = &Pod> {
+    pub(super) fn neighbours(&self, node: &str) -> impl Iterator<Item = &Pod> {
         self.pods
             .iter()
             .filter(move |it| it.facts.node.as_deref() == Some(node))
@@ -379,14 +380,15 @@ impl Cluster {
             })
     }
 
-    /// Schedules, starts and resizes pods.
+    /// Stops, schedules, starts and resizes pods.
     pub(super) fn run_pods(&mut self, files: Option<&Files>) {
+        self.finish_termination();
         for index in 0..self.pods.len() {
             if self.pods[index].facts.node.is_none() {
                 self.schedule(index);
             } else if self.pods[index].runs() {
                 self.resize(index);
-            } else {
+            } else if !self.pods[index].is_backing_off(self.time) {
                 self.start(index, files);
             }
         }
@@ -438,20 +440,20 @@ impl Cluster {
             .map_or("", |it| it.text_of(&facts.name));
         let mut command = main.command.iter().flatten();
         if text.contains("no-such") || !command.any(|it| it == "/duke" || it == "redis-server") {
-            facts.main = MainContainer::Stopped;
+            (facts.main, facts.restart) = (MainContainer::Stopped, None);
             facts.trouble = Some("its container terminated with exit code 1".to_owned());
             return;
         }
         facts.main = MainContainer::Running;
         let has_sidecars = pod.spec.containers.iter().all(has_image);
         facts.trouble = (!has_sidecars).then(|| "a sidecar's image cannot be pulled".to_owned());
-        facts.memory_limit = limit_of(main).and_then(quantity::bytes);
+        facts.memory_limit = limit_of(main_container(&pod.applied)).and_then(quantity::bytes);
         facts.image.clone_from(&main.image);
         let lines = text
             .lines()
             .filter_map(|it| directive::parse(it).ok().flatten());
         pod.config = lines.map(|it| (it.name, it.value)).collect();
-        pod.has_data = facts.claim.is_some() && self.claims[&pod.index].has_data;
+        self.load_files(index);
     }
 
     fn resize(&mut self, index: usize) {

@@ -1,6 +1,6 @@
 //! The StatefulSet and Deployment controllers of the modelled cluster.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use k8s_openapi::{
     api::{
@@ -57,8 +57,10 @@ impl Cluster {
         } else {
             data_pod(index).facts
         };
+        let grace_period = spec.termination_grace_period_seconds.unwrap_or(30);
         let facts = PodFacts {
             uid: format!("{}-{}", facts.name, self.time.as_second()),
+            grace_period: Duration::from_secs(grace_period.unsigned_abs()),
             ip: None,
             node: None,
             phase: Phase::Pending,

@@ -18,7 +18,7 @@ use crate::{
     redis_client::{
         Error,
         duke::{DukeReport, KnownNode},
-        node::NodeReport,
+        node::{LastSave, NodeReport, Unwritten},
     },
 };
 
@@ -201,7 +201,10 @@ impl Cluster {
             State::Started if pod.has_data => restarted("lineage", OFFSET, 1),
             State::Started => blank(),
         };
-        report.run_id.clone_from(&pod.facts.uid);
+        report.run_id = self.run_id(pod);
+        if self.faults.is_disk_full {
+            (report.unwritten, report.last_save) = (Unwritten::Log, LastSave::Fails);
+        }
         report.keys = pod.has_data.into();
         report.config.clone_from(&pod.config);
         let buffers = report.config.entry(BUFFERS.to_owned()).or_default();
@@ -228,7 +231,7 @@ impl Cluster {
                 master_host: node(group.master).ip().to_string(),
                 master_port: node(group.master).port(),
                 refusal: String::new(),
-                caught_up: server.map(|it| it.facts.uid.clone()),
+                caught_up: server.map(|it| self.run_id(it)),
             }
         };
         let blank = DukeReport {

@@ -24,7 +24,7 @@ use crate::{
     render::one_pod::Stage,
 };
 
-const FIRST: &str = "pipeline-tea-0";
+pub(super) const FIRST: &str = "pipeline-tea-0";
 
 /// The first pod's agent. A running pod's files lag one step behind the ConfigMap.
 #[derive(Default)]
@@ -38,11 +38,22 @@ impl Agent {
     fn is_permitted(&self) -> bool {
         matches!(self.mounted, Some(Stage::Offered | Stage::InUse))
     }
+
+    /// Gives up the permission at SIGTERM, and returns whether the agent had it.
+    pub(super) fn withdraw(&mut self) -> bool {
+        let was_permitted = self.is_permitted();
+        self.mounted = Some(Stage::Withdrawn);
+        was_permitted
+    }
 }
 
 impl Cluster {
     pub(super) fn run_agent(&mut self, stage: Option<Stage>) {
         let first = self.pod(FIRST).filter(|it| it.runs());
+        // The kubelet no longer refreshes the files of a terminating pod.
+        if first.as_ref().is_some_and(|it| it.facts.terminating) {
+            return;
+        }
         let Some(uid) = first.map(|it| it.facts.uid.clone()) else {
             self.one_pod = Agent::default();
             return;
@@ -242,7 +253,7 @@ fn an_update_is_not_ready_until_the_duke_is_returned() {
 fn a_drain_waits_for_the_replica_which_serves_until_the_first_pod_is_back() {
     each_way(|run| {
         for _ in 0..3 {
-            assert!(!run.world.allows_eviction());
+            assert_eq!(run.world.allows_eviction(), run.has_volume);
             run.drain(false);
             if run.has_volume {
                 run.until(false, |_, is_active| !is_active);
@@ -256,6 +267,44 @@ fn a_drain_waits_for_the_replica_which_serves_until_the_first_pod_is_back() {
             run.assert_alone();
         }
     });
+}
+
+#[test]
+fn a_pod_without_a_volume_can_be_evicted_only_if_its_spec_accepts_the_loss() {
+    for patch in [
+        json!({ "pipeline": { "storage": { "emptyDir": {} } } }),
+        json!({ "pipeline": { "config": { "maxmemory-policy": "allkeys-lru" } } }),
+    ] {
+        let mut run = Run::new(false, false);
+        assert!(!run.world.allows_eviction());
+        run.patch(&patch);
+        run.rests(false);
+        assert!(run.world.allows_eviction(), "{patch}");
+    }
+}
+
+#[test]
+fn a_terminating_pod_serves_until_a_borrowed_replica_has_taken_over() {
+    each_way(|run| {
+        let before = run.first_uid();
+        run.world.cluster.terminate(FIRST);
+        run.until(false, |world, _| world.cluster.ended.contains(&before));
+        run.rests(false);
+        run.assert_alone();
+    });
+}
+
+#[test]
+fn a_terminating_pod_of_a_paused_group_stops_like_a_plain_one() {
+    let mut run = Run::new(true, false);
+    run.patch(&json!({ "paused": true }));
+    run.until(false, |_, is_active| !is_active);
+    let before = run.first_uid();
+    run.world.cluster.terminate(FIRST);
+    run.world.tick().unwrap();
+    assert_ne!(run.first_uid(), before, "{}", run.world.cluster.trace);
+    run.until(true, |world, _| world.cluster.has_data());
+    run.assert_alone();
 }
 
 #[test]

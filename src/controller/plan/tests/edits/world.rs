@@ -541,12 +541,8 @@ impl World {
                 claim.facts.volume.grown_memory = growth::bytes(limit.as_ref());
             }
             Task::MarkSuperseded(is_set) => {
-                self.cluster
-                    .claims
-                    .get_mut(&ordinal())
-                    .unwrap()
-                    .facts
-                    .superseded = *is_set;
+                let claim = self.cluster.claims.get_mut(&ordinal()).unwrap();
+                claim.facts.superseded = *is_set;
             }
             Task::FinishResize(revision) => {
                 let facts = &mut self.cluster.pod(name).ok_or("not found")?.facts;
@@ -589,6 +585,7 @@ impl World {
                     .admissions
                     .record(&trial.key, verdict, self.scene.seen.at);
             }
+            Task::DelayStop => self.cluster.delay_stop(name),
             Task::Cluster(_) => unreachable!("the group is no shard"),
             Task::Redirect(..) => unreachable!("the model has no EndpointSlices"),
         }
