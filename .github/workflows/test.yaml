@@ -47,7 +47,7 @@ jobs:
       fail-fast: false
       matrix:
         suites:
-          - packages,format,lint,test,test-full,document,dependencies
+          - packages,format,lint,test,test-full,differential,document,dependencies
           - scenarios,scenarios-full,simulator-build,simulate,simulate-open,simulate-full,simulate-shard,endure,simulate-open-full,enumerate
           - packages,build,upstream,upstream-full,mover,shards,cgroup,nemesis-shard,mixed,nemesis,nemesis-synchronous
           - packages,build,cluster-build,cluster,cluster-exclusive,cluster-release

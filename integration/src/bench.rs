@@ -16,6 +16,7 @@ use std::time::Duration;
 pub use self::{
     group::Group,
     percentile::{cell, percentile},
+    stock::plain_pod,
 };
 
 /// How long a group may take to become Ready, or whole again.

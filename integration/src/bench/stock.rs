@@ -92,6 +92,26 @@ fn servers(script: &str) -> String {
     format!("{names}\n---\n{pods}")
 }
 
+/// A StatefulSet of one server with an AOF, and its Service. The data is on a PVC of the class `shared`, or in an `emptyDir`.
+#[must_use]
+pub fn plain_pod(name: &str, has_volume: bool) -> [Value; 2] {
+    let script = "exec redis-server --dir /data --appendonly yes --protected-mode no";
+    let mut set = stateful_set(name, ("redis", 6379), script);
+    set["spec"]["replicas"] = json!(1);
+    if has_volume {
+        let claim = json!({
+            "accessModes": ["ReadWriteOnce"], "storageClassName": "shared", "resources": { "requests": { "storage": "64Mi" } },
+        });
+        set["spec"]["volumeClaimTemplates"] =
+            json!([{ "metadata": { "name": "data" }, "spec": claim }]);
+    }
+    let service = json!({
+        "apiVersion": "v1", "kind": "Service", "metadata": { "name": name },
+        "spec": { "selector": { "app": name }, "ports": [{ "port": 6379 }] },
+    });
+    [set, service]
+}
+
 /// Three pods that run a script, and are Ready when they listen.
 pub(super) fn stateful_set(name: &str, (container, port): (&str, u16), script: &str) -> Value {
     let labels = json!({ "app": name });

@@ -265,6 +265,13 @@ pub(super) const SUITES: &[Suite] = &[
     )
     .only(EXHAUSTIVE_TESTS)
     .full(),
+    tests(
+        "differential",
+        60,
+        "test --package pipeline-operator --locked --lib edits::differential:: -- --nocapture",
+    )
+    .with(&[("EDIT_SEEDS", "0..2000")])
+    .full(),
     tests("scenarios", 30, "simulator-tests --")
         .skip(EXHAUSTIVE_TESTS)
         .quick()
@@ -361,7 +368,7 @@ pub(super) const SUITES: &[Suite] = &[
     tests(
         "edits-long",
         60,
-        "test --package pipeline-operator --locked --lib plan::tests::edits:: -- --nocapture",
+        "test --package pipeline-operator --locked --lib plan::tests::edits:: -- --nocapture --skip differential",
     )
     .long()
     .with(&[("EDIT_SEEDS", "0..5000")]),

@@ -17,6 +17,7 @@ use crate::{
     support::{Group, SOME, figure, nothing_lost},
 };
 
+mod differential;
 mod evictions;
 mod features;
 

@@ -66,18 +66,7 @@ impl<'a> Deployment<'a> {
 
     async fn plain(cluster: &'a Cluster) -> Result<Self> {
         let scene = Scene::open(cluster, "one-pod-plain").await?;
-        let script = "exec redis-server --dir /data --appendonly yes --protected-mode no";
-        let mut set = stock::stateful_set(WORKLOAD, ("redis", 6379), script);
-        let claim = json!({
-            "accessModes": ["ReadWriteOnce"], "storageClassName": "shared", "resources": { "requests": { "storage": "64Mi" } },
-        });
-        set["spec"]["replicas"] = json!(1);
-        set["spec"]["volumeClaimTemplates"] =
-            json!([{ "metadata": { "name": "data" }, "spec": claim }]);
-        let service = json!({
-            "apiVersion": "v1", "kind": "Service", "metadata": { "name": WORKLOAD },
-            "spec": { "selector": { "app": WORKLOAD }, "ports": [{ "port": 6379 }] },
-        });
+        let [set, service] = stock::plain_pod(WORKLOAD, true);
         scene.apply(&format!("{set}\n---\n{service}")).await?;
         Ok(Self {
             cluster,
