@@ -41,6 +41,9 @@ pub fn server_program(image: &str) -> &'static str {
 /// Redis release series that no longer get security fixes.
 const END_OF_LIFE: [(u32, u32); 2] = [(7, 0), (8, 0)];
 
+/// The first patch release of each affected Valkey series that resumes a partly received command after it unblocks the client.
+const VALKEY_PIPELINE_FIXES: [((u32, u32), u32); 2] = [((9, 0), 6), ((9, 1), 2)];
+
 /// The newest release series that the tests run.
 const TESTED_REDIS: (u32, u32) = (8, 8);
 const TESTED_VALKEY: (u32, u32) = (9, 1);
@@ -93,7 +96,8 @@ pub(crate) fn is_too_old_for_shard(image: &str) -> bool {
 }
 
 /// What is wrong with a server image, with the remedy: it is out of support, its tag can resolve to different release
-/// series, it lacks a patch release, or its series is untested. `server_version` is what the running server reports.
+/// series, it can hang clients, it lacks a patch release, or its series is untested. `server_version` is what the running
+/// server reports.
 #[must_use]
 pub fn support_warning(image: &str, server_version: Option<&str>) -> Option<String> {
     let tag = tag(image).unwrap_or("latest");
@@ -113,7 +117,21 @@ pub fn support_warning(image: &str, server_version: Option<&str>) -> Option<Stri
     // The remedy changes the tag, so a tag that names a release of the running series decides.
     let named = release(tag).filter(|(series, _)| Some(*series) == running);
     let installed = named.or_else(|| release(server_version?));
-    outdated(image, installed).or_else(|| untested(image, running?))
+    hangs_clients(image, installed)
+        .or_else(|| outdated(image, installed))
+        .or_else(|| untested(image, running?))
+}
+
+/// The warning about a release on which a write pause that ends without a disconnect can leave a client without a reply.
+fn hangs_clients(image: &str, installed: Option<((u32, u32), u32)>) -> Option<String> {
+    let (series, patch) = installed.filter(|_| !is_redis(image))?;
+    let mut fixes = VALKEY_PIPELINE_FIXES.into_iter();
+    let ((major, minor), _) = fixes.find(|it| it.0 == series && it.1 > patch)?;
+    Some(format!(
+        "Valkey {major}.{minor}.{patch} ({image}) can leave a pipelining client waiting forever \
+         after a write pause or a blocking command. Fencing, switchovers and resharding pause \
+         writes. Set spec.pipeline.image to {SHARDED} or a later release"
+    ))
 }
 
 /// The warning about a release that is older than the default image of its series.
@@ -161,7 +179,10 @@ mod tests {
             ("mirror:5000/redis:7.2.9-alpine", None, "fixes of release"),
             ("redis:7.2", Some("7.2.4"), "fixes of release"),
             ("team/cache:1.0.0", Some("7.2.4"), "fixes of release"),
-            ("valkey/valkey:9.1.1", None, "fixes of release 9.1."),
+            ("valkey/valkey:9.1.2", None, "fixes of release 9.1."),
+            ("valkey/valkey:9.1.1", None, "pipelining client"),
+            ("valkey/valkey:9.1", Some("9.1.0"), "pipelining client"),
+            ("valkey/valkey@sha256:00", Some("9.0.5"), "Valkey 9.0.5 ("),
             ("redis:8.10.1", None, "Redis 8.10 (redis:8.10.1) is newer"),
             ("valkey/valkey@sha256:00", Some("9.2.0"), "newer than 9.1"),
         ] {
@@ -173,6 +194,8 @@ mod tests {
         }
         for (image, version) in [
             (SHARDED, "9.1.0"),
+            ("valkey/valkey:9.0", "9.0.6"),
+            ("valkey/valkey:8.1", "8.1.1"),
             ("redis:7.2", "7.2.99"),
             ("valkey/valkey:7.2.4", "7.2.4"),
             ("redis:8.8", "8.8.0"),
