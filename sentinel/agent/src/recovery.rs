@@ -1,7 +1,8 @@
 //! Brings a server back into its group by steps that are safe only while another master has its data: setting damaged or
 //! diverged files aside, killing a stuck former master, loading the RDB file in place of the AOF, and skipping useless snapshots.
 //!
-//! Every step passes one check, [`Recovery::healthy_master`]. Without proof the agent changes nothing.
+//! Every step passes one check, [`Recovery::healthy_master`]. Without proof the agent changes nothing, except that a group of one
+//! pod starts without damaged files that its configuration makes dispensable.
 
 mod damage;
 mod diverged;

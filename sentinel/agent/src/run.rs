@@ -434,7 +434,7 @@ impl Agent {
             let Some(fault) = fault.filter(|_| Instant::now() >= next_repair) else {
                 return Ok(code);
             };
-            if let Err(reason) = recovery.repair(fault).await {
+            if let Err(reason) = Box::pin(recovery.repair(fault, &self.supervisor)).await {
                 // Plain text, because the operator leaves JSON lines out of a termination message.
                 drop(writeln!(io::stdout(), "{reason}"));
                 // Redis exits with 0 when a module is missing, and the kubelet keeps the message only after a failure.

@@ -9,14 +9,16 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use super::Recovery;
-use crate::lineage::NOTE;
 use crate::lineage::log::{LOG, OLDER_LOG};
 use crate::lineage::snapshot::SNAPSHOT;
+use crate::lineage::{Lineage, NOTE};
 use crate::status::{Disk, Kind};
-use crate::supervisor::Fault;
+use crate::supervisor::{Fault, Supervisor};
 
 /// The subdirectory that holds the latest damaged files.
 const ASIDE: &str = "damaged";
+/// The lineage file goes first: after a power failure it must not vouch for an empty directory.
+const ALL: &[&str] = &[NOTE, SNAPSHOT, OLDER_LOG, LOG];
 /// How long to wait for a healthy master. After that the agent exits, and checks again when its container restarts.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_millis(250);
@@ -35,16 +37,28 @@ pub(crate) enum Unloadable {
     )]
     Module,
     #[error(
-        "DamagedData: the AOF or RDB files are damaged and were not replaced, because {0}. Repair them (redis-check-aof), \
-         restore a backup, or delete them if another server has the data."
+        "DamagedData: the AOF is damaged. The data files were not replaced, because {0}. To repair it, back it up and run \
+         redis-check-aof --fix. As a last resort, restore a backup, or delete the pod's volume claim and then the pod, \
+         which discards its data."
     )]
-    Damaged(String),
+    Aof(String),
+    #[error(
+        "DamagedData: the RDB file is damaged beyond repair. The data files were not replaced, because {0}. As a last resort, \
+         restore a backup, or delete the pod's volume claim and then the pod, which discards its data."
+    )]
+    Snapshot(String),
 }
 
 impl Recovery {
-    /// Clears the data directory after this `fault`, if that is safe, so that the next server starts empty and syncs.
-    pub(crate) async fn repair(&self, fault: Fault) -> Result<(), Unloadable> {
-        let failed = |error| Unloadable::Damaged(format!("of an I/O error: {error}"));
+    /// Sets the files that caused this `fault` aside, if that is safe, so that the next server starts.
+    pub(crate) async fn repair(&self, fault: Fault, server: &Supervisor) -> Result<(), Unloadable> {
+        let is_aof = server.loads_aof().await;
+        let damaged = if is_aof {
+            Unloadable::Aof
+        } else {
+            Unloadable::Snapshot
+        };
+        let failed = |error: io::Error| damaged(format!("of an I/O error: {error}"));
         match fault {
             Fault::MissingModule => return Err(Unloadable::Module),
             Fault::UnreadableFormat => return Err(Unloadable::Format),
@@ -61,21 +75,37 @@ impl Recovery {
         }
         let deadline = Instant::now() + MASTER_TIMEOUT;
         let master = loop {
+            if self.dukes.are_absent() {
+                break None;
+            }
             match self.healthy_master().await {
-                Ok(master) => break master,
+                Ok(master) => break Some(master),
                 Err(_) if Instant::now() < deadline => sleep(RETRY).await,
-                Err(doubt) => return Err(Unloadable::Damaged(doubt.to_string())),
+                Err(doubt) => {
+                    let hint = "The pod resyncs by itself once a healthy master has its data";
+                    return Err(damaged(format!("{doubt}. {hint}")));
+                }
             }
         };
-        let action = if self.clear_directory().await.map_err(failed)? {
+        let (is_kept, purpose) = if let Some(master) = master {
+            let purpose = format!("resync from master {master}");
+            (self.clear_directory().await, purpose)
+        } else if is_aof && server.is_aof_configured() == Some(false) {
+            let purpose = "start without the disabled AOF".to_owned();
+            (self.set_aof_aside().await, purpose)
+        } else if is_cache(server) {
+            let purpose = "start the cache empty".to_owned();
+            (self.clear_directory().await, purpose)
+        } else {
+            return Err(damaged("the group has no other server".to_owned()));
+        };
+        let action = if is_kept.map_err(failed)? {
             format!("moved damaged data files to the subdirectory {ASIDE}")
         } else {
             "deleted damaged data files, for lack of space to keep them,".to_owned()
         };
-        self.status.record(
-            Kind::DataSetAside,
-            format!("{action} to resync from master {master}"),
-        );
+        self.status
+            .record(Kind::DataSetAside, format!("{action} to {purpose}"));
         Ok(())
     }
 
@@ -84,9 +114,38 @@ impl Recovery {
         self.keeper.forget().await;
         let moved = self
             .keeper
-            .on_disk(|folder| set_aside(folder, |it| Ok(Disk::of(it)?.available)));
+            .on_disk(|folder| set_aside(folder, ALL, |it| Ok(Disk::of(it)?.available)));
         moved.await
     }
+
+    /// Moves the AOF to [`ASIDE`] however full the disk is, because it has the only copy of the newest writes.
+    async fn set_aof_aside(&self) -> io::Result<bool> {
+        let found = self.keeper.on_disk(|folder| {
+            let has_snapshot = folder.join(SNAPSHOT).try_exists()?;
+            Ok((has_snapshot, Lineage::read(folder)))
+        });
+        let (has_snapshot, lineage) = found.await?;
+        let names: &'static [&'static str] = if has_snapshot {
+            if let Some(mut lineage) = lineage {
+                lineage.keeps_log = false;
+                self.keeper.replace(lineage).await;
+            }
+            &[OLDER_LOG, LOG]
+        } else {
+            self.keeper.forget().await;
+            ALL
+        };
+        let moved = self
+            .keeper
+            .on_disk(move |folder| set_aside(folder, names, |_| Ok(u64::MAX)));
+        moved.await
+    }
+}
+
+/// Whether the server's configuration lets it evict any key.
+fn is_cache(server: &Supervisor) -> bool {
+    let policy = server.directive("maxmemory-policy").ok().flatten();
+    policy.is_some_and(|it| it.to_ascii_lowercase().starts_with("allkeys-"))
 }
 
 /// The RDB file and the parts of the AOF.
@@ -114,9 +173,13 @@ fn has_foreign_file(folder: &Path) -> io::Result<bool> {
     Ok(false)
 }
 
-/// Moves the data files to [`ASIDE`], replacing earlier ones. Returns whether they were kept, which takes twice their size in
+/// Moves these files to [`ASIDE`], replacing earlier ones. Returns whether they were kept, which takes twice their size in
 /// `available` space: the server needs room for a new copy and for rewriting it.
-fn set_aside(folder: &Path, available: impl Fn(&Path) -> io::Result<u64>) -> io::Result<bool> {
+fn set_aside(
+    folder: &Path,
+    names: &[&str],
+    available: impl Fn(&Path) -> io::Result<u64>,
+) -> io::Result<bool> {
     let aside = folder.join(ASIDE);
     optional(fs::remove_dir_all(&aside))?;
     let sizes = data_files(folder)?
@@ -126,8 +189,7 @@ fn set_aside(folder: &Path, available: impl Fn(&Path) -> io::Result<u64>) -> io:
     if keeps {
         fs::create_dir(&aside)?;
     }
-    // The lineage file goes first: after a power failure it must not vouch for an empty directory.
-    for name in [NOTE, SNAPSHOT, OLDER_LOG, LOG] {
+    for &name in names {
         let path = folder.join(name);
         optional(match name {
             _ if keeps => fs::rename(path, aside.join(name)),
@@ -162,7 +224,7 @@ mod tests {
             for name in [SNAPSHOT, NOTE, "appendonlydir/part", "unrelated"] {
                 fs::write(folder.join(name), text).unwrap();
             }
-            assert_eq!(set_aside(&folder, |_| Ok(available)).unwrap(), is_kept);
+            assert_eq!(set_aside(&folder, ALL, |_| Ok(available)).unwrap(), is_kept);
             let kept = fs::read_to_string(folder.join("damaged/appendonlydir/part")).ok();
             assert_eq!(kept.as_deref(), is_kept.then_some(text));
             assert!(data_files(&folder).unwrap().is_empty());

@@ -45,6 +45,8 @@ const FAULTS: &[(&str, Fault)] = &[
     ("manifest file contains too long line", Fault::Damaged),
     ("length. stat: No such file", Fault::Damaged),
     ("Internal error in RDB reading", Fault::Damaged),
+    // A run of zeroes reads as many keys with an empty name.
+    ("RDB has duplicated key", Fault::Damaged),
 ];
 
 const DISK_FULL: &[&str] = &[
@@ -273,6 +275,7 @@ mod tests {
                 "Loading RDB produced by\nBad file format reading the append only file",
                 Some(Fault::Damaged),
             ),
+            ("RDB has duplicated key '' in DB 0", Some(Fault::Damaged)),
             ("Permission denied\nFatal error loading the DB", None),
             (
                 "Internal error in RDB reading\nReady to accept connections",

@@ -17,12 +17,37 @@ use std::io;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use tokio::task::spawn_blocking;
+
+use super::Supervisor;
 use crate::lineage::Lineage;
 use crate::lineage::log::{LIST, LOG, UNFINISHED, last_logged, written};
 use crate::lineage::snapshot::{SNAPSHOT, begun};
 
 /// For how many seconds a log that was switched off may be all that there is. Later somebody does without both.
 const RECENT: u64 = 3600;
+
+impl Supervisor {
+    /// Whether the server's configuration enables the AOF. `None` if the agent cannot read it.
+    pub(crate) fn is_aof_configured(&self) -> Option<bool> {
+        let value = self.directive("appendonly").ok()?;
+        Some(value.is_some_and(|it| it.eq_ignore_ascii_case("yes")))
+    }
+
+    /// Whether a start with the current files loads the AOF rather than the RDB file.
+    pub(crate) async fn loads_aof(&self) -> bool {
+        let folder = self.data.clone();
+        let newest = spawn_blocking(move || appendonly(&folder?, SystemTime::now()).ok()?);
+        let newest = newest.await.ok().flatten().map(|it| it == "yes");
+        let configured = self.is_aof_configured();
+        let loads = if self.selects_files() {
+            newest.or(configured)
+        } else {
+            configured.or(newest)
+        };
+        loads == Some(true)
+    }
+}
 
 /// The value of `appendonly` with which a server reads what is newest; nothing if its own will do, or nobody knows.
 ///

@@ -1,5 +1,6 @@
 //! Two pods: how one rejoins after damage, a hang or a restart, and when its data must stay untouched.
 
+mod one_pod;
 mod overload;
 
 use std::fs;
@@ -127,35 +128,9 @@ impl Group {
             .push(std::mem::replace(&mut self.agent, self.pod.start()));
     }
 
-    /// Edits the data file whose name has this ending. Returns its relative path and new content.
-    fn edit(&self, ending: &str, change: Change) -> (PathBuf, Vec<u8>) {
-        let root = &self.agent.folder;
-        let folders = [root.clone(), root.join("appendonlydir")];
-        let mut files = folders
-            .iter()
-            .flat_map(fs::read_dir)
-            .flatten()
-            .map(|it| it.unwrap().path());
-        let path = files
-            .find(|it| it.to_str().unwrap().ends_with(ending))
-            .unwrap();
-        let mut bytes = fs::read(&path).unwrap();
-        change(&mut bytes);
-        fs::write(&path, &bytes).unwrap();
-        (path.strip_prefix(root).unwrap().to_owned(), bytes)
-    }
-
-    /// Starts the pod, which must exit and leave this file as it is. Returns its termination message.
-    fn fails_and_keeps(&mut self, (path, bytes): &(PathBuf, Vec<u8>)) -> String {
+    fn fails_and_keeps(&mut self, file: &(PathBuf, Vec<u8>)) -> String {
         self.launch();
-        self.agent.ends_with(1);
-        assert_eq!(&fs::read(self.agent.folder.join(path)).unwrap(), bytes);
-        assert!(!self.agent.folder.join("damaged").exists());
-        let log = self.agent.log();
-        log.lines()
-            .rfind(|line| !line.starts_with('{'))
-            .unwrap()
-            .to_owned()
+        fails_and_keeps(&mut self.agent, file)
     }
 }
 
@@ -168,6 +143,36 @@ fn follow(replica: &Process, master: &Process) {
 
 type Change = fn(&mut Vec<u8>);
 const APPEND_ZEROES: Change = |bytes| bytes.extend([0; 4096]);
+
+/// Edits the data file whose name has this ending. Returns its relative path and new content.
+fn edit(agent: &Process, ending: &str, change: Change) -> (PathBuf, Vec<u8>) {
+    let root = &agent.folder;
+    let folders = [root.clone(), root.join("appendonlydir")];
+    let mut files = folders
+        .iter()
+        .flat_map(fs::read_dir)
+        .flatten()
+        .map(|it| it.unwrap().path());
+    let path = files
+        .find(|it| it.to_str().unwrap().ends_with(ending))
+        .unwrap();
+    let mut bytes = fs::read(&path).unwrap();
+    change(&mut bytes);
+    fs::write(&path, &bytes).unwrap();
+    (path.strip_prefix(root).unwrap().to_owned(), bytes)
+}
+
+/// Waits for an agent that must exit and leave this file as it is. Returns its termination message.
+fn fails_and_keeps(agent: &mut Process, (path, bytes): &(PathBuf, Vec<u8>)) -> String {
+    agent.ends_with(1);
+    assert_eq!(&fs::read(agent.folder.join(path)).unwrap(), bytes);
+    assert!(!agent.folder.join("damaged").exists());
+    let log = agent.log();
+    log.lines()
+        .rfind(|line| !line.starts_with('{'))
+        .unwrap()
+        .to_owned()
+}
 
 #[test]
 fn damaged_files_are_set_aside_and_the_replica_resyncs() {
@@ -185,7 +190,7 @@ fn damaged_files_are_set_aside_and_the_replica_resyncs() {
     for (name, lines, file, change) in cases {
         let mut group = Group::start(name, lines);
         group.stop();
-        let (path, bytes) = group.edit(file, change);
+        let (path, bytes) = edit(&group.agent, file, change);
         group.restart();
         group.agent.reports("DataSetAside");
         assert_eq!(
@@ -202,7 +207,7 @@ fn damaged_files_are_set_aside_and_the_replica_resyncs() {
 fn damaged_files_stay_while_they_may_be_the_last_copy() {
     let mut group = Group::start("last-copy", AOF);
     group.stop();
-    let file = group.edit(".incr.aof", APPEND_ZEROES);
+    let file = edit(&group.agent, ".incr.aof", APPEND_ZEROES);
     let stays = |group: &mut Group, reason: &str| {
         let message = group.fails_and_keeps(&file);
         assert!(
@@ -259,7 +264,7 @@ fn files_that_need_another_server_or_a_module_stay_beside_a_healthy_master() {
     for (name, lines, file, change, prefix) in cases {
         let mut group = Group::start(name, lines);
         group.stop();
-        let message = group.fails_and_keeps(&group.edit(file, change));
+        let message = group.fails_and_keeps(&edit(&group.agent, file, change));
         assert!(message.starts_with(prefix), "{name}: {message}");
     }
 }

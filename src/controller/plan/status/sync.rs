@@ -154,7 +154,7 @@ fn set_aside(now: &Situation<'_>, memory: &Memory) -> Option<String> {
     let mut pods = now.seen.data.iter();
     let pod = pods.find(|pod| age(pod).is_some_and(|age| age < resources::SHOWN))?;
     Some(format!(
-        "{} set a damaged AOF or RDB file aside and resynced from the master; check its volume and node for faults",
+        "{} set a damaged AOF or RDB file aside; check its volume and node for faults",
         pod.facts.name
     ))
 }

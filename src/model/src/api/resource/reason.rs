@@ -223,10 +223,10 @@ reasons! {
     AddressPending: Itself, NoEvent,
         "An external Service has no load balancer address, or it is within `externalDelaySeconds`",
         Caution("[Check the Service's events](external-access.md#troubleshooting)");
-    UnsupportedImage: Itself, Warning, "The image is outdated, untested or unpinned", PIN;
+    UnsupportedImage: Itself, Warning, "The image is faulty, outdated, untested or unpinned", PIN;
     MixedVersions: Itself, Warning, "One image tag runs several server versions", PIN;
     SourceWarning: Itself, NoEvent, "A check of a standby's source failed", Caution("Follow the message before promoting");
-    DataSetAside: Itself, Warning, "A replica replaced a corrupt file by resyncing", Caution("Check its volume and node");
+    DataSetAside: Itself, Warning, "A pod set a corrupt data file aside", Caution("Check its volume and node");
 
     FailingOver: Itself, NoEvent, "A failover or switchover is running", Transient;
     Seeding: Itself, NoEvent, "The operator is bootstrapping the group", Transient;
