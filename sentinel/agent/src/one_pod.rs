@@ -34,8 +34,8 @@ const FILE: &str = "one-pod";
 const PERIOD: Duration = Duration::from_millis(250);
 /// How long Sentinel clients are still answered after a withdrawal. kube-proxy may lead them here for another second.
 const LINGER: Duration = Duration::from_millis(1500);
-/// How long a stopping agent waits for the operator's first request to delay the stop.
-const FIRST_DELAY: Duration = Duration::from_secs(2);
+/// How long a stopping agent waits for the operator's first request to delay the stop. A drain may evict the leading operator too.
+const FIRST_DELAY: Duration = Duration::from_secs(5);
 /// How often a stopping agent checks for a replica.
 const REPLICA_POLL: Duration = Duration::from_millis(20);
 /// The stages that `/one-pod` reports.
@@ -87,6 +87,8 @@ pub(crate) struct OnePod {
     dukes: Dukes,
     /// Whether the server that is starting is to be promoted.
     is_due: AtomicBool,
+    /// Whether the agent has ever had the permission. The group may still be waiting for its replica after a withdrawal.
+    was_granted: AtomicBool,
     /// Whether the pod is stopping, so that the agent starts no further server.
     is_stopping: AtomicBool,
     /// Whether a stopping server has a replica. Dukes then manage the group, whatever the file says.
@@ -100,6 +102,7 @@ impl OnePod {
             settings: settings.clone(),
             dukes,
             is_due: AtomicBool::new(false),
+            was_granted: AtomicBool::new(false),
             is_stopping: AtomicBool::new(false),
             has_replica: AtomicBool::new(false),
         })
@@ -126,7 +129,7 @@ impl OnePod {
     pub(crate) async fn await_replica(&self, monitor: &Monitor, status: &Status) {
         self.is_due.store(false, Ordering::Relaxed);
         self.is_stopping.store(true, Ordering::Relaxed);
-        if self.dukes.are_absent() {
+        if self.was_granted.load(Ordering::Relaxed) {
             status.delay_stop(FIRST_DELAY);
         }
         while status.stops_at() > Some(Instant::now()) {
@@ -205,6 +208,8 @@ impl OnePod {
         let has_replica = self.has_replica.load(Ordering::Relaxed);
         let granted = permission.filter(|it| it.is_granted && !has_replica);
         self.dukes.set_absent(granted.is_some());
+        self.was_granted
+            .fetch_or(granted.is_some(), Ordering::Relaxed);
         match (granted, discovery.as_ref()) {
             (Some(permission), Some(running)) => running.update(permission),
             (Some(permission), None) => {

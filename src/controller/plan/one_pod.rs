@@ -20,7 +20,10 @@ use super::{
     step::{Step, maintenance::Task},
 };
 use crate::{
-    api::resource::{ConditionType, Pipeline, Reason, Verdict, condition},
+    api::{
+        label::ROLE_MASTER,
+        resource::{ConditionType, Pipeline, Reason, Verdict, condition},
+    },
     controller::{
         memory::Memory,
         observe::{DataPod, Observation, PodFacts, one_pod::Host},
@@ -36,6 +39,10 @@ const ROOM_PATIENCE: Duration = Duration::from_mins(3);
 const ROOM_RETRY: Duration = Duration::from_mins(10);
 /// The shortest grace period that leaves time to borrow a replica. A pod without a volume depends on that.
 const TIME_TO_BORROW: Duration = Duration::from_mins(2);
+/// How long the agent keeps serving after each request to delay its stop.
+const STOP_DELAY: Duration = Duration::from_secs(10);
+/// How long a terminating pod waits for the Duke's pod to be created. A namespace that is being deleted refuses it.
+const DUKE_PATIENCE: Duration = Duration::from_secs(15);
 /// How long a borrowed PVC may stay unbound.
 const PROVISIONING: SignedDuration = SignedDuration::from_mins(1);
 /// The scheduler's refusals for want of a second volume.
@@ -117,13 +124,21 @@ fn tolerates_eviction(now: &Situation<'_>) -> bool {
     now.wanted.persists || (is_expendable && hands_over)
 }
 
-/// The first pod, if it is terminating and can still hand over to a replica.
+/// The first pod, if it is terminating and can still hand over to a replica. The last third of its grace period is for saving.
 fn terminating_master<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
     let lifecycle = &now.wanted.lifecycle;
     let may_borrow = !lifecycle.paused && !lifecycle.hibernated && now.stage().is_none();
-    let has_time = |pod: &&DataPod| pod.facts.gone_by.is_some_and(|by| by > now.seen.time);
-    let pod = now.seen.first_pod().filter(has_time)?;
-    (may_borrow && is_master(pod)).then_some(pod)
+    let pod = now.seen.first_pod()?;
+    let has_time = time_left(now, pod)? > pod.facts.grace_period / 3 + STOP_DELAY;
+    let is_labelled = pod.facts.role.as_deref() == Some(ROLE_MASTER);
+    let is_busy = pod.answer.given().is_none() && pod.facts.ready && is_labelled;
+    (may_borrow && has_time && (is_master(pod) || is_busy)).then_some(pod)
+}
+
+/// What remains of a terminating pod's grace period.
+fn time_left(now: &Situation<'_>, pod: &DataPod) -> Option<Duration> {
+    let left = now.seen.time.duration_until(pod.facts.gone_by?);
+    left.try_into().ok()
 }
 
 fn is_master(pod: &DataPod) -> bool {
@@ -133,11 +148,13 @@ fn is_master(pod: &DataPod) -> bool {
 /// Keeps a terminating master serving while its replica starts. Without room, the wait helps only in a drain, which may add a node.
 pub(super) fn delay_stop(now: &Situation<'_>) -> Option<Step> {
     let borrows = now.wanted.one_pod.as_ref()?.need.is_some();
-    let pod = &terminating_master(now).filter(|_| borrows)?.facts;
-    let may_come = !lacks_room(now) || now.seen.one_pod.host == Host::Draining;
-    let why = format!("{} serves until a replica is in sync", pod.name);
-    (may_come && now.may(Change::RollingUpdate))
-        .then(|| Task::DelayStop.step(&pod.name, &pod.uid, why))
+    let pod = terminating_master(now).filter(|_| borrows)?;
+    let is_recent = time_left(now, pod)? + DUKE_PATIENCE > pod.facts.grace_period;
+    let has_duke = is_recent || !now.seen.dukes.is_empty();
+    let may_come = has_duke && (!lacks_room(now) || now.seen.one_pod.host == Host::Draining);
+    let PodFacts { name, uid, .. } = &pod.facts;
+    let why = format!("{name} serves until a replica is in sync");
+    (may_come && now.may(Change::RollingUpdate)).then(|| Task::DelayStop.step(name, uid, why))
 }
 
 fn stage(now: &Situation<'_>) -> Option<Stage> {

@@ -42,6 +42,7 @@ fn budget(
     }
     // Kubernetes would never evict an only pod that is not ready, because no budget is left for it.
     let is_one_pod = resolved.duke.replicas == 0 && component == Component::Data;
+    let evicts_unready = is_one_pod && (closed.is_none() || resolved.data.persists());
     PodDisruptionBudget {
         metadata,
         spec: Some(PodDisruptionBudgetSpec {
@@ -50,7 +51,7 @@ fn budget(
                 match_labels: Some(label::selector(&resolved.name, component)),
                 ..LabelSelector::default()
             }),
-            unhealthy_pod_eviction_policy: is_one_pod.then(|| "AlwaysAllow".to_owned()),
+            unhealthy_pod_eviction_policy: evicts_unready.then(|| "AlwaysAllow".to_owned()),
             ..PodDisruptionBudgetSpec::default()
         }),
         ..PodDisruptionBudget::default()

@@ -15,7 +15,7 @@ use super::{
 use crate::controller::observe::MainContainer;
 
 /// How long a terminating pod waits for the operator's first request to keep serving.
-const FIRST_DELAY: Duration = Duration::from_secs(2);
+const FIRST_DELAY: Duration = Duration::from_secs(5);
 /// How long it keeps serving after each request.
 const DELAY: Duration = Duration::from_secs(10);
 

@@ -244,7 +244,9 @@ fn is_probed_by_tls(pod: &Pod) -> bool {
 /// In seconds; the API server writes its default of 30 into every pod.
 fn grace_period(pod: &Pod) -> u64 {
     let spec = pod.spec.as_ref();
-    let given = spec.and_then(|spec| spec.termination_grace_period_seconds);
+    let own = spec.and_then(|spec| spec.termination_grace_period_seconds);
+    // A deletion can shorten it.
+    let given = pod.metadata.deletion_grace_period_seconds.or(own);
     given.map_or(30, |seconds| u64::try_from(seconds).unwrap_or(0))
 }
 
