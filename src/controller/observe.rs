@@ -167,6 +167,11 @@ pub struct Observation {
 }
 
 impl Observation {
+    /// Whether this Pipeline has neither bootstrapped the group nor seen its master respond.
+    pub(crate) fn is_before_first_master(&self) -> bool {
+        self.status.histories.is_empty() && self.status.failovers.is_empty()
+    }
+
     /// The live StatefulSet.
     #[must_use]
     pub fn stateful_set(&self, names: &Names) -> Option<&StatefulSet> {
@@ -305,8 +310,9 @@ pub(super) async fn ask_all(
     for (pod, answer) in seen.dukes.iter_mut().zip(dukes) {
         pod.answer = answer;
     }
+    let observed = &seen;
     let lineages = join_all(seen.data.iter().map(|pod| async move {
-        if has_read_data(pod) {
+        if has_read_data(pod) || is_left_by_predecessor(observed, pod) {
             agent::lineage(&pod.facts, credentials).await
         } else {
             Answer::NotAsked
@@ -334,6 +340,16 @@ fn has_read_data(pod: &DataPod) -> bool {
         let is_unserved = report.is_blank() || report.was_never_served();
         is_unserved && report.keys > 0 && !report.loading
     })
+}
+
+/// Whether a recreated group needs the lineage of a server for its backups: of an adopted master, or of a PVC without keys.
+fn is_left_by_predecessor(seen: &Observation, pod: &DataPod) -> bool {
+    let mut reports = seen.data.iter().filter_map(|it| it.answer.given());
+    let is_retained = seen.claims.get(&pod.ordinal).is_some_and(|it| it.inherited);
+    let is_master = pod.facts.role.as_deref() == Some(label::ROLE_MASTER);
+    seen.is_before_first_master()
+        && pod.answer.given().is_some_and(|it| !it.loading)
+        && (is_master || (is_retained && reports.all(|it| it.keys == 0)))
 }
 
 async fn ask_duke(

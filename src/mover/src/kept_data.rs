@@ -1,6 +1,8 @@
 //! Compares the data that a new Pipeline found on its volumes with the newest state in its store.
 
-use pipeline_mover_api::{Cause, Failure};
+use std::collections::BTreeSet;
+
+use pipeline_mover_api::{Cause, Failure, backup::PVC_CREATED};
 
 use crate::manifest::Manifests;
 use crate::scanner::{Kind, Scanner};
@@ -11,12 +13,29 @@ use crate::store::Store;
 /// The RDB file of an idle group falls behind the archive by heartbeats alone, at one segment a minute.
 const IDLE_SEGMENTS_MAX: usize = 200;
 
+/// The replication IDs of the data.
+pub(crate) fn ids(kept: &str) -> impl Iterator<Item = String> {
+    let words = kept.split_whitespace();
+    let ids = words.map(|word| word.split_once(':').map_or(word, |(id, _)| id));
+    ids.filter(|id| *id != PVC_CREATED).map(str::to_owned)
+}
+
+/// Drops the IDs in `forked` that have no offset. Data in a fork continues those too, without having all their writes.
+pub(crate) fn without_forked(kept: &str, forked: &BTreeSet<String>) -> String {
+    let words = kept.split_whitespace().filter(|it| !forked.contains(*it));
+    words.collect::<Vec<_>>().join(" ")
+}
+
 /// Whether the store has, or may have, writes that the data lacks. `kept` is in the form of
-/// [`pipeline_mover_api::backup::Options::kept_data`].
+/// [`pipeline_mover_api::backup::Options::kept_data`]. A copied PVC counts as outdated, because its original may be in use.
 pub(crate) async fn is_outdated(store: &Store, kept: &str) -> Result<bool, Failure> {
+    let created = reach(kept, PVC_CREATED);
     let Some(backup) = Manifests::read(store).await?.backups().pop() else {
-        return Ok(false);
+        return Ok(created.is_some());
     };
+    if created.is_some_and(|it| it.cast_signed() >= backup.time.as_second()) {
+        return Ok(true);
+    }
     let tail = Sequence::open(store).await?.tail;
     let tail = tail.filter(|it| it.run.to.time >= backup.time || it.run.contains(&backup.position));
     let Some(tail) = tail else {

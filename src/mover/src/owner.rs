@@ -1,5 +1,7 @@
 //! Keeps two Pipelines from writing to, and pruning, the same prefix, and passes a prefix on to a recreated Pipeline.
 
+use std::collections::BTreeSet;
+
 use jiff::{SignedDuration, Timestamp};
 use pipeline_mover_api::{Cause, Failure, Owner, fork};
 use serde::{Deserialize, Serialize};
@@ -29,6 +31,9 @@ struct Record {
     /// The predecessors that began with outdated volumes, and so never wrote here.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     outdated: Vec<String>,
+    /// The replication IDs of those volumes.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    forked: BTreeSet<String>,
     /// Whether the data on the owner's volumes was found to have every stored write.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     checked: bool,
@@ -105,10 +110,11 @@ pub(crate) async fn check_kept_data(
     kept: &str,
 ) -> Result<(), Failure> {
     let record = store.read_json::<Record>(KEY).await?;
-    if !record.is_some_and(|record| record.needs_check(heir)) {
+    let Some(record) = record.filter(|record| record.needs_check(heir)) else {
         return Ok(());
-    }
-    let is_outdated = Box::pin(kept_data::is_outdated(store, kept)).await?;
+    };
+    let proven = kept_data::without_forked(kept, &record.forked);
+    let is_outdated = Box::pin(kept_data::is_outdated(store, &proven)).await?;
     if !is_outdated {
         inherit(store, heir).await?;
     }
@@ -120,6 +126,7 @@ pub(crate) async fn check_kept_data(
     if is_outdated {
         warn!("{}", fork::outdated(&heir.uid).message);
         record.exclude(&heir.uid);
+        record.forked.extend(kept_data::ids(kept));
     } else {
         record.checked = true;
     }
@@ -172,6 +179,7 @@ pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> 
         owner,
         mut predecessors,
         outdated,
+        forked,
         ..
     }) = record
     else {
@@ -189,6 +197,7 @@ pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> 
         predecessors,
         inherited: Some(Timestamp::now()),
         outdated,
+        forked,
         checked: false,
     };
     store.replace_json(KEY, &record).await
@@ -275,6 +284,41 @@ mod tests {
             assert_eq!(inherit(&store, &heir).await, Ok(()));
             assert_eq!(claim(&store, &heir).await.is_ok(), succeeds);
         }
+    }
+
+    /// Whether each Pipeline in turn is sent to a fork, by a store whose only backup is at `A:1000`. `cases` gets its time.
+    async fn assert_forks(cases: impl FnOnce(i64) -> Vec<(String, bool)>) {
+        let (store, id) = (Store::in_memory(), "a".repeat(40));
+        claim(&store, &owner("shop", "first")).await.unwrap();
+        let manifest = Manifest::of(backup(&id, 1000, 100));
+        manifest::create(&store, &manifest).await.unwrap();
+        let cases = cases(manifest.backup.time.as_second());
+        for (uid, (kept, is_forked)) in cases.into_iter().enumerate() {
+            let heir = owner("shop", &uid.to_string());
+            let text = kept.replace('A', &id);
+            check_kept_data(&store, &heir, &text).await.unwrap();
+            let fork = exclusion(&store, &heir).await.unwrap();
+            assert_eq!(fork.is_some(), is_forked, "{kept}");
+            assert_eq!(read(&store).await.unwrap() != Some(heir), is_forked);
+        }
+    }
+
+    #[tokio::test]
+    async fn data_that_was_sent_to_a_fork_stays_out_of_the_prefix() {
+        let cases = [
+            ("b:5 A", false),
+            ("A:100", true),
+            ("b:2000 A", true),
+            ("A:1000", false),
+            ("c:3000 b A", true),
+        ];
+        assert_forks(|_| cases.map(|(kept, it)| (kept.to_owned(), it)).into()).await;
+    }
+
+    #[tokio::test]
+    async fn a_pvc_that_is_newer_than_the_last_backup_leaves_the_prefix_to_its_owner() {
+        let kept = |created: i64| format!("A:2000 pvc-created:{created}");
+        assert_forks(|time| vec![(kept(time + 1), true), (kept(time - 1), false)]).await;
     }
 
     #[tokio::test]

@@ -334,7 +334,8 @@ impl Follow {
             return Some(self.progress.clone());
         }
         let recorded = now.seen.status.restore.clone();
-        recorded.filter(|it| it.stage != FollowStage::Pending)
+        let recorded = recorded.filter(|it| it.stage != FollowStage::Pending);
+        recorded.or_else(|| kept_data::of_adopted_master(now))
     }
 
     /// The next value of `status.standby`.

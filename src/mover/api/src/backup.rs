@@ -8,6 +8,10 @@ use serde::{Deserialize, Serialize};
 use crate::catalogue::{Backup, Hold};
 use crate::{Failure, Group, Owner, Service, Store};
 
+/// In [`Options::kept_data`], `pvc-created:SECONDS` is the Unix time at which the oldest PVC with the data was created. It
+/// limits the takeover to PVCs that are older than the newest backup, because a later one is a copy.
+pub const PVC_CREATED: &str = "pvc-created";
+
 /// The configuration.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]

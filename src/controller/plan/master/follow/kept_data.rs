@@ -6,17 +6,18 @@
 use std::collections::BTreeMap;
 
 use jiff::SignedDuration;
+use pipeline_mover_api::backup::PVC_CREATED;
 
 use crate::{
     api::{
-        FollowStage, FollowStatus, directive::takes_last_snapshot, follow::RETAINED, mover::Task,
-        resource::ConditionType,
+        FollowStage, FollowStatus, directive::takes_last_snapshot, follow::RETAINED,
+        label::ROLE_MASTER, mover::Task, resource::ConditionType,
     },
     controller::{
         observe::{DataPod, LineageEnd},
         plan::{master::seeding::Seeding, situation::Situation, step::Action},
     },
-    redis_client::node::NodeReport,
+    redis_client::node::{NodeReport, Role},
 };
 
 /// How long the bootstrap waits for the archiver that started before the data was found.
@@ -43,15 +44,48 @@ pub(super) fn record(now: &Situation<'_>, mut seeding: Seeding) -> Seeding {
             restore.history = describe(now);
         } else if is_new && stage.is_none_or(|it| it == FollowStage::Pending) {
             // A running archiver is harmless here, because it may not take the store over.
-            status.restore = describe(now).map(|history| FollowStatus {
-                stage: FollowStage::Promoted,
-                source: Some(RETAINED.to_owned()),
-                history: Some(history),
-                ..FollowStatus::default()
-            });
+            status.restore = retained(now);
         }
     }
     seeding
+}
+
+/// The same record for a group that needs no bootstrap, because the master of a deleted Pipeline still runs.
+pub(super) fn of_adopted_master(now: &Situation<'_>) -> Option<FollowStatus> {
+    let request = &now.wanted.follow;
+    let is_adopted = now.seen.is_before_first_master() && now.master_answers();
+    let is_due = is_adopted && request.backup.is_some() && request.origin.is_none();
+    is_due.then(|| retained(now)).flatten()
+}
+
+/// The record of a group without `restoreWhenEmpty`. It has the age of the volumes, so that copies of them do not inherit.
+fn retained(now: &Situation<'_>) -> Option<FollowStatus> {
+    let created = |(pod, _): (&DataPod, &NodeReport)| {
+        let claim = now.seen.claims.get(&pod.ordinal);
+        let claim = claim.filter(|it| pod.facts.claim.as_ref() == Some(&it.name));
+        claim.and_then(|it| it.volume.created).or(pod.facts.created)
+    };
+    let oldest = holders(now).filter_map(created).min();
+    let mut words = vec![describe(now)?];
+    words.extend(oldest.map(|it| format!("{PVC_CREATED}:{}", it.as_second())));
+    Some(FollowStatus {
+        stage: FollowStage::Promoted,
+        source: Some(RETAINED.to_owned()),
+        history: Some(words.join(" ")),
+        ..FollowStatus::default()
+    })
+}
+
+/// The servers with keys. If there are none, those that have loaded an empty RDB file or AOF, and an adopted master.
+fn holders<'a>(
+    now: &Situation<'a>,
+) -> impl Iterator<Item = (&'a DataPod, &'a NodeReport)> + use<'a> {
+    let is_empty = now.servers().all(|(_, it)| it.keys == 0);
+    now.servers().filter(move |(pod, it)| {
+        let has_aof = pod.lineage.given().is_some_and(|noted| noted.kept_log);
+        let is_adopted = it.role == Role::Master && pod.facts.role.as_deref() == Some(ROLE_MASTER);
+        it.keys > 0 || (is_empty && (has_aof || it.has_place() || is_adopted))
+    })
 }
 
 /// An archiver that would follow the new master without comparing its data. A user's selection of a pod is never delayed.
@@ -68,8 +102,7 @@ fn former_archiver<'a>(now: &Situation<'a>) -> Option<&'a str> {
 /// The data of all servers together, in the form of [`pipeline_mover_api::backup::Options::kept_data`].
 fn describe(now: &Situation<'_>) -> Option<String> {
     let mut all = BTreeMap::new();
-    let holders = now.servers().filter(|(_, it)| it.keys > 0);
-    for (id, offset) in holders.flat_map(|(pod, it)| positions(pod, it)) {
+    for (id, offset) in holders(now).flat_map(|(pod, it)| positions(pod, it)) {
         let known = all.entry(id).or_insert(offset);
         *known = offset.max(*known);
     }
@@ -86,6 +119,8 @@ fn positions<'a>(pod: &'a DataPod, report: &'a NodeReport) -> Vec<(&'a str, u64)
     let lineage = pod.lineage.given();
     let noted = lineage.map_or(&[][..], |it| &it.streams);
     let newest = match lineage.zip(noted.first()) {
+        // The former archiver may still be storing this master's writes.
+        _ if report.role == Role::Master => (report.history.id.as_str(), WHOLE),
         // An AOF has no position, and its end is known only from a snapshot at shutdown.
         Some((lineage, id)) if !report.has_place() => {
             let is_unknowable = lineage.kept_log

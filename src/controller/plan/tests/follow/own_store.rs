@@ -6,7 +6,7 @@ use super::*;
 use crate::{
     api::follow::{BackupLink, OwnStore},
     controller::{
-        observe::Lineage,
+        observe::{ClaimFacts, Lineage, VolumeFacts},
         plan::{config::sizing::Request, pods::growth::size},
         report::event,
     },
@@ -182,6 +182,58 @@ fn a_group_without_restore_when_empty_records_retained_data_but_no_empty_start()
         pass(&mut scene);
         let recorded = scene.seen.status.restore.and_then(|it| it.history);
         assert_eq!(recorded.as_deref(), expected);
+    }
+}
+
+fn recorded_history(scene: &mut Scene) -> Option<String> {
+    scene.wanted.follow.backup = Some(link(false));
+    pass(scene);
+    scene.seen.status.restore.clone()?.history
+}
+
+#[test]
+fn retained_data_without_keys_is_recorded_if_a_server_has_loaded_it() {
+    for (report, lineage, expected) in [
+        (restarted("c", 90, 0), "", Some("c:90")),
+        (loaded(0), "master log c=90 b", Some("b c:90")),
+        (blank(), "master snapshots c:90", None),
+    ] {
+        let mut scene = Scene::fresh(3, 3);
+        scene.data(1, report);
+        scene.pod(1).lineage = Lineage::read(lineage).map_or(Answer::NotAsked, Answer::Given);
+        assert_eq!(recorded_history(&mut scene).as_deref(), expected);
+    }
+}
+
+#[test]
+fn retained_data_is_recorded_with_the_creation_time_of_its_pvc() {
+    let mut scene = Scene::fresh(3, 3);
+    scene.data(1, restarted("c", 90, 5));
+    let claim = ClaimFacts {
+        name: "data-pipeline-tea-1".to_owned(),
+        uid: "1".to_owned(),
+        inherited: true,
+        leaving: false,
+        superseded: false,
+        volume: VolumeFacts {
+            created: jiff::Timestamp::from_second(1234).ok(),
+            ..VolumeFacts::default()
+        },
+    };
+    scene.pod(1).facts.claim = Some(claim.name.clone());
+    scene.seen.claims.insert(1, claim);
+    let recorded = recorded_history(&mut scene);
+    assert_eq!(recorded.as_deref(), Some("c:90 pvc-created:1234"));
+}
+
+#[test]
+fn the_data_of_a_running_master_is_recorded_only_if_it_is_adopted() {
+    let mut scene = Scene::settled(3, 3);
+    assert_eq!(recorded_history(&mut scene), None);
+    scene.seen.status = crate::api::PipelineStatus::default();
+    scene.pod(0).lineage = Answer::Given(Lineage::read("master log lineage:90 a").unwrap());
+    for _ in 0..2 {
+        assert_eq!(recorded_history(&mut scene).as_deref(), Some("a lineage"));
     }
 }
 
