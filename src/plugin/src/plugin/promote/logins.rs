@@ -82,7 +82,7 @@ fn compare(pipeline: &Pipeline, groups: &[Pipeline], secrets: &Secrets) -> Findi
     if let Some(name) = &source.secret_name {
         let login = (name.as_str(), source.password_key.as_deref());
         match at_servers(pipeline, login, secrets) {
-            Ok(doubt) => findings.doubts.extend(doubt),
+            Ok(doubts) => findings.doubts.extend(doubts),
             Err(why) => findings.servers.push(why),
         }
         // After the request, the source may be fenced, and starting Dukes must not delay the promotion.
@@ -108,12 +108,12 @@ fn compare(pipeline: &Pipeline, groups: &[Pipeline], secrets: &Secrets) -> Findi
     findings
 }
 
-/// Fails with an obstacle, or returns a doubt. `login` is the name of a Secret and the key of its password.
+/// Fails with an obstacle, or returns doubts. `login` is the name of a Secret and the key of its password.
 fn at_servers(
     pipeline: &Pipeline,
     login: (&str, Option<&str>),
     secrets: &Secrets,
-) -> Result<Option<String>, String> {
+) -> Result<Vec<String>, String> {
     let Some(auth) = &pipeline.spec.auth else {
         let why = "the source needs a password, but this group has none and would reject AUTH; \
                    set spec.auth.secret to the applications' password, and remove any spec.noPassword";
@@ -123,19 +123,21 @@ fn at_servers(
     let user = user.trim_end();
     if user.is_empty() || user == CLIENT_USER {
         let own = default_passwords(pipeline);
-        return require(login, &own, "spec.auth.secret", secrets).map(|()| None);
+        return require(login, &own, "spec.auth.secret", secrets).map(|()| Vec::new());
     }
-    // The link may have a user of its own, which no application needs.
-    let Some(own) = auth.users.iter().find(|it| it.name == user) else {
-        return Ok(Some(format!(
-            "the source has the user {user}, but this group does not; if applications use it, add it to spec.auth.users"
-        )));
-    };
-    let field = format!("spec.auth.users[{user}].passwordSecret");
-    require(login, &own.password_secret, &field, secrets)?;
-    Ok(auth.secret.is_none().then(|| {
+    let mut doubts = Vec::from_iter(auth.secret.is_none().then(|| {
         "this group has a generated password; unless applications already use it, set spec.auth.secret to the source's".to_owned()
-    }))
+    }));
+    if let Some(own) = auth.users.iter().find(|it| it.name == user) {
+        let field = format!("spec.auth.users[{user}].passwordSecret");
+        require(login, &own.password_secret, &field, secrets)?;
+    } else {
+        // The link may have a user of its own, which no application needs.
+        doubts.push(format!(
+            "the source has the user {user}, but this group does not; if applications use it, add it to spec.auth.users"
+        ));
+    }
+    Ok(doubts)
 }
 
 /// Requires that `own`, which `field` names in the spec, lists the password of `login`.
@@ -248,6 +250,14 @@ mod tests {
         let source = json!({ "secretName": "old" });
         let pending = found(&copy(&["password"]), &source, "False");
         assert!(has_only(&pending.servers, "has not applied"), "{pending:?}");
+    }
+
+    #[test]
+    fn a_generated_password_is_named_even_if_the_links_user_is_unknown() {
+        let doubts = found(&json!({}), &json!({ "secretName": "dr" }), "True").doubts;
+        for words in ["generated password", "spec.auth.users"] {
+            assert!(doubts.concat().contains(words), "{doubts:?}");
+        }
     }
 
     #[test]
