@@ -241,7 +241,7 @@ impl Renderer<'_> {
         let record = record.unwrap_or_else(|| self.record.text());
         let mut annotations = BTreeMap::new();
         annotations.extend((!self.is_copying).then(|| (SLOT_MAP.to_owned(), record)));
-        let passed_on = [label::RESTARTED_AT, label::DEFAULTS];
+        let passed_on = [label::RESTARTED_AT, label::DEFAULTS, label::CHART_VALUES];
         let passed_on = passed_on.map(|key| parent.annotations().get_key_value(key));
         annotations.extend(
             passed_on

@@ -308,4 +308,23 @@ mod tests {
         let remedy = "Correct the spec: kubectl edit pipeline oolong";
         assert_eq!(told["remedy"], remedy);
     }
+
+    #[test]
+    fn a_group_from_the_chart_is_corrected_in_its_helm_values() {
+        let annotations = json!({ "kubernetes.lol/chart-values": "spec" });
+        let pipeline = json!({
+            "metadata": { "name": "oolong", "annotations": annotations }, "spec": {}, "status": { "image": "redis:7.2" },
+        });
+        let overview = Overview::of(&serde_json::from_value(pipeline).unwrap(), &[]);
+        let advice = |reason| overview.advice(reason, Timestamp::UNIX_EPOCH);
+        let protections = overview.protections.as_ref().unwrap().advice().unwrap();
+        for text in [
+            advice("InvalidSpec"),
+            advice("DirectiveRefused"),
+            protections,
+        ] {
+            assert!(text.contains("helm upgrade"), "{text}");
+            assert!(!text.contains("kubectl edit"), "{text}");
+        }
+    }
 }

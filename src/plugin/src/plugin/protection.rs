@@ -1,9 +1,10 @@
 //! The protections of a group: password, volume, AOF, memory limit and fencing. Pure.
 
+use kube::ResourceExt as _;
 use serde::Serialize;
 
 use crate::api::{
-    Durability,
+    Durability, label,
     resolved::default_durability,
     resource::{DataSpec, Pipeline, PipelineSpec},
 };
@@ -53,6 +54,11 @@ impl Protections {
             missing: Vec::new(),
         };
         found.missing = found.find_missing(root, spec);
+        if pipeline.annotations().contains_key(label::CHART_VALUES) {
+            for missing in &mut found.missing {
+                missing.remedy += " Make the change in the Helm values, and run helm upgrade.";
+            }
+        }
         Some(found)
     }
 

@@ -2,17 +2,13 @@
 
 use crate::api::resource::Reason;
 
+const EDIT: &str = "Correct the spec: kubectl edit pipeline {}";
+
 /// What to do about a reason that does not pass by itself, and where its message does not say it. `{}` is the
 /// Pipeline's name.
 pub(super) const REMEDIES: &[(Reason, &str)] = &[
-    (
-        Reason::InvalidSpec,
-        "Correct the spec: kubectl edit pipeline {}",
-    ),
-    (
-        Reason::DirectiveRefused,
-        "Correct the spec: kubectl edit pipeline {}",
-    ),
+    (Reason::InvalidSpec, EDIT),
+    (Reason::DirectiveRefused, EDIT),
     (
         Reason::PodsStuck,
         "Fix the error above. The pod will then start automatically.",
@@ -78,12 +74,13 @@ pub(super) fn spent_standby(name: &str) -> String {
 /// The remedy for a reason of the Pipeline `name`; `None` if the condition's message contains it.
 ///
 /// `settling` names a data pod that is starting or stopping. Its data may still become available,
-/// so the remedy must not discard it. A shard's spec is edited in its `parent`.
+/// so the remedy must not discard it. A shard's spec is edited in its `parent`, and a chart's in the Helm values.
 pub(super) fn remedy(
     reason: &str,
     name: &str,
     parent: Option<&str>,
     settling: Option<&str>,
+    is_from_chart: bool,
 ) -> Option<String> {
     if let Some(pod) = settling
         && reason == Reason::NeedsDecision.as_str()
@@ -94,6 +91,9 @@ pub(super) fn remedy(
     }
     let mut known = REMEDIES.iter();
     if let Some((_, remedy)) = known.find(|(known, _)| known.as_str() == reason) {
+        if is_from_chart && *remedy == EDIT {
+            return Some("Correct the Helm values, and run helm upgrade.".to_owned());
+        }
         let edited = parent.map_or_else(
             || format!("edit pipeline {name}"),
             |it| format!("edit shardedpipeline {it}"),
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn a_shard_is_edited_through_its_parent_and_has_its_own_logs() {
-        let of_shard = |reason| remedy(reason, "shop-s1", Some("shop"), None).unwrap();
+        let of_shard = |reason| remedy(reason, "shop-s1", Some("shop"), None, false).unwrap();
         assert!(of_shard("DirectiveRefused").ends_with("kubectl edit shardedpipeline shop"));
         assert!(of_shard("NoMajority").contains("kubectl pipeline logs shop-s1"));
     }

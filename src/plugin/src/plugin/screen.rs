@@ -40,6 +40,8 @@ pub(super) struct Overview {
     /// The sharded Pipeline, if this is a shard.
     #[serde(skip)]
     parent: Option<String>,
+    #[serde(skip)]
+    is_from_chart: bool,
     /// Nothing if no operator has looked at it yet.
     pub(super) phase: Option<Phase>,
     reason: Option<String>,
@@ -186,6 +188,7 @@ impl Overview {
         };
         Self {
             parent: pipeline.spec.shard.as_ref().map(|it| it.parent.clone()),
+            is_from_chart: pipeline.annotations().contains_key(label::CHART_VALUES),
             dukes: Dukes {
                 ready: lines.iter().filter(is_ready).count(),
                 wanted: spec.replicas,
@@ -254,6 +257,7 @@ impl Overview {
             &self.name,
             self.parent.as_deref(),
             settling.map(|pod| pod.name.as_str()),
+            self.is_from_chart,
         )
     }
 
