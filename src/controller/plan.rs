@@ -406,8 +406,7 @@ fn stages<E>(
     let mut steps = master::redirect::steps(now);
     steps.extend(writes.changes.slices);
     steps.extend(one_pod::delay_stop(now));
-    steps.extend(shard::label(now, memory));
-    steps.extend(update.marks);
+    steps.extend(shard::label(now, memory).into_iter().chain(update.marks));
     steps.extend(writes.changes.others.into_iter().chain(writes.surplus));
     steps.extend(external::steps(now));
     steps.extend(config.hostnames.steps(now));
@@ -419,8 +418,7 @@ fn stages<E>(
     steps.extend(replacement.into_iter().chain(switchover));
     // Renewals change the resource versions of pods, on which deletions are conditional.
     steps.extend(renewals.into_iter().chain(backup.steps).chain(update.steps));
-    steps.extend(claim_steps(now));
-    steps.extend(writes.holds.dry_runs);
+    steps.extend(claim_steps(now).into_iter().chain(writes.holds.dry_runs));
     steps.extend(update::reschedule_duke(now, memory, steps.is_empty()));
     steps.extend(growth.steps);
     check(now, &steps);

@@ -71,7 +71,7 @@ impl<'a> Claimant<'a> {
             let may_wait = self.kept_data.is_some() && Instant::now() < deadline;
             match Box::pin(self.open()).await {
                 Err(failure) if may_wait && owner::is_deferred(&failure) => {
-                    warn!("{}", failure.message)
+                    warn!("{}", failure.message);
                 }
                 result => return result,
             }

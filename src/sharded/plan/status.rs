@@ -98,12 +98,7 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
         .into_iter()
         .flatten(),
     );
-    if let Some(values) = seen.parent.annotations().get(label::CHART_VALUES) {
-        let messages = verdicts.iter_mut().map(|it| &mut it.message);
-        for message in messages.chain(&mut status.phase_reason) {
-            *message = in_values(message, values);
-        }
-    }
+    name_chart_values(seen, &mut verdicts, &mut status.phase_reason);
     let conditions = &mut status.conditions;
     plan.notices
         .extend(verdicts.iter().filter_map(|it| notice(it, conditions)));
@@ -118,6 +113,15 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
         seen.parent.metadata.generation,
         seen.now,
     );
+}
+
+/// Rewrites the remedies of a cluster that the chart made.
+fn name_chart_values(seen: &Observation, verdicts: &mut [Verdict], reason: &mut Option<String>) {
+    if let Some(values) = seen.parent.annotations().get(label::CHART_VALUES) {
+        for message in verdicts.iter_mut().map(|it| &mut it.message).chain(reason) {
+            *message = in_values(message, values);
+        }
+    }
 }
 
 /// What only the user can end: an invalid spec, or whatever stalls a shard that has the current one.

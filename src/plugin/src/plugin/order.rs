@@ -58,8 +58,8 @@ pub(super) async fn rotate_passwords(
     };
     let seen = pipelines.get_metadata(name).await;
     let seen = seen.with_context(|| format!("reading pipeline/{name}"))?;
-    let path = ["metadata", "annotations", label::ROTATE_PASSWORDS];
-    edit::ensure_not_applied(&seen.metadata, &path)?;
+    let field = ["metadata", "annotations", label::ROTATE_PASSWORDS];
+    edit::ensure_not_applied(&seen.metadata, &field)?;
     let patch = json!({ "metadata": { "annotations": { (label::ROTATE_PASSWORDS): order } } });
     annotate_lastingly(pipelines, name, patch).await
 }
