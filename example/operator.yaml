@@ -310,7 +310,9 @@ spec:
                           labels:
                             additionalProperties:
                               type: string
-                            description: Additional labels. The operator's own labels cannot be set.
+                            description: >-
+                              Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                              and its other labels cannot be set.
                             type: object
                         type: object
                       spec:
@@ -514,6 +516,12 @@ spec:
                       Additional keys, such as `REDIS_URL: $(uri)/2`. `$(KEY)` expands to a built-in key of the
                       Secret, or to an empty string if the group has no such value.
                     type: object
+                  tls:
+                    description: |-
+                      Whether binding Secrets name the TLS port while `spec.tls.plaintext` is `Allowed`. By default they keep
+                      their port, which in a new group is the TLS port.
+                    nullable: true
+                    type: boolean
                 type: object
               bindings:
                 description: >-
@@ -583,7 +591,9 @@ spec:
                           labels:
                             additionalProperties:
                               type: string
-                            description: Additional labels. The operator's own labels cannot be set.
+                            description: >-
+                              Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                              and its other labels cannot be set.
                             type: object
                         type: object
                       spec:
@@ -1516,7 +1526,9 @@ spec:
                           labels:
                             additionalProperties:
                               type: string
-                            description: Additional labels. The operator's own labels cannot be set.
+                            description: >-
+                              Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                              and its other labels cannot be set.
                             type: object
                         type: object
                       spec:
@@ -1717,7 +1729,9 @@ spec:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Additional labels. The operator's own labels cannot be set.
+                    description: >-
+                      Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                      and its other labels cannot be set.
                     type: object
                 type: object
               maintenance:
@@ -1808,7 +1822,7 @@ spec:
                 properties:
                   clusterDomain:
                     description: |-
-                      The cluster's DNS domain. If set, announced hostnames end in it, but the hosts in binding Secrets do not.
+                      The cluster's DNS domain. If set, announced hostnames and the hosts in binding Secrets end in it.
                       Generated certificates include both it and `cluster.local`.
                     maxLength: 100
                     nullable: true
@@ -3021,7 +3035,9 @@ spec:
                           labels:
                             additionalProperties:
                               type: string
-                            description: Additional labels. The operator's own labels cannot be set.
+                            description: >-
+                              Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                              and its other labels cannot be set.
                             type: object
                         type: object
                       spec:
@@ -3417,7 +3433,7 @@ spec:
                     description: |-
                       Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
                       When the operator replaces a group's only data pod, saving may take an hour. Defaults to
-                      `30`.
+                      `30`, or to `300` in a group of one pod, which borrows a replica in that time.
                     format: int64
                     nullable: true
                     type: integer
@@ -3680,7 +3696,9 @@ spec:
                           labels:
                             additionalProperties:
                               type: string
-                            description: Additional labels. The operator's own labels cannot be set.
+                            description: >-
+                              Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                              and its other labels cannot be set.
                             type: object
                         type: object
                       spec:
@@ -4651,8 +4669,8 @@ spec:
                     type: array
                   history:
                     description: |-
-                      Replication ID of a standby's data. A source that does not continue it is refused. If `restoreWhenEmpty` found
-                      data on the volumes, that data's replication IDs.
+                      Replication ID of a standby's data. A source that does not continue it is refused. If a new group with backups
+                      found data on its volumes, that data's replication IDs.
                     nullable: true
                     type: string
                   lagSeconds:
@@ -4789,8 +4807,8 @@ spec:
                     type: array
                   history:
                     description: |-
-                      Replication ID of a standby's data. A source that does not continue it is refused. If `restoreWhenEmpty` found
-                      data on the volumes, that data's replication IDs.
+                      Replication ID of a standby's data. A source that does not continue it is refused. If a new group with backups
+                      found data on its volumes, that data's replication IDs.
                     nullable: true
                     type: string
                   lagSeconds:
@@ -5289,7 +5307,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:
@@ -5493,6 +5513,12 @@ spec:
                           Additional keys, such as `REDIS_URL: $(uri)/2`. `$(KEY)` expands to a built-in key of the
                           Secret, or to an empty string if the group has no such value.
                         type: object
+                      tls:
+                        description: |-
+                          Whether binding Secrets name the TLS port while `spec.tls.plaintext` is `Allowed`. By default they keep
+                          their port, which in a new group is the TLS port.
+                        nullable: true
+                        type: boolean
                     type: object
                   bindings:
                     description: >-
@@ -5562,7 +5588,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:
@@ -6495,7 +6523,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:
@@ -6696,7 +6726,9 @@ spec:
                       labels:
                         additionalProperties:
                           type: string
-                        description: Additional labels. The operator's own labels cannot be set.
+                        description: >-
+                          Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                          and its other labels cannot be set.
                         type: object
                     type: object
                   maintenance:
@@ -6787,7 +6819,7 @@ spec:
                     properties:
                       clusterDomain:
                         description: |-
-                          The cluster's DNS domain. If set, announced hostnames end in it, but the hosts in binding Secrets do not.
+                          The cluster's DNS domain. If set, announced hostnames and the hosts in binding Secrets end in it.
                           Generated certificates include both it and `cluster.local`.
                         maxLength: 100
                         nullable: true
@@ -8000,7 +8032,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:
@@ -8396,7 +8430,7 @@ spec:
                         description: |-
                           Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
                           When the operator replaces a group's only data pod, saving may take an hour. Defaults to
-                          `30`.
+                          `30`, or to `300` in a group of one pod, which borrows a replica in that time.
                         format: int64
                         nullable: true
                         type: integer
@@ -8659,7 +8693,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:

@@ -321,7 +321,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:
@@ -525,6 +527,12 @@ spec:
                           Additional keys, such as `REDIS_URL: $(uri)/2`. `$(KEY)` expands to a built-in key of the
                           Secret, or to an empty string if the group has no such value.
                         type: object
+                      tls:
+                        description: |-
+                          Whether binding Secrets name the TLS port while `spec.tls.plaintext` is `Allowed`. By default they keep
+                          their port, which in a new group is the TLS port.
+                        nullable: true
+                        type: boolean
                     type: object
                   bindings:
                     description: >-
@@ -594,7 +602,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:
@@ -1527,7 +1537,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:
@@ -1728,7 +1740,9 @@ spec:
                       labels:
                         additionalProperties:
                           type: string
-                        description: Additional labels. The operator's own labels cannot be set.
+                        description: >-
+                          Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                          and its other labels cannot be set.
                         type: object
                     type: object
                   maintenance:
@@ -1819,7 +1833,7 @@ spec:
                     properties:
                       clusterDomain:
                         description: |-
-                          The cluster's DNS domain. If set, announced hostnames end in it, but the hosts in binding Secrets do not.
+                          The cluster's DNS domain. If set, announced hostnames and the hosts in binding Secrets end in it.
                           Generated certificates include both it and `cluster.local`.
                         maxLength: 100
                         nullable: true
@@ -3032,7 +3046,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:
@@ -3428,7 +3444,7 @@ spec:
                         description: |-
                           Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
                           When the operator replaces a group's only data pod, saving may take an hour. Defaults to
-                          `30`.
+                          `30`, or to `300` in a group of one pod, which borrows a replica in that time.
                         format: int64
                         nullable: true
                         type: integer
@@ -3691,7 +3707,9 @@ spec:
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Additional labels. The operator's own labels cannot be set.
+                                description: >-
+                                  Additional labels. The operator's values win for its `app.kubernetes.io/` keys,
+                                  and its other labels cannot be set.
                                 type: object
                             type: object
                           spec:
