@@ -296,7 +296,9 @@ fn candidate(now: &Situation<'_>, next: Option<&DataPod>, present: &Files) -> Op
     let master = now.master.map(|master| &master.facts.uid);
     let is_spare = |pod: &&DataPod| {
         let is_down = pod.answer.given().is_none() && pod.facts.main == MainContainer::Stopped;
-        all_are_down || (is_down && Some(&pod.facts.uid) != master)
+        // A pod that has served and is only busy or restarting will return with the text that it has.
+        let returns = pod.facts.role.is_some() && (pod.facts.ready || pod.facts.restart.is_some());
+        !returns && (all_are_down || (is_down && Some(&pod.facts.uid) != master))
     };
     let spare = now
         .seen

@@ -28,6 +28,7 @@ use crate::{
         memory::Memory,
         observe::{DataPod, Observation},
         plan::{
+            one_pod,
             situation::{self, Situation, positive},
             step::{Action, Cause, Step},
         },
@@ -190,9 +191,10 @@ fn has_new_dukes(now: &Situation<'_>) -> bool {
         && new.count() >= situation::majority(now.wanted.dukes)
 }
 
-/// Whether the Dukes cannot make a master, or miss witnesses of which only disks can tell.
+/// Whether the Dukes cannot make a master, miss witnesses of which only disks can tell, or guard data that the spec gives up.
 fn has_to_choose(now: &Situation<'_>) -> bool {
-    is_needed(now) || (refusal(now).is_some() && choice::rests_on_disks(now))
+    let may_overrule = || choice::rests_on_disks(now) || one_pod::accepts_loss(now);
+    is_needed(now) || (refusal(now).is_some() && may_overrule())
 }
 
 /// Whether a seeding has made its master, and has reached no Duke: they would never take that one.

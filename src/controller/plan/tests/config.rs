@@ -337,6 +337,11 @@ fn in_a_group_that_is_down_one_pod_tries_the_text() {
         scene.mute_data(ordinal);
     }
     scene.write_files();
+    assert_eq!(scene.files().candidate, None, "ready pods are only busy");
+    for ordinal in 0..3 {
+        scene.pod(ordinal).facts.ready = false;
+    }
+    scene.write_files();
     let files = scene.files();
     assert_eq!(files.proven, FORMER);
     assert_ne!(

@@ -28,7 +28,8 @@ const GOOD_EDITS: [&str; 3] = [
     "{ config: { databases: 4 } }",
     "{ resources: { limits: { memory: 384Mi } } }",
 ];
-const BAD_EDITS: [&str; 3] = [
+const BAD_EDITS: [&str; 4] = [
+    "{ customConfig: ['loadmodule /no-such.so'] }",
     "{ image: 'redis:typo' }",
     "{ customConfig: ['no-such-directive 1'] }",
     "{ resources: { limits: { memory: 64Gi } } }",

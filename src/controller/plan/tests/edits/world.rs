@@ -488,14 +488,16 @@ impl World {
                 ..
             } = action.clone()
             {
-                let attempt = Attempt {
-                    value,
-                    refusal: None,
-                };
+                let is_unknown = directive.contains("no-such");
+                let refusal = is_unknown.then(|| "ERR Unknown option".to_owned());
+                let attempt = Attempt { value, refusal };
                 self.scene
                     .memory
                     .attempts
                     .insert(Setting { run_id, directive }, attempt);
+                if is_unknown {
+                    return;
+                }
             }
             self.cluster.command(action);
         }
