@@ -92,7 +92,9 @@ fn is_needed(id: &ObjectId, wanted: &Requirements) -> bool {
     match id.kind {
         Kind::CronJob | Kind::Deployment | Kind::StatefulSet => true,
         Kind::ConfigMap => id.name != names.duke(),
-        Kind::Secret => wanted.bindings.logins.contains_key(&id.name),
+        Kind::Secret => {
+            id.name == names.binding_secret() || wanted.bindings.logins.contains_key(&id.name)
+        }
         Kind::Service => {
             ![names.duke(), names.pods_service(), names.replicas_service()].contains(&id.name)
         }

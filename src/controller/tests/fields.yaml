@@ -44,6 +44,9 @@ durability: &volume
 hibernated: *volume
 # A Pipeline that is created paused has no workloads, and one that is paused later keeps them.
 paused: { ignore: [^deployments/, ^statefulsets/], isInvisible: true }
+# Declines a default, which these groups do not have. defaults.rs covers that.
+noPassword: { isInvisible: true }
+
 nodeAffinity:
   values:
     - &ssd { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions: [{ key: ssd, operator: Exists }] }] } }
@@ -119,6 +122,8 @@ networking.clusterDomain: &certificate
   with: { tls: { issuerRef: { name: ca } } }
 networking.external:
   with: { auth: { secret: { name: one } }, networking: { external: {} } }
+# Only the API server reads it.
+networking.external.allowPlaintext: { isInvisible: true }
 networking.external.externalTrafficPolicy: { values: [Local, Cluster] }
 networking.external.host: *certificate
 networking.external.sourceRanges: { values: [[192.0.2.0/24], [198.51.100.0/24]] }

@@ -253,7 +253,7 @@ mod tests {
         let schema = definition.spec.versions[0].schema.as_ref().unwrap();
         let schema = schema.open_api_v3_schema.as_ref().unwrap();
         let rules = schema.x_kubernetes_validations.iter().flatten();
-        for rule in rules.filter(|rule| rule.rule.contains("metadata.name")) {
+        for rule in rules.filter(|rule| rule.rule.contains("self.metadata.name")) {
             let field = rule.field_path.as_deref();
             assert_eq!(field, Some(".metadata.name"), "{}", rule.rule);
         }

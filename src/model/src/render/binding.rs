@@ -281,7 +281,10 @@ mod tests {
         let pipeline = json!({
             "apiVersion": "kubernetes.lol/v1", "kind": "Pipeline",
             "metadata": { "name": "oolong", "namespace": "tea" },
-            "spec": { "binding": { "template": { "REDIS": "$(host):$(port),password=$(password)" } } },
+            "spec": {
+                "binding": { "template": { "REDIS": "$(host):$(port),password=$(password)" } },
+                "tls": encryption.map(|_| json!({})),
+            },
         });
         let pipeline: Pipeline = serde_json::from_value(pipeline).unwrap();
         let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
