@@ -137,8 +137,12 @@ pub fn enter(folder: &Path) -> Result<()> {
     bind(&folder.join("lib"), Path::new("/var/lib"))?;
     bind(&folder.join("log"), Path::new("/var/log"))?;
     bind(&folder.join("run"), Path::new("/run"))?;
-    // As under systemd, so that a hostPath volume can receive the mounts of later pods.
-    mount_change("/run", MountPropagationFlags::SHARED).context("sharing /run")?;
+    // As under systemd, so that a hostPath volume can receive the mounts of later pods. For a path below the link `/var/run`,
+    // containerd 1.6 checks the root.
+    for path in ["/", "/run"] {
+        mount_change(path, MountPropagationFlags::SHARED)
+            .with_context(|| format!("sharing {path}"))?;
+    }
     let error = std::process::Command::new("sleep").arg("infinity").exec();
     Err(error).context("becoming the anchor")
 }
