@@ -79,13 +79,13 @@ impl OnePod {
     }
 }
 
-/// Whether this is a group of one pod whose spec gives up its data: by an explicit `emptyDir`, or as a cache without a PVC.
+/// Whether this is a group of one pod whose spec gives up its data: by an explicit `emptyDir`, or as a cache.
 pub(super) fn accepts_loss(now: &Situation<'_>) -> bool {
     let wanted = now.wanted;
     let policy = wanted.live.get("maxmemory-policy");
     let is_cache = policy.is_some_and(|it| it.to_ascii_lowercase().starts_with("allkeys-"));
     let one_pod = wanted.one_pod.as_ref();
-    wanted.lifecycle.volume_size.is_none() && one_pod.is_some_and(|it| it.is_ephemeral || is_cache)
+    one_pod.is_some_and(|it| it.is_ephemeral || is_cache)
 }
 
 /// Sets the numbers of pods that a group of one pod has at this moment.

@@ -188,7 +188,7 @@ pub(super) fn lost_in(now: &Situation<'_>, what: &str, master: &str) -> Verdict 
         truth: ConditionStatus::False,
         reason: Reason::Accepted,
         message: format!(
-            "at {:.0}: {what}. One pod keeps its data only on a volume; see spec.pipeline.storage",
+            "at {:.0}: {what}. One pod accepts that as a cache, or with an emptyDir; see spec.pipeline.storage",
             now.seen.time
         ),
     }

@@ -329,7 +329,7 @@ impl Overview {
             quorum,
         } = self.dukes;
         let dukes = if wanted == 0 {
-            "This group of one pod borrows a replica and a Duke only for updates and drains.\n"
+            "This group of one pod borrows a replica and a Duke only for updates and evictions.\n"
                 .to_owned()
         } else {
             format!("{ready} of {wanted} Dukes are ready; the quorum is {quorum}.\n")

@@ -167,14 +167,15 @@ fn a_replica_that_stayed_up_makes_up_for_the_masters_crash() {
 }
 
 #[test]
-fn one_pod_accepts_its_loss_only_with_an_explicit_empty_dir_or_as_a_cache_without_a_pvc() {
+fn one_pod_accepts_its_loss_only_with_an_explicit_empty_dir_or_as_a_cache() {
     let (empty_dir, pvc) = (json!({ "emptyDir": {} }), json!({ "size": "1Gi" }));
     for (storage, policy, is_accepted) in [
         (&empty_dir, "noeviction", true),
         (&Value::Null, "allkeys-lru", true),
         (&Value::Null, "noeviction", false),
         (&Value::Null, "volatile-lru", false),
-        (&pvc, "allkeys-lru", false),
+        (&pvc, "allkeys-lru", true),
+        (&pvc, "noeviction", false),
     ] {
         let spec =
             json!({ "pipeline": { "replicas": 1, "storage": storage }, "duke": { "replicas": 0 } });
