@@ -8,6 +8,7 @@ use std::thread;
 
 use duke_resp::{Bytes, BytesMut, Frame, Protocol, RequestDecoder, RequestLimit, encode};
 
+use crate::process::wait_for;
 use crate::responder::Responder;
 
 /// The only Duke of its group. It names no master before another one has taken the server's place.
@@ -158,11 +159,17 @@ fn heard(stream: &mut impl Read) -> Option<Vec<String>> {
     }
 }
 
+/// The agent may still be disconnecting the clients of an earlier demotion. It spares a real Duke by its user.
 fn follow(server: u16, successor: u16) {
-    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, server)).unwrap();
-    let order = format!("REPLICAOF 127.0.0.1 {successor}\r\n");
-    stream.write_all(order.as_bytes()).unwrap();
-    let mut reply = String::new();
-    BufReader::new(stream).read_line(&mut reply).unwrap();
-    assert_eq!(reply, "+OK\r\n");
+    let (order, mut reply) = (
+        format!("REPLICAOF 127.0.0.1 {successor}\r\n"),
+        String::new(),
+    );
+    wait_for("the server to reply", || {
+        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, server)).unwrap();
+        let sent = stream.write_all(order.as_bytes());
+        let read = sent.and_then(|()| BufReader::new(stream).read_line(&mut reply));
+        read.is_ok_and(|length| length > 0)
+    });
+    assert!(reply.starts_with("+OK"), "{reply}");
 }
