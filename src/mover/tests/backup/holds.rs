@@ -84,7 +84,15 @@ fn keys_that_expire_are_no_loss() {
     });
     bed.master.run("SET c 1 EX 100000");
     assert_eq!(back_up(&bed, &[]), []);
-    bed.master.run("DEL c");
+    // A few keys with a TTL are taken for locks, and many for data.
+    let keys: Vec<_> = (0..1000).map(|it| format!("session:{it}")).collect();
+    let writes: Vec<_> = keys
+        .iter()
+        .map(|it| format!("SET {it} 1 EX 100000"))
+        .collect();
+    bed.master.run(&format!("DEL c; {}", writes.join("; ")));
+    assert_eq!(back_up(&bed, &[]), []);
+    bed.master.run(&format!("DEL {}", keys.join(" ")));
     assert_eq!(back_up(&bed, &[]).len(), 1);
 }
 
