@@ -29,7 +29,8 @@ const SHARDED_BEGINNING: &str = "\
 <!-- Made by `UPDATE=1 cargo test --test generated`; do not edit. -->
 
 The CRD `shardedpipeline.kubernetes.lol` defines the kind `ShardedPipeline` in `kubernetes.lol/v1`.
-`spec.template` has the fields of [a Pipeline's spec](api.md#spec). [Features on shards](sharding.md#features-on-shards) lists those that it refuses.
+`spec.template` has the fields of [a Pipeline's spec](api.md#spec).
+[Features on shards](sharding.md#features-on-shards) lists those that it refuses.
 ";
 
 const DIRECTIVES: &str = "
