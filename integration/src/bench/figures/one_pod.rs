@@ -147,8 +147,8 @@ impl<'a> Deployment<'a> {
         self.settle(&pod.uid).await
     }
 
-    /// The longest write gap through the Service, in milliseconds.
-    async fn gap(&self, event: Event) -> Result<u64> {
+    /// The longest write gap through the Service, in milliseconds, and the number of lost writes.
+    async fn gap(&self, event: Event) -> Result<(u64, u64)> {
         let address = format!("{WORKLOAD}.{}.svc.cluster.local:6379", self.scene.namespace);
         let writer = patiently("a client writes", PATIENCE, async || {
             let mut command = self.cluster.command_in_node(CLIENTS, place::program()?)?;
@@ -168,10 +168,13 @@ impl<'a> Deployment<'a> {
         // kube-proxy follows a ready pod within a second.
         sleep(Duration::from_secs(2)).await;
         let report = writer.stop().await?;
-        ensure!(report.lost == 0, "{event:?} lost {} writes", report.lost);
+        ensure!(
+            self.is_plain || report.lost == 0,
+            "the Pipeline lost writes in {event:?}: {report:?}"
+        );
         // Each write adds a key, and the two deployments accept different numbers of writes.
         self.redis(&["FLUSHALL"]).await?;
-        Ok(report.gap_ms)
+        Ok((report.gap_ms, report.lost))
     }
 
     /// The anonymous memory and the working set of the pod's cgroup, in KiB.
@@ -213,10 +216,13 @@ impl<'a> Deployment<'a> {
     /// The cells of this deployment's column.
     async fn column(self, samples: usize) -> Result<Vec<String>> {
         let (mut gaps, mut memory) = (EVENTS.map(|_| Vec::new()), [Vec::new(), Vec::new()]);
+        let mut lost = 0;
         self.settle("").await?;
         for _ in 0..samples.min(SAMPLES_MAX) {
             for ((_, event), gaps) in EVENTS.into_iter().zip(&mut gaps) {
-                gaps.push(Box::pin(self.gap(event)).await?);
+                let (gap, missing) = Box::pin(self.gap(event)).await?;
+                gaps.push(gap);
+                lost += missing;
             }
             for (all, found) in memory.iter_mut().zip(self.memory().await?) {
                 all.push(found);
@@ -224,7 +230,8 @@ impl<'a> Deployment<'a> {
         }
         self.scene.removed().await?;
         let memory = memory.iter().map(|it| ratio(median(it), 1024));
-        Ok(gaps.iter().map(|it| spread(it)).chain(memory).collect())
+        let gaps = gaps.iter().map(|it| spread(it));
+        Ok(gaps.chain([lost.to_string()]).chain(memory).collect())
     }
 }
 
@@ -237,7 +244,7 @@ pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> 
         "Plain StatefulSet",
     ]);
     let labels = EVENTS.map(|(label, _)| label).into_iter();
-    let labels = labels.chain(["Anonymous memory, MiB", "Working set, MiB"]);
+    let labels = labels.chain(["Lost writes", "Anonymous memory, MiB", "Working set, MiB"]);
     for (label, cells) in labels.zip(ours.into_iter().zip(plain)) {
         table.add(label, <[String; 2]>::from(cells));
     }
